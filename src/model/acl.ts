@@ -27,12 +27,16 @@ export interface ACLNodeIdentity {
   readonly Datacenter: string;
 }
 
-/** Grants the rules of a template. Consul servers support this from version 1.17. */
+export interface ACLTemplateVariables {
+  readonly Name: string;
+}
+
+/** Grants the rules of a template. Consul supports this from version 1.17, and earlier versions ignore it. */
 export interface ACLTemplatedPolicy {
   readonly TemplateID: string;
   /** The name of the template, which starts with `builtin/`. */
   readonly TemplateName: string;
-  readonly TemplateVariables: { readonly Name: string } | null;
+  readonly TemplateVariables: ACLTemplateVariables | null;
   /** The datacenters in which it applies. null or empty means all. */
   readonly Datacenters: readonly string[] | null;
 }
@@ -138,10 +142,12 @@ export interface ACLBindingRule extends RaftIndex {
   readonly AuthMethod: string;
   /** A filter on the identity that logs in. "" matches every identity. */
   readonly Selector: string;
-  /** `service`, `node` or `role`. */
+  /** `service`, `node`, `role`, `policy` or `templated-policy`. */
   readonly BindType: string;
-  /** The name of the service, node or role to bind to. It may contain `${value.NAME}` placeholders. */
+  /** The name to bind to. Unless it names a template, it may contain `${value.NAME}` placeholders. */
   readonly BindName: string;
+  /** The variables of a templated policy, which may contain placeholders too. */
+  readonly BindVars?: ACLTemplateVariables;
 }
 
 /** A legacy token, which predates policies. Its ID is the secret. */

@@ -140,6 +140,7 @@ export function createServer(options: ServerOptions): Server {
     ...createEndpoint(options),
     resolver,
     random,
+    lan,
     http: options.http ?? noHttp,
     files: options.files,
     logger,

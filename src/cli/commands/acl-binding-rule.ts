@@ -18,13 +18,14 @@ interface BindingRule extends AclMeta {
   readonly Description: string;
   readonly BindType: string;
   readonly BindName: string;
+  readonly BindVars?: Readonly<Record<string, string>>;
   readonly Selector: string;
 }
 
 /** The width of the field labels. */
 const width = 14;
 const fields = [
-  ...['ID', 'Description', 'AuthMethod', 'Selector', 'BindType', 'BindName'],
+  ...['ID', 'Description', 'AuthMethod', 'Selector', 'BindType', 'BindName', 'BindVars'],
   ...['CreateIndex', 'ModifyIndex', 'Namespace'],
 ];
 
@@ -35,13 +36,18 @@ const contentFlags = {
   description: { kind: 'string', value: 'TEXT', help: 'Description of the binding rule.' },
   'bind-type': {
     kind: 'string',
-    value: 'service|role',
-    help: 'Type of the object that -bind-name refers to. Default: service.',
+    value: 'TYPE',
+    help: 'What -bind-name refers to: service, node, role, policy or templated-policy. Default: service.',
   },
   'bind-name': {
     kind: 'string',
     value: 'NAME',
-    help: 'Name of the service identity or role to grant. It can contain ${VARIABLE}.',
+    help: 'Name of the identity, role, policy or template to grant. Except for a template, it can contain ${VARIABLE}.',
+  },
+  'bind-vars': {
+    kind: 'list',
+    value: 'name=VALUE',
+    help: 'Variable for the templated policy. The value can contain ${VARIABLE}.',
   },
   selector: {
     kind: 'string',
@@ -50,12 +56,26 @@ const contentFlags = {
   },
 } as const satisfies FlagSpecs;
 
+/** @throws CliError unless each value has the form `NAME=VALUE`. */
+function parseBindVars(texts: readonly string[] | undefined): BindingRule['BindVars'] {
+  if (texts === undefined) return undefined;
+  return Object.fromEntries(
+    texts.map((text) => {
+      const equals = text.indexOf('=');
+      if (equals < 1) throw new CliError(`Malformed -bind-vars argument: ${JSON.stringify(text)}; expected name=VALUE`);
+      return [text.slice(0, equals).toLowerCase(), text.slice(equals + 1)];
+    }),
+  );
+}
+
 function content(rule: BindingRule, meta: boolean, indent = ''): string {
+  const variables = Object.entries(rule.BindVars ?? {}).map(([name, value]) => `${name}=${value}`);
   return (
     field('AuthMethod', rule.AuthMethod, width, indent) +
     field('Description', rule.Description, width, indent) +
     field('BindType', rule.BindType, width, indent) +
     field('BindName', rule.BindName, width, indent) +
+    (variables.length === 0 ? '' : field('BindVars', variables.join(', '), width, indent)) +
     field('Selector', rule.Selector, width, indent) +
     (meta ? metaFields(rule, width, indent) : '')
   );
@@ -69,7 +89,7 @@ const create = command({
   name: 'acl binding-rule create',
   summary: 'Create a binding rule',
   description: [
-    'Creates a binding rule, which grants a role or service identity to clients that log in with an auth method.',
+    'Creates a binding rule, which grants an identity, role or policy to clients that log in with an auth method.',
   ],
   flags: {
     ...aclOutputFlags,
@@ -87,6 +107,7 @@ const create = command({
           Description: values.description ?? '',
           BindType: values['bind-type'] ?? 'service',
           BindName: values['bind-name'],
+          BindVars: parseBindVars(values['bind-vars']),
           Selector: values.selector ?? '',
         }),
       }),
@@ -136,6 +157,11 @@ const update = command({
     if (found === undefined) throw new CliError(`Binding rule not found with ID "${ID}"`);
     const before: Partial<BindingRule> = values['no-merge'] ? {} : found;
     if (values['no-merge'] && !values['bind-name']) throw new CliError("Missing required '-bind-name' flag");
+    const BindType = values['bind-type'] || (before.BindType ?? 'service');
+    const BindName = values['bind-name'] || (before.BindName ?? '');
+    // The existing variables belong to the existing template, so they are dropped with it.
+    const hasSameTarget = BindType === before.BindType && BindName === before.BindName;
+    const BindVars = parseBindVars(values['bind-vars']) ?? (hasSameTarget ? before.BindVars : undefined);
     const rule = await attempt(
       `Error updating binding rule "${ID}"`,
       agent.json<BindingRule>('PUT', `/v1/acl/binding-rule/${ID}`, {
@@ -143,8 +169,9 @@ const update = command({
           ID,
           AuthMethod: found.AuthMethod,
           Description: values.description ?? before.Description ?? '',
-          BindType: values['bind-type'] || (before.BindType ?? 'service'),
-          BindName: values['bind-name'] || (before.BindName ?? ''),
+          BindType,
+          BindName,
+          BindVars,
           Selector: values.selector ?? before.Selector ?? '',
         }),
       }),

@@ -18,6 +18,7 @@ import {
   printAclResult,
   aclOutputFlags,
   templatedPolicies,
+  templateUpdateFlags,
 } from '../shared/acl.ts';
 
 export interface Role extends Grants, AclMeta {
@@ -129,6 +130,7 @@ const update = command({
     ...aclOutputFlags,
     ...selectorFlags,
     ...grantFlags,
+    ...templateUpdateFlags,
     ...descriptionFlag,
     name: { kind: 'string', value: 'NAME', help: 'New name of the role. Default: unchanged.' },
     'no-merge': { kind: 'bool', help: 'Clear the fields that are not given instead of keeping them.' },

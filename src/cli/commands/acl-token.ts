@@ -20,6 +20,7 @@ import {
   printAclResult,
   aclOutputFlags,
   templatedPolicies,
+  templateUpdateFlags,
 } from '../shared/acl.ts';
 import { formatPolicy, type Policy } from './acl-policy.ts';
 import { formatRole, type Role } from './acl-role.ts';
@@ -123,7 +124,8 @@ function formatListed(token: Token, meta: boolean): string {
     links('Policies', token.Policies) +
     links('Roles', token.Roles) +
     serviceIdentities(token.ServiceIdentities) +
-    serviceIdentities(token.ServiceIdentities)
+    serviceIdentities(token.ServiceIdentities) +
+    templatedPolicies(token.TemplatedPolicies)
   );
 }
 
@@ -224,11 +226,12 @@ const update = command({
   name: 'acl token update',
   summary: 'Update a token',
   description: [
-    'Updates a token. The given policies, roles and identities replace the existing ones, and omitted ones are removed, unless a flag such as -merge-policies is set. Templated policies are always merged.',
+    'Updates a token. The given policies, roles and identities replace the existing ones, and omitted ones are removed, unless a flag such as -merge-policies is set. Templated policies are kept unless -replace-templated-policy is set.',
   ],
   flags: {
     ...aclOutputFlags,
     ...grantFlags,
+    ...templateUpdateFlags,
     ...roleFlags,
     ...idFlag,
     description: { kind: 'string', value: 'TEXT', help: 'New description. Default: unchanged.' },

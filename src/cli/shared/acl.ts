@@ -31,8 +31,7 @@ export interface Grants {
   readonly Policies?: readonly AclLink[] | null;
   readonly ServiceIdentities?: readonly ServiceIdentity[] | null;
   readonly NodeIdentities?: readonly NodeIdentity[] | null;
-  /** Only newer servers support templated policies. */
-  readonly TemplatedPolicies?: readonly TemplatedPolicy[] | null;
+  readonly TemplatedPolicies?: readonly TemplatedPolicy[] | null | undefined;
 }
 
 /** The Raft indexes of an ACL object, and the base64 hash that some objects have. */
@@ -76,9 +75,19 @@ export const grantFlags = {
   'templated-policy': {
     kind: 'string',
     value: 'TEMPLATE',
-    help: 'Templated policy to attach, such as builtin/service. Set its variable with -var. Consul 1.8 servers do not support it.',
+    help: 'Templated policy to attach, such as builtin/service. Set its variable with -var.',
   },
   ...variableFlag,
+} as const satisfies FlagSpecs;
+
+/** The flags of `update` that change the templated policies. */
+export const templateUpdateFlags = {
+  'append-templated-policy': { kind: 'string', value: 'TEMPLATE', help: 'Same as -templated-policy.' },
+  'replace-templated-policy': {
+    kind: 'string',
+    value: 'TEMPLATE',
+    help: 'Templated policy that replaces all existing ones. An empty value removes them.',
+  },
 } as const satisfies FlagSpecs;
 
 /**
@@ -291,6 +300,13 @@ export function mergeBy<T extends object>(
   return merged;
 }
 
+interface TemplateValues {
+  readonly 'templated-policy'?: string;
+  readonly 'append-templated-policy'?: string;
+  readonly 'replace-templated-policy'?: string;
+  readonly var?: readonly string[];
+}
+
 /**
  * Builds the grants from the flags of `create` and `update`, and merges them with the existing grants as `merge`
  * specifies.
@@ -302,9 +318,7 @@ export async function grantsOf(
     readonly 'policy-name'?: readonly string[];
     readonly 'service-identity'?: readonly string[];
     readonly 'node-identity'?: readonly string[];
-    readonly 'templated-policy'?: string;
-    readonly var?: readonly string[];
-  },
+  } & TemplateValues,
   before: Grants = {},
   merge: {
     readonly policies?: boolean;
@@ -317,28 +331,32 @@ export async function grantsOf(
   const nodes = parseNodeIdentities(values['node-identity']);
   const policies = await linksOf(agent, aclKinds.policy, values['policy-name'], values['policy-id']);
   const { Policies, ServiceIdentities, NodeIdentities, TemplatedPolicies } = before;
-  const TemplateName = values['templated-policy'];
-  const TemplateVariables = templateVariables(values.var);
-  if (TemplateName === undefined && TemplateVariables !== undefined) {
-    throw new CliError('-var requires -templated-policy');
-  }
-  const templated =
-    TemplateName === undefined ? [] : [{ TemplateName, ...(TemplateVariables && { TemplateVariables }) }];
+  const templated = updatedTemplates(merge.templates ? (TemplatedPolicies ?? []) : [], values);
   return {
     Policies: merge.policies ? mergeBy(Policies, policies, ['ID', 'Name']) : policies,
     ServiceIdentities: merge.services ? mergeIdentities(ServiceIdentities, services) : services,
     NodeIdentities: merge.nodes ? mergeIdentities(NodeIdentities, nodes) : nodes,
-    // `TemplatedPolicies` is omitted when it is empty, because older servers reject the field.
-    ...mergedTemplates(merge.templates ? (TemplatedPolicies ?? []) : [], templated),
+    // An empty list is omitted from the JSON, because Consul 1.8 agents reject the field.
+    TemplatedPolicies: templated.length === 0 ? undefined : templated,
   };
 }
 
-function mergedTemplates(
-  before: readonly TemplatedPolicy[],
-  added: readonly TemplatedPolicy[],
-): Pick<Grants, 'TemplatedPolicies'> {
-  const TemplatedPolicies = mergeIdentities(before, added);
-  return TemplatedPolicies.length === 0 ? {} : { TemplatedPolicies };
+/** @throws CliError if the flags contradict each other. */
+function updatedTemplates(before: readonly TemplatedPolicy[], values: TemplateValues): readonly TemplatedPolicy[] {
+  const replacement = values['replace-templated-policy'];
+  const names = [values['templated-policy'], values['append-templated-policy'], replacement];
+  const [TemplateName, second] = names.filter((name) => name !== undefined);
+  if (second !== undefined) {
+    throw new CliError('Use only one of -templated-policy, -append-templated-policy and -replace-templated-policy');
+  }
+  const TemplateVariables = templateVariables(values.var);
+  if (!TemplateName && TemplateVariables !== undefined) throw new CliError('-var requires -templated-policy');
+  if (TemplateName === undefined) return before;
+  if (replacement === '') return [];
+  return [
+    ...(replacement === undefined ? before : []),
+    { TemplateName, ...(TemplateVariables && { TemplateVariables }) },
+  ];
 }
 
 function mergeIdentities<T>(before: readonly T[] | null | undefined, added: readonly T[]): readonly T[] {

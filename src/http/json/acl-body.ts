@@ -8,6 +8,7 @@ import type {
   ACLRole,
   ACLServiceIdentity,
   ACLTemplatedPolicy,
+  ACLTemplateVariables,
   ACLToken,
   LegacyACL,
 } from '../../model/index.ts';
@@ -36,6 +37,7 @@ const nodeIdentities = list(
   complete(noNode, struct<ACLNodeIdentity>({ NodeName: ['NodeName', string], Datacenter: ['Datacenter', string] })),
   noNode,
 );
+const templateVariables = complete({ Name: '' }, struct<ACLTemplateVariables>({ Name: ['Name', string] }));
 const noTemplate: ACLTemplatedPolicy = { TemplateID: '', TemplateName: '', TemplateVariables: null, Datacenters: null };
 const templatedPolicies = list(
   complete(
@@ -43,10 +45,7 @@ const templatedPolicies = list(
     struct<ACLTemplatedPolicy>({
       TemplateID: ['TemplateID', string],
       TemplateName: ['TemplateName', string],
-      TemplateVariables: [
-        'TemplateVariables',
-        complete({ Name: '' }, struct<{ readonly Name: string }>({ Name: ['Name', string] })),
-      ],
+      TemplateVariables: ['TemplateVariables', templateVariables],
       Datacenters: ['Datacenters', list(string, '')],
     }),
   ),
@@ -128,6 +127,7 @@ export const bindingRuleBody = struct<ACLBindingRule>({
   Selector: ['Selector', string],
   BindType: ['BindType', string],
   BindName: ['BindName', string],
+  BindVars: ['BindVars', templateVariables],
   CreateIndex: ['CreateIndex', ignored],
   ModifyIndex: ['ModifyIndex', ignored],
 });

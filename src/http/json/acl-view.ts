@@ -9,6 +9,7 @@ import type {
   ACLPolicy,
   ACLPolicyListStub,
   ACLRole,
+  ACLTemplateVariables,
   ACLToken,
   ACLTokenListStub,
   LegacyACL,
@@ -31,10 +32,14 @@ function grantsView({ Policies, ServiceIdentities, NodeIdentities, TemplatedPoli
     TemplatedPolicies: nonEmpty(TemplatedPolicies)?.map((policy) => ({
       TemplateID: policy.TemplateID || undefined,
       TemplateName: policy.TemplateName || undefined,
-      TemplateVariables: policy.TemplateVariables === null ? undefined : { name: policy.TemplateVariables.Name },
+      TemplateVariables: variablesView(policy.TemplateVariables),
       Datacenters: nonEmpty(policy.Datacenters),
     })),
   };
+}
+
+function variablesView(variables: ACLTemplateVariables | null | undefined): View | undefined {
+  return variables ? { name: variables.Name } : undefined;
 }
 
 function hashView(hash: ACLHash): string | null {
@@ -159,6 +164,7 @@ export function bindingRuleView(rule: ACLBindingRule): View {
     Selector: rule.Selector,
     BindType: rule.BindType,
     BindName: rule.BindName,
+    BindVars: variablesView(rule.BindVars),
     CreateIndex: rule.CreateIndex,
     ModifyIndex: rule.ModifyIndex,
   };

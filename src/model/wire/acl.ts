@@ -1,5 +1,5 @@
 /** The msgpack wire shapes of ACL records and RPCs. */
-import { optOmitEmpty, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
+import { optOmitEmpty, optOmitNil, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
 import { byteStringOf } from '../../lib/index.ts';
 import type {
   ACLAuthorizationRequest,
@@ -25,6 +25,7 @@ import type {
   ACLRole,
   ACLServiceIdentity,
   ACLTemplatedPolicy,
+  ACLTemplateVariables,
   ACLToken,
   ACLTokenListStub,
   LegacyACL,
@@ -50,10 +51,11 @@ export const aclHash: Shape<ACLHash> = {
 const link = record<ACLLink>({ ID: str, Name: str });
 const serviceIdentity = record<ACLServiceIdentity>({ ServiceName: str, Datacenters: list(str) });
 const nodeIdentity = record<ACLNodeIdentity>({ NodeName: str, Datacenter: str });
+const templateVariables = record<ACLTemplateVariables>({ Name: str });
 const templatedPolicy = record<ACLTemplatedPolicy>({
   TemplateID: str,
   TemplateName: str,
-  TemplateVariables: nullable(record<{ readonly Name: string }>({ Name: str })),
+  TemplateVariables: nullable(templateVariables),
   Datacenters: list(str),
 });
 
@@ -124,6 +126,7 @@ export const aclBindingRule = record<ACLBindingRule>({
   BindType: str,
   BindName: str,
   ...raftIndexFields,
+  BindVars: optOmitNil(templateVariables),
 });
 export const aclAuthMethod = record<ACLAuthMethod>({
   Name: str,

@@ -2,12 +2,14 @@
 import type { FileStore, HttpClient, Logger, Random } from '../../interfaces/index.ts';
 import { type ACLReplicationStatus, CallError } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
+import type { LanServers } from '../lan-servers.ts';
 import type { Primary } from '../primary/routing.ts';
 import type { AclResolver } from './resolver.ts';
 
 export interface AclEndpoint extends Endpoint {
   readonly resolver: AclResolver;
   readonly random: Random;
+  readonly lan: LanServers;
   /** The client for requests to identity providers during a login. */
   readonly http: HttpClient;
   /**

@@ -13,7 +13,7 @@ const nameMax = 128;
 /** The maximum name length of a role, service identity or node identity. */
 const longNameMax = 256;
 /** The maximum number of links or identities per object. Resolving a token processes all of them in one step. */
-const linksMax = 1024;
+export const linksMax = 1024;
 
 const validCharacters = "Only alphanumeric characters, '-' and '_' are allowed";
 
@@ -31,6 +31,10 @@ export function isServiceIdentityName(name: string): boolean {
 
 export function isNodeIdentityName(name: string): boolean {
   return name.length <= longNameMax && /^[a-z0-9](?:[a-z0-9_-]*[a-z0-9])?$/.test(name);
+}
+
+export function isPolicyName(name: string): boolean {
+  return name.length <= nameMax && /^[\w-]+$/.test(name);
 }
 
 export function isRoleName(name: string): boolean {
@@ -64,7 +68,6 @@ export function resolveLinks(
 }
 
 type ACLIdentities = Pick<ACLGrants, 'ServiceIdentities' | 'NodeIdentities'>;
-type GivenIdentities = ACLIdentities & Pick<ACLGrants, 'TemplatedPolicies'>;
 
 /**
  * Validates identities and returns them deduplicated and sorted by name.
@@ -72,17 +75,9 @@ type GivenIdentities = ACLIdentities & Pick<ACLGrants, 'TemplatedPolicies'>;
  */
 export function requireIdentities(
   kind: 'token' | 'role',
-  { ServiceIdentities, NodeIdentities, TemplatedPolicies = [] }: GivenIdentities,
+  { ServiceIdentities, NodeIdentities }: ACLIdentities,
   local: boolean,
 ): ACLIdentities {
-  // Templated policies are rejected. Consul 1.8 servers in the same cluster ignore them, so a token's permissions would
-  // differ between servers.
-  if (TemplatedPolicies.length > 0) {
-    throw new CallError(
-      `These servers do not support templated policies; give the ${kind} service or node identities, or a policy with the rules that ` +
-        '"acl templated-policy preview" prints',
-    );
-  }
   if ((ServiceIdentities?.length ?? 0) + (NodeIdentities?.length ?? 0) > linksMax) {
     throw new CallError(`more than ${linksMax} identities on this ${kind}`);
   }

@@ -6,6 +6,7 @@ import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context
 import type { AclEndpoint } from './endpoint-context.ts';
 import { requireIdentities, requireName, resolveLinks } from './name-validation.ts';
 import { parseRules } from './policy/rules.ts';
+import { requireTemplatedPolicies } from './templated-policy-validation.ts';
 
 type PolicyCall = 'ACL.PolicyRead' | 'ACL.PolicySet' | 'ACL.PolicyDelete' | 'ACL.PolicyList';
 type RoleCall = 'ACL.RoleRead' | 'ACL.RoleSet' | 'ACL.RoleDelete' | 'ACL.RoleList';
@@ -152,6 +153,7 @@ function validatedRole(endpoint: AclEndpoint, requested: ACLRole): ACLRole {
   const role = {
     ...requested,
     ...identities,
+    ...requireTemplatedPolicies(endpoint, requested, false),
     Policies,
     ID: before?.ID ?? unusedId(endpoint, (id) => store.acl.roleRecord(id)),
   };

@@ -16,6 +16,7 @@ import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context
 import { type AclEndpoint, requirePrimary } from './endpoint-context.ts';
 import { requireIdentities, resolveLinks } from './name-validation.ts';
 import { tokenNotFound } from './resolver.ts';
+import { requireTemplatedPolicies } from './templated-policy-validation.ts';
 import { ListedToken } from './token-list-entry.ts';
 
 const nsPerMs = 1_000_000;
@@ -105,6 +106,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
           Roles: token.Roles,
           ServiceIdentities: token.ServiceIdentities,
           NodeIdentities: token.NodeIdentities,
+          ...(token.TemplatedPolicies && { TemplatedPolicies: token.TemplatedPolicies }),
           Local: token.Local,
           Description: Description || token.Description,
           ExpirationTime: token.ExpirationTime,
@@ -219,10 +221,12 @@ export async function setToken(
   const identities = requireIdentities('token', base, base.Local);
   if (base.Rules !== '') throw new CallError('Rules cannot be specified for this token');
   if (input.token.Type !== '') throw new CallError('Type cannot be specified for this token');
-  const token = { ...base, ...links, ...identities };
+  const token = { ...base, ...links, ...identities, ...requireTemplatedPolicies(endpoint, base, base.Local) };
+  // Servers that ignore templated policies would see no privileges and skip the token, and their state would diverge.
+  const ProhibitUnprivileged = input.fromLogin === true && token.TemplatedPolicies === undefined;
   await log.propose({
     type: 'ACLTokenSet',
-    request: { Tokens: [{ ...token, Hash: aclTokenHash(token) }], ProhibitUnprivileged: input.fromLogin === true },
+    request: { Tokens: [{ ...token, Hash: aclTokenHash(token) }], ProhibitUnprivileged },
   });
   return readStoredToken(endpoint, token.AccessorID);
 }

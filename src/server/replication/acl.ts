@@ -310,8 +310,8 @@ function isSameTime(a: string, b: string): boolean {
 }
 
 function grantsBytes(record: ACLGrants & { readonly Description: string }): number {
-  const { Policies, Roles, ServiceIdentities, NodeIdentities, Description } = record as ACLToken;
-  const links = [Policies, Roles, ServiceIdentities, NodeIdentities].reduce(
+  const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, Description } = record as ACLToken;
+  const links = [Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies].reduce(
     (sum, batch) => sum + (batch?.length ?? 0),
     0,
   );

@@ -5,10 +5,16 @@ import type { ACLGrants, ACLPolicy, ACLRole, ACLToken } from '../../model/index.
 
 const hashOf = (parts: readonly string[]): ByteString => byteStringOf(blake2b256(Buffer.from(parts.join(''), 'utf8')));
 
-function identityTexts({ ServiceIdentities, NodeIdentities }: ACLGrants): readonly string[] {
+function identityTexts({ ServiceIdentities, NodeIdentities, TemplatedPolicies }: ACLGrants): readonly string[] {
   return [
     ...(ServiceIdentities ?? []).flatMap(({ ServiceName, Datacenters }) => [ServiceName, ...(Datacenters ?? [])]),
     ...(NodeIdentities ?? []).flatMap(({ NodeName, Datacenter }) => [NodeName, Datacenter]),
+    ...(TemplatedPolicies ?? []).flatMap(({ TemplateID, TemplateName, TemplateVariables, Datacenters }) => [
+      TemplateID,
+      TemplateName,
+      TemplateVariables?.Name ?? '',
+      ...(Datacenters ?? []),
+    ]),
   ];
 }
 

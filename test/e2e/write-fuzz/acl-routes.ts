@@ -24,8 +24,14 @@ function grants(c: Context): object {
       ServiceIdentities: [{ ServiceName: c.name('service'), Datacenters: ['dc1'] }],
       NodeIdentities: [{ NodeName: c.name('node'), Datacenter: 'dc1' }],
     }),
-    ...c.some({ TemplatedPolicies: [template] }, 0.03),
+    ...c.some({ TemplatedPolicies: [template] }, 0.3),
   };
+}
+
+function bindTarget(c: Context): object {
+  const name = c.pick(['name', '${value.name}']);
+  if (c.chance(0.2)) return { BindType: 'templated-policy', BindName: 'builtin/service', BindVars: { Name: name } };
+  return { BindType: c.pick(['service', 'role', 'node', 'policy']), BindName: name };
 }
 
 function authMethodConfig(c: Context): object {
@@ -114,8 +120,7 @@ export const aclRoutes: readonly Route[] = [
   })),
   ...objectRoutes('binding-rule', 'ID', (c, id) => ({
     ...(id === '' ? { AuthMethod: c.chance(0.5) ? loginMethod : c.known('auth-method') } : {}),
-    BindType: c.pick(['service', 'role', 'node']),
-    BindName: c.pick(['name', '${value.name}']),
+    ...bindTarget(c),
     ...c.some({ Selector: `value.name ${c.pick(['==', 'matches'])} ${JSON.stringify(c.mostly('a'))}` }),
   })),
   route('PUT /v1/acl/token/', 1, (c) => ({ suffix: `${c.known('token')}/clone`, body: { Description: 'clone' } })),

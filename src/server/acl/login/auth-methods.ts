@@ -1,33 +1,23 @@
 /**
  * Handles `ACL.AuthMethod*`, `ACL.BindingRule*`, `ACL.Login` and `ACL.Logout`. A login exchanges a credential from an
- * external identity provider for an ACL token. Binding rules map the identity to services, nodes or roles.
+ * external identity provider for an ACL token.
  */
-import {
-  compileFilter,
-  compileHil,
-  encodeGoJson,
-  type Filter,
-  FilterError,
-  formatGoDuration,
-  HilError,
-} from '../../../codec/index.ts';
+import { encodeGoJson, FilterError, formatGoDuration } from '../../../codec/index.ts';
 import {
   type ACLAuthMethod,
   type ACLAuthMethodListStub,
   type ACLBindingRule,
-  type ACLLink,
-  type ACLNodeIdentity,
-  type ACLServiceIdentity,
   CallError,
   emptyToken,
 } from '../../../model/index.ts';
 import { isUuid } from '../../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../../endpoint-context.ts';
 import { type AclEndpoint, requireLogins } from '../endpoint-context.ts';
-import { isNodeIdentityName, isRoleName, isServiceIdentityName, requireName } from '../name-validation.ts';
+import { requireName } from '../name-validation.ts';
 import { permissionDenied, tokenNotFound } from '../resolver.ts';
 import { setToken, tokenTtlNsMax, tokenTtlNsMin } from '../tokens.ts';
-import type { Identity, Validator } from './auth-method-validator.ts';
+import type { Validator } from './auth-method-validator.ts';
+import { boundGrants, requireBindTarget, selectorOf } from './bindings.ts';
 import { jwtValidator } from './jwt.ts';
 import { kubernetesValidator } from './kubernetes.ts';
 
@@ -201,42 +191,8 @@ function validatedRule(endpoint: AclEndpoint, requested: ACLBindingRule): ACLBin
     if (!(error instanceof FilterError)) throw error;
     throw new CallError(`invalid Binding Rule: Selector is invalid: ${error.message}`, { cause: error });
   }
-  if (rule.BindType === '') throw new CallError('Invalid Binding Rule: no BindType is set');
-  if (rule.BindName === '') throw new CallError('Invalid Binding Rule: no BindName is set');
-  const valid = Object.hasOwn(bindNames, rule.BindType) ? bindNames[rule.BindType] : undefined;
-  if (valid === undefined) throw new CallError(`Invalid Binding Rule: unknown BindType "${rule.BindType}"`);
-  let example: string;
-  try {
-    // Like Consul, test the bind name with "fake" as the value of every variable.
-    example = boundName(rule, Object.fromEntries(validator.variables.map((name) => [name, 'fake'])));
-  } catch (error) {
-    if (!(error instanceof HilError)) throw error;
-    const unknown = /^unknown variable accessed: (.*)$/.exec(error.message)?.[1];
-    // Consul's message includes the line and column.
-    const place = unknown === undefined ? '' : `1:${rule.BindName.indexOf(unknown) + 1}: `;
-    throw new CallError(`Invalid Binding Rule: invalid BindName: ${place}${error.message}`, { cause: error });
-  }
-  if (!valid(example)) throw new CallError('Invalid Binding Rule: invalid BindName');
+  requireBindTarget(rule, validator);
   return rule;
-}
-
-const bindNames: Readonly<Record<string, (name: string) => boolean>> = {
-  service: isServiceIdentityName,
-  node: isNodeIdentityName,
-  role: isRoleName,
-};
-
-/**
- * Compiles a binding rule's selector. Returns undefined for an empty selector, which matches every identity.
- * @throws FilterError
- */
-function selectorOf(selector: string, { fields }: Validator): Filter | undefined {
-  return selector === '' ? undefined : compileFilter(selector, fields);
-}
-
-/** @throws HilError if the `${…}` template in the bind name is invalid or uses an unknown variable. */
-function boundName({ BindName }: ACLBindingRule, variables: Identity['variables']): string {
-  return compileHil(BindName)({ variables, functions: {} });
 }
 
 export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'ACL.Logout'> {
@@ -252,7 +208,7 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
       if (method === null) throw tokenNotFound();
       const validator = validatorOf(endpoint, method);
       const identity = await validator.validate(Auth.BearerToken, clock.wallMs());
-      const grants = bindings(endpoint, method, validator, identity);
+      const grants = boundGrants(endpoint, method, validator, identity);
       const meta = Auth.Meta === null || Object.keys(Auth.Meta).length === 0 ? '' : `: ${metaText(Auth.Meta)}`;
       return await setToken(endpoint, {
         create: true,
@@ -283,41 +239,4 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
 
 function metaText(meta: Readonly<Record<string, string>>): string {
   return encodeGoJson(new Map(Object.entries(meta)));
-}
-
-/**
- * Returns the service identities, node identities and roles that the binding rules grant to an identity.
- * @throws CallError if they grant nothing.
- */
-function bindings(
-  { store, datacenter }: AclEndpoint,
-  method: ACLAuthMethod,
-  validator: Validator,
-  identity: Identity,
-): {
-  readonly ServiceIdentities: readonly ACLServiceIdentity[] | null;
-  readonly NodeIdentities: readonly ACLNodeIdentity[] | null;
-  readonly Roles: readonly ACLLink[] | null;
-} {
-  const services: ACLServiceIdentity[] = [];
-  const nodes: ACLNodeIdentity[] = [];
-  const roles: ACLLink[] = [];
-  for (const rule of store.acl.bindingRules(method.Name).result) {
-    const selector = selectorOf(rule.Selector, validator);
-    if (selector !== undefined && !selector(identity.selectable)) continue;
-    const bound = boundName(rule, identity.variables);
-    const name = rule.BindType === 'role' ? bound : bound.toLowerCase();
-    if (bindNames[rule.BindType]?.(name) !== true) {
-      throw new CallError(`computed "${rule.BindType}" bind name for bind target is invalid: ${JSON.stringify(name)}`);
-    }
-    if (rule.BindType === 'service') services.push({ ServiceName: name, Datacenters: null });
-    else if (rule.BindType === 'node') nodes.push({ NodeName: name, Datacenter: datacenter });
-    else {
-      const role = store.acl.roleByName(name).result;
-      if (role !== null) roles.push({ ID: role.ID, Name: '' });
-    }
-  }
-  if (services.length + nodes.length + roles.length === 0) throw permissionDenied();
-  const orNull = <T>(list: readonly T[]): readonly T[] | null => (list.length === 0 ? null : list);
-  return { ServiceIdentities: orNull(services), NodeIdentities: orNull(nodes), Roles: orNull(roles) };
 }

@@ -15,7 +15,7 @@ import {
 } from '../../../model/index.ts';
 import { Authorizer, type DefaultPolicy } from './authorizer.ts';
 import { nodeIdentityRules, serviceIdentityRules } from './identity-rules.ts';
-import { parseStoredRules } from './rules.ts';
+import { parseStoredRules, type PolicyRules } from './rules.ts';
 import { templatedRules } from './templated-policies.ts';
 
 /** The maximum number of cached authorizers. The cache is cleared when it is full. */
@@ -95,14 +95,14 @@ export class AuthorizerCache {
       ...[...policies.values()].map(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax)),
       ...[...services.keys()].map(serviceIdentityRules),
       ...[...nodes.keys()].map(nodeIdentityRules),
-      ...[...templated.values()].flatMap((policy) => {
-        const found = templatedRules(policy);
-        if (found === undefined) this.#onUnknownTemplate(policy.TemplateName || policy.TemplateID);
-        return found ?? [];
-      }),
       ...(token.Rules === '' ? [] : [parseStoredRules(token.Rules, aclSyntax.legacy)]),
     ];
-    const authorizer = new Authorizer(rules, this.#defaultPolicy);
+    const templateRules = [...templated.values()].flatMap((policy) => {
+      const found = templatedRules(policy);
+      if (found === undefined) this.#onUnknownTemplate(policy.TemplateName || policy.TemplateID);
+      return found ?? [];
+    });
+    const authorizer = new Authorizer([...rules, ...keepingIntentions(templateRules, rules)], this.#defaultPolicy);
     if (this.#authorizers.size >= authorizersMax) this.#authorizers.clear();
     this.#authorizers.set(key, authorizer);
     return authorizer;
@@ -111,4 +111,21 @@ export class AuthorizerCache {
   #appliesLocally(datacenters: readonly string[] | null): boolean {
     return datacenters === null || datacenters.length === 0 || datacenters.includes(this.#datacenter);
   }
+}
+
+/**
+ * A template's rule for one service implies read-only access to its intentions, and would override a prefix rule that
+ * grants write access. That access is kept, so that a server that ignores the template grants no more than this one.
+ */
+function keepingIntentions(templates: readonly PolicyRules[], others: readonly PolicyRules[]): readonly PolicyRules[] {
+  if (templates.length === 0) return templates;
+  const withoutTemplates = new Authorizer(others, 'deny');
+  return templates.map(({ names, singles }) => ({
+    singles,
+    names: names.map((rule) =>
+      rule.resource === 'service' && rule.match === 'exact' && withoutTemplates.may('intention:write', rule.name)
+        ? { ...rule, intentions: 'write' }
+        : rule,
+    ),
+  }));
 }

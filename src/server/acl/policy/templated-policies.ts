@@ -110,10 +110,19 @@ export const policyTemplates: readonly PolicyTemplate[] = templates.map((templat
 }));
 
 /**
- * Builds the synthetic policy for a template.
- * @throws CallError if the template is unknown or the name is invalid.
+ * Validates the use of a template.
+ * @param variable the value of the `name` variable, or "" if there is none.
+ * @returns the ID of the template.
+ * @throws CallError if the template is unknown or the variable is invalid for it.
  */
-export function policyFromTemplate(templateName: string, variable: string): ACLPolicy {
+export function requireTemplate(templateName: string, variable: string): string {
+  const { id, needsName } = templateFor(templateName, variable);
+  if (!needsName && variable !== '') throw new CallError(`${templateName} takes no variables; omit the name`);
+  return id;
+}
+
+/** @throws CallError if the template is unknown or a required name is invalid. */
+function templateFor(templateName: string, variable: string): Template {
   const template = templates.find(({ name }) => name === templateName);
   if (template === undefined) throw new CallError(`Invalid templated policy Name: ${templateName}`);
   if (template.needsName && !isServiceIdentityName(variable)) {
@@ -121,6 +130,15 @@ export function policyFromTemplate(templateName: string, variable: string): ACLP
       `Invalid name ${JSON.stringify(variable)} for ${templateName}: a name is required and may contain only lowercase letters, digits, '-' and '_'`,
     );
   }
+  return template;
+}
+
+/**
+ * Builds the synthetic policy for a template.
+ * @throws CallError if the template is unknown or the name is invalid.
+ */
+export function policyFromTemplate(templateName: string, variable: string): ACLPolicy {
+  const template = templateFor(templateName, variable);
   const Rules = textOf(template.rules(template.needsName ? variable : ''));
   const hash = createHash('sha256').update(Rules).digest();
   const ID = hash.toString('hex').slice(0, syntheticIdDigits);

@@ -320,15 +320,6 @@ describe('ACL enforcement', () => {
     expect(rights.may('node:write', 'n')).toBe(false);
   });
 
-  test('templated policies from newer clients are rejected instead of ignored', async () => {
-    const single = await started();
-    const policy = { TemplateID: '', TemplateName: 'builtin/dns', TemplateVariables: null, Datacenters: null };
-    const ACLToken = { ...emptyToken, TemplatedPolicies: [policy] };
-    const refused =
-      'These servers do not support templated policies; give the token service or node identities, or a policy';
-    await expect(single.call('ACL.TokenSet', { Token: master, Create: true, ACLToken })).rejects.toThrow(refused);
-  });
-
   test('duplicate identities are merged and sorted by name', async () => {
     const single = await started();
     const service = (ServiceName: string, ...Datacenters: string[]): object => ({ ServiceName, Datacenters });
