@@ -9,17 +9,19 @@ import { LoginControl } from './components/login.tsx';
 import { openDialog } from './components/open-dialog.ts';
 import { ProblemBanner } from './components/problem-banner.tsx';
 import { useLive } from './data/live-query.ts';
-import { HostPage } from './pages/host.tsx';
+import { HostPage } from './pages/host/host-page.tsx';
+import { InstancePage } from './pages/instance/instance-page.tsx';
 import { KvPage } from './pages/kv/kv.tsx';
 import { ManualPage } from './pages/manual/manual.tsx';
-import { NodePage, NodesPage } from './pages/nodes.tsx';
+import { NodePage } from './pages/nodes/node-page.tsx';
+import { NodesPage } from './pages/nodes/nodes-page.tsx';
 import { OperatePage } from './pages/operations/operations.tsx';
 import { kinds } from './pages/records/record-kinds.tsx';
 import { RecordsPage } from './pages/records/records.tsx';
-import { ServicePage } from './pages/service.tsx';
-import { ServicesPage } from './pages/services.tsx';
+import { ServicePage } from './pages/services/service-page.tsx';
+import { ServicesPage } from './pages/services/services-page.tsx';
 import { SettingsPage } from './pages/settings.tsx';
-import { TimelinePage } from './pages/timeline.tsx';
+import { TimelinePage } from './pages/timeline/timeline-page.tsx';
 import { datacenter, manualUrl, navigate, pathSegments, rawKey, pageUrl } from './router.ts';
 import { settings } from './settings.ts';
 
@@ -49,8 +51,14 @@ function pageOf(self: string): Page {
   switch (section) {
     case 'services': {
       if (name === '') return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
-      const selected = what === 'instances' ? more.join('/') : '';
-      return { navIndex: 1, title: name, body: <ServicePage key={name} name={name} selected={selected} /> };
+      const [node = '', id = ''] = more;
+      if (what === 'instances' && id !== '')
+        return {
+          navIndex: 1,
+          title: id,
+          body: <InstancePage key={`${node}/${id}`} service={name} node={node} id={id} />,
+        };
+      return { navIndex: 1, title: name, body: <ServicePage key={name} name={name} /> };
     }
     case 'nodes': {
       if (name === '') return { navIndex: 2, title: 'Nodes', body: <NodesPage /> };

@@ -50,7 +50,9 @@ export function listenToKeys(actions: {
       return;
     }
     const lines = [...document.querySelectorAll<HTMLElement>('.split-table a.go, .plain a')];
-    const at = lines.indexOf(document.activeElement as HTMLElement);
+    // Inside a details panel, j and k continue from the row that the panel shows.
+    const current = target.closest('.panel') === null ? target : document.querySelector<HTMLElement>('.row.on a.go');
+    const at = lines.indexOf(current as HTMLElement);
     if (key === '/') {
       event.preventDefault();
       actions.open('find');

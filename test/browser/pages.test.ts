@@ -124,8 +124,9 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.goto(`${base}/ui/`);
     await page.getByText('300 services have no check.').waitFor();
     expect(await page.locator('.host .row').count()).toBeLessThan(100);
+    await page.mouse.move(10, 300);
     await page.mouse.wheel(0, 1e6);
-    await page.getByRole('link', { name: 'own-0', exact: true }).waitFor();
+    await page.getByRole('link', { name: 'own-299', exact: true }).waitFor();
     for (const ID of ids) await api('PUT', `/v1/agent/service/deregister/${ID}`);
   });
 
@@ -143,7 +144,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     const leftCell = page.locator('.host .row.open > .land');
     expect((await rightCell.boundingBox())!.height).toBe((await leftCell.boundingBox())!.height);
     await page.getByRole('link', { name: 'Timeline' }).click();
-    await page.getByText(/^In the last hour: .*services? registered/).waitFor();
+    await page.getByText(/services? (was|were) registered/).waitFor();
     await api('PUT', '/v1/agent/service/deregister/byhand');
   });
 
@@ -154,7 +155,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     });
     await logIn(master);
     await page.goto(`${base}/ui/dc1/nodes/reef`);
-    await page.getByText('gull has a warning.').waitFor();
+    await page.getByText('1 service has a warning.').waitFor();
     await page.getByText('This is an external node.').waitFor();
     await page.setViewportSize({ width: 360, height: 760 });
     await page.goto(`${base}/ui/dc1/nodes`);
@@ -173,7 +174,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       });
     await register('passing');
     await page.goto(`${base}/ui/dc1/services/tide`);
-    await page.getByText('1 instance is available').waitFor();
+    await page.getByText('1 of 1 instance is healthy.').waitFor();
     expect(await page.locator('.is').textContent()).toBe('passing');
     await register('critical');
     await page

@@ -54,7 +54,7 @@ export async function openPage(
   });
   page.on('request', (request) => {
     const { protocol, hostname } = new URL(request.url());
-    const isLocal = hostname === '127.0.0.1' || protocol === 'data:' || protocol === 'blob:';
+    const isLocal = /^127(?:\.\d+){3}$/.test(hostname) || protocol === 'data:' || protocol === 'blob:';
     if (!isLocal) pageErrors.push(`requested ${request.url()}`);
   });
   return { page, pageErrors };

@@ -84,14 +84,15 @@ export class Stack {
     return (text === '' ? undefined : JSON.parse(text)) as T;
   }
 
-  async #listen(container: string, address: string, port: number): Promise<number> {
+  /** Starts the health endpoint of a container and returns its port binding. */
+  async #listen(container: string, address: string, port: number): Promise<string> {
     const server = createServer((_, response) => {
       const [status, body] = this.#health.get(container)!;
       response.writeHead(status).end(body);
     });
     this.#servers.push(server);
     await once(server.listen(this.#hasOwnNetwork ? port : 0, address), 'listening');
-    return (server.address() as AddressInfo).port;
+    return `${this.#hasOwnNetwork ? '0.0.0.0' : address}:${(server.address() as AddressInfo).port}`;
   }
 
   async #startAgents(addresses: readonly string[]): Promise<void> {
@@ -115,10 +116,10 @@ export class Stack {
         acl: { enabled: true, default_policy: 'deny', tokens: { master: stackToken, agent: stackToken } },
         registrator: {
           enabled: true,
-          ip: address,
           hostname: name,
           loopback: !this.#hasOwnNetwork,
           default_check: 'tcp',
+
           tags_from_labels: ['traefik.'],
           tokens: { containers: stackToken },
         },

@@ -2,7 +2,7 @@
  * Tracks when each service instance entered its current state. The catalog has no timestamps, so the time is known only
  * for changes that this tab observed.
  */
-import type { State } from '../../views/index.ts';
+import type { State } from '../../../views/index.ts';
 
 interface Observation {
   readonly state: State;

@@ -4,10 +4,10 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { bySeverity } from '../../views/index.ts';
-import { shapeOf, stateClasses } from '../components/status-icon.tsx';
-import type { ServiceRow } from '../data/service-row.ts';
-import { navigate, pageUrl } from '../router.ts';
+import { bySeverity } from '../../../views/index.ts';
+import { shapeOf, stateClasses } from '../../components/status-icon.tsx';
+import type { ServiceRow } from './service-row.ts';
+import { navigate, pageUrl } from '../../router.ts';
 
 const height = 164;
 /** The y coordinate of the baseline, above the axis letters, in px. */

@@ -3,9 +3,10 @@
  * resulting row.
  */
 import type { JSX } from 'preact';
-import { CopyButton } from '../components/copy-button.tsx';
-import { SplitTable, Row } from '../components/split-table.tsx';
-import { DividerIcon } from '../components/status-icon.tsx';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { SplitTable, Row } from '../../components/split-table.tsx';
+import { DividerIcon } from '../../components/status-icon.tsx';
+import { hostColumns } from './host-table.tsx';
 
 const compose = `services:
   hello:
@@ -19,17 +20,7 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
   return (
     <div class="list">
       {title}
-      <SplitTable
-        kind="host"
-        label="Containers and their services"
-        head={[
-          { place: 'land', children: 'Container' },
-          { place: 'port', children: 'Port' },
-          { place: 'name', children: 'Service' },
-          { place: 'addr', children: 'Address' },
-          { place: 'health', children: 'Health' },
-        ]}
-      >
+      <SplitTable kind="host" label="Containers and their services" head={hostColumns}>
         <Row
           cells={[
             { place: 'land' },
@@ -75,7 +66,7 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
                 place: 'name',
                 children: (
                   <>
-                    <DividerIcon state="passing" />
+                    <DividerIcon state="unchecked" />
                     <b>nginx</b>
                     <small>derived from the image name</small>
                   </>
@@ -94,8 +85,8 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
                 place: 'health',
                 children: (
                   <>
-                    <span class="is">passing</span>
-                    <small>no health check</small>
+                    <span class="is">no check</span>
+                    <small>always discoverable</small>
                   </>
                 ),
               },

@@ -3,55 +3,74 @@
  * that changes it.
  */
 import type { JSX } from 'preact';
-import type { TimelineEvent } from '../../model/index.ts';
-import type { Decision } from '../../registrator/index.ts';
+import type { TimelineEvent } from '../../../model/index.ts';
+import type { Decision } from '../../../registrator/index.ts';
 import {
   composeUpCommand,
   asSentence,
   capitalize,
   describeEvent,
+  formatDuration,
   type HostRow,
   hostPort,
   precedingEvents,
   snippetOf,
   isHealthy,
-} from '../../views/index.ts';
-import { CopyButton } from '../components/copy-button.tsx';
-import { age, clock } from '../components/live-time.ts';
-import { StatusIcon, StatusText } from '../components/status-icon.tsx';
-import { pageUrl } from '../router.ts';
-import { settings } from '../settings.ts';
-import { QueryExamples } from './query-examples.tsx';
+} from '../../../views/index.ts';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { age, clock } from '../../components/live-time.ts';
+import { StatusIcon } from '../../components/status-icon.tsx';
+import { pageUrl } from '../../router.ts';
+import { CheckList } from '../catalog/check-list.tsx';
+import { HealthLabel } from '../catalog/health-cell.tsx';
+import { isDiscoverable } from '../catalog/instance-health.ts';
+import { instanceUrl } from '../catalog/instance.ts';
+import { QueryExamples } from '../catalog/query-examples.tsx';
+import { flapWindowMs, type HostItem, serviceIdOf, serviceNameOf, tagsOf } from './host-items.ts';
 
 export function ContainerDetails(props: {
-  readonly line: HostRow;
+  readonly line: HostItem;
   readonly node: string;
   readonly events: readonly TimelineEvent[];
 }): JSX.Element {
   const { line, node, events } = props;
   const back = <Back node={node} />;
   if (line.skipped !== undefined) return <NotRegistered line={line} back={back} />;
-  const name = line.service?.name ?? line.own!.Service;
+  const name = serviceNameOf(line);
   return (
     <>
       <div>
         {back}
         <h2 class="sea-name">{name}</h2>
         <p>
-          <StatusIcon state={line.state} /> <StatusText state={line.state} />{' '}
-          {line.since !== undefined && line.state !== 'unchecked' && (
+          <StatusIcon state={line.state} /> <HealthLabel {...line.health} />{' '}
+          {line.since !== undefined && line.state !== 'unchecked' && line.state !== 'stopping' && (
             <span class="muted">
               since {clock(line.since)} ({age(line.since)})
             </span>
           )}
         </p>
+        {line.container !== undefined && (
+          <p class="muted">
+            Container {line.container.name}, image {line.container.image}
+          </p>
+        )}
+        {line.flaps > 0 && (
+          <p>
+            <b class="warn">Flapping:</b> the status changed {line.flaps} times in the last{' '}
+            {formatDuration(flapWindowMs)}.
+          </p>
+        )}
       </div>
-      {line.checks.map((check) => (
-        <section key={check.CheckID}>
-          <h3>{line.checks.length === 1 ? 'Health check output' : `Output of ${check.Name}`}</h3>
-          <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>{check.Output.trim() || '(no output)'}</pre>
+      <div class="bar">
+        <a href={instanceUrl(name, node, serviceIdOf(line))}>Instance details and maintenance</a>
+      </div>
+      {line.checks.length > 0 && (
+        <section>
+          <h3>Health checks</h3>
+          <CheckList checks={line.checks} />
         </section>
-      ))}
+      )}
       {line.checks.length === 0 && (
         <section>
           <h3>No health check</h3>
@@ -76,7 +95,7 @@ export function ContainerDetails(props: {
         <QueryExamples name={name} />
         <p class="muted">
           <a href={pageUrl('services', name)}>All instances of {name}</a>
-          {line.state === 'critical' && '. This instance is excluded from DNS responses while it is critical.'}
+          {!isDiscoverable(line.state) && '. This instance is currently excluded from DNS responses.'}
         </p>
       </section>
       {line.service !== undefined && (
@@ -130,7 +149,11 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
     <details>
       <summary>
         <span class="k">{what.replace(/^check .*/, 'check')}</span>
-        <span class="v">{value || 'none'}</span>
+        {what === 'tags' && value !== '' ? (
+          <span class="v one-per-line">{tagsOf(line).join('\n')}</span>
+        ) : (
+          <span class="v">{value || 'none'}</span>
+        )}
         <span class="c" />
         <span class="b">{because}</span>
       </summary>
@@ -147,7 +170,8 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
   );
 }
 
-function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: JSX.Element }): JSX.Element {
+function NotRegistered(props: { readonly line: HostRow; readonly back: JSX.Element }): JSX.Element {
+  const { line, back } = props;
   const container = line.container!;
   const { reason, hint, set } = line.skipped!;
   const apply = composeUpCommand(container);
@@ -161,6 +185,7 @@ function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: 
           {line.since !== undefined && <span class="muted">(started at {clock(line.since)})</span>}
         </p>
       </div>
+
       <section>
         <h3>Reason</h3>
         <p>
@@ -220,7 +245,7 @@ function PrecedingEvents(props: {
   readonly node: string;
 }): JSX.Element | null {
   const { line, events, node } = props;
-  const before = isHealthy(line.state) ? [] : precedingEvents(line.service?.id ?? line.own?.ID ?? '', events);
+  const before = isHealthy(line.state) ? [] : precedingEvents(serviceIdOf(line), events);
   if (before.length === 0) return null;
   return (
     <section>
@@ -231,9 +256,7 @@ function PrecedingEvents(props: {
         </p>
       ))}
       <p>
-        <a href={`${settings.contentPath}${settings.datacenter}/nodes/${encodeURIComponent(node)}/timeline`}>
-          Timeline
-        </a>
+        <a href={pageUrl('nodes', node, 'timeline')}>Timeline</a>
       </p>
     </section>
   );

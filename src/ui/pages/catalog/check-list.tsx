@@ -1,0 +1,37 @@
+/** Lists checks with their status, notes and complete output, the worst first. */
+import type { JSX } from 'preact';
+import type { HealthCheck } from '../../../model/index.ts';
+import { stateOf } from '../../../views/index.ts';
+import { StatusIcon } from '../../components/status-icon.tsx';
+import { HealthLabel } from './health-cell.tsx';
+import { sortChecks } from './instance-health.ts';
+import { maintenanceOf } from './maintenance.ts';
+
+export function CheckList({ checks }: { readonly checks: readonly HealthCheck[] }): JSX.Element {
+  return (
+    <ul class="checks">
+      {sortChecks(checks).map((check) => (
+        <Check key={check.CheckID} check={check} />
+      ))}
+    </ul>
+  );
+}
+
+function Check({ check }: { readonly check: HealthCheck }): JSX.Element {
+  const { Name, Type, Status, ServiceID, Notes, Output } = check;
+  const maintenance = maintenanceOf(check);
+  const state = maintenance === undefined ? stateOf(Status) : 'stopping';
+  const facts = [ServiceID === '' ? 'node check' : '', maintenance === undefined ? Type : ''].filter(Boolean);
+  const text = maintenance === undefined ? Output.trim() || '(no output)' : maintenance.reason || '(no reason given)';
+  return (
+    <li>
+      <p>
+        <StatusIcon state={state} /> <b>{maintenance?.kind === 'drain' ? 'Drain' : Name}</b>{' '}
+        <HealthLabel state={state} label={maintenance === undefined ? Status : 'active'} />{' '}
+        {facts.length > 0 && <span class="muted">({facts.join(', ')})</span>}
+      </p>
+      {maintenance === undefined && Notes !== '' && <p class="muted">{Notes}</p>}
+      <pre class={state === 'critical' ? 'quote' : 'quote calm'}>{text}</pre>
+    </li>
+  );
+}

@@ -1,0 +1,30 @@
+/** Builds the summary below a page's heading from counted clauses. */
+import type { JSX } from 'preact';
+
+export interface Clause {
+  /** The clause is omitted if this is 0. */
+  readonly number: number;
+  /** The sentence after the number, for one item and for several. */
+  readonly one: string;
+  readonly many: string;
+  /** The class that highlights a problem. */
+  readonly tone?: 'crit' | 'warn';
+}
+
+export function Clauses({ clauses }: { readonly clauses: readonly Clause[] }): JSX.Element {
+  return (
+    <>
+      {clauses.map(({ number, one, many, tone }) => {
+        if (number === 0) return null;
+        const text = `${number.toLocaleString('en')} ${number === 1 ? one : many}. `;
+        return tone === undefined ? (
+          text
+        ) : (
+          <b key={one} class={tone}>
+            {text}
+          </b>
+        );
+      })}
+    </>
+  );
+}

@@ -1,0 +1,36 @@
+/** Shows the health of an instance in a table row or a heading. */
+import type { JSX } from 'preact';
+import { isHealthy } from '../../../views/index.ts';
+import { stateClasses } from '../../components/status-icon.tsx';
+import type { DisplayedHealth } from './instance-health.ts';
+
+export function HealthLabel({ state, label }: Omit<DisplayedHealth, 'line'>): JSX.Element {
+  return isHealthy(state) ? <>{label}</> : <b class={stateClasses[state]}>{label}</b>;
+}
+
+/** @param props.detail A short text after the label, such as the time since the last change. */
+export function HealthCell(props: {
+  readonly health: DisplayedHealth;
+  readonly detail?: string;
+  readonly isFlapping?: boolean;
+}): JSX.Element {
+  const { health, detail = '', isFlapping = false } = props;
+  return (
+    <>
+      <span class="is">
+        <HealthLabel {...health} />
+        {detail !== '' && <span class="muted"> {detail}</span>}
+        {isFlapping && (
+          <>
+            {' '}
+            <span class="badge warn">flapping</span>
+          </>
+        )}
+      </span>
+      {health.line !== '' && <small class={isHealthy(health.state) ? 'calm' : ''}>{health.line}</small>}
+    </>
+  );
+}
+
+/** The health of a row whose subject no longer exists. */
+export const removedHealth: DisplayedHealth = { state: 'none', label: 'removed', line: '' };

@@ -1,0 +1,40 @@
+/** Keeps the rows of a list in place while the pointer or the focus is inside its container. */
+import type { RefObject } from 'preact';
+import { useMemo, useRef, useState } from 'preact/hooks';
+import { query } from '../../router.ts';
+import { type HeldRow, holdOrder } from './held-order.ts';
+
+interface HeldRows<T> {
+  readonly rows: readonly HeldRow<T>[];
+  /** The attributes of the container. */
+  readonly area: {
+    readonly ref: RefObject<HTMLDivElement | null>;
+    readonly onPointerLeave: () => void;
+    readonly onFocusOut: (event: FocusEvent) => void;
+  };
+}
+
+/**
+ * A change of the page's filter always rebuilds the list.
+ * @param unfiltered All items, including those that the filter hides.
+ */
+export function useHeldRows<T>(items: readonly T[], keyOf: (item: T) => string, unfiltered = items): HeldRows<T> {
+  const ref = useRef<HTMLDivElement>(null);
+  const shown = useRef<{ readonly filter: string; readonly rows: readonly HeldRow<T>[] }>(undefined);
+  const [departures, setDepartures] = useState(0);
+  const filter = query.value.toString();
+  const rows = useMemo(() => {
+    const rowOf = (item: T): HeldRow<T> => ({ key: keyOf(item), item, isRemoved: false });
+    const current = items.map(rowOf);
+    const before = shown.current;
+    const isHeld = before?.filter === filter && ref.current?.matches(':hover, :focus-within') === true;
+    shown.current = { filter, rows: isHeld ? holdOrder(before.rows, current, unfiltered.map(rowOf)) : current };
+    return shown.current.rows;
+  }, [items, unfiltered, filter, departures]);
+  // The update is deferred, because the browser has not yet moved the focus or the hover state during these events.
+  const update = (): void => void setTimeout(() => setDepartures((number) => number + 1));
+  const onFocusOut = ({ relatedTarget }: FocusEvent): void => {
+    if (!(relatedTarget instanceof Node && ref.current?.contains(relatedTarget) === true)) update();
+  };
+  return { rows, area: { ref, onPointerLeave: update, onFocusOut } };
+}

@@ -1,0 +1,55 @@
+/** Derives the displayed health of an instance from its checks. */
+import type { HealthCheck } from '../../../model/index.ts';
+import { bySeverity, type State, stateName, stateOf, summarizeOutput } from '../../../views/index.ts';
+import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance.ts';
+
+export interface DisplayedHealth {
+  /** `stopping` stands for a drain or maintenance mode, which is intended and therefore not shown as a failure. */
+  readonly state: State;
+  readonly label: string;
+  /** The cause in one line, or "". */
+  readonly line: string;
+}
+
+/** The ID of the service that the leader registers for each server. */
+export const serverServiceId = 'consul';
+
+/** Returns whether this is the check that the servers maintain for each agent. */
+export const isAgentCheck = ({ CheckID }: HealthCheck): boolean => CheckID === 'serfHealth';
+
+/** A new check is critical and has no output until its first result. */
+export const hasNoResult = (status: string | undefined, output: string | undefined): boolean =>
+  status === 'critical' && output === '';
+
+export const isNodeDown = (checks: readonly HealthCheck[]): boolean =>
+  checks.some((check) => isAgentCheck(check) && check.Status === 'critical');
+
+/** Sorts by severity, with the checks of the service before those of its node. */
+export function sortChecks(checks: readonly HealthCheck[]): readonly HealthCheck[] {
+  const isNodeCheck = ({ ServiceID }: HealthCheck): number => Number(ServiceID === '');
+  return [...checks].sort(
+    (a, b) => bySeverity(stateOf(a.Status), stateOf(b.Status)) || isNodeCheck(a) - isNodeCheck(b),
+  );
+}
+
+/** @param checks The checks of the instance and of its node. */
+export function healthOf(checks: readonly HealthCheck[], serviceId = ''): DisplayedHealth {
+  // The results of the other checks are outdated while the agent is down.
+  if (isNodeDown(checks)) return { state: 'critical', label: 'node down', line: 'The agent does not respond' };
+  const maintenance = serviceMaintenanceIn(checks) ?? nodeMaintenanceIn(checks);
+  if (maintenance !== undefined) {
+    const label = { drain: 'drained', service: 'maintenance', node: 'node maintenance' }[maintenance.kind];
+    return { state: 'stopping', label, line: maintenance.reason };
+  }
+  const [worst] = sortChecks(checks);
+  // Passing checks of the node do not test a service, except for the service that stands for the server itself.
+  const isUnchecked = worst?.ServiceID === '' && stateOf(worst.Status) === 'passing' && serviceId !== serverServiceId;
+  if (worst === undefined || isUnchecked) {
+    return { state: 'unchecked', label: stateName('unchecked'), line: '' };
+  }
+  const state = stateOf(worst.Status);
+  return { state, label: stateName(state), line: summarizeOutput(worst) };
+}
+
+/** Returns whether DNS responses and `?passing` queries can include an instance in this state. */
+export const isDiscoverable = (state: State): boolean => state !== 'critical' && state !== 'stopping';

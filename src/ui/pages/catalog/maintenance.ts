@@ -1,0 +1,35 @@
+/** Reads and writes the notes of maintenance checks. A drain is a maintenance mode whose notes have a fixed format. */
+import type { HealthCheck } from '../../../model/index.ts';
+
+/** The format of `src/registrator/drain.ts`, which ends a drain when the container restarts. */
+const drainPrefix = 'Drained with "portolan drain" at ';
+/** The agent stores this text if no reason is given. */
+const defaultNotes = /^Maintenance mode is enabled for this \w+, but no reason was provided/;
+
+export interface Maintenance {
+  readonly kind: 'drain' | 'service' | 'node';
+  /** The operator's reason, or "". */
+  readonly reason: string;
+}
+
+export function drainNotes(atMs: number, reason: string): string {
+  return `${drainPrefix}${new Date(atMs).toISOString()}${reason === '' ? '' : `: ${reason}`}`;
+}
+
+/** Returns undefined for an ordinary check. */
+export function maintenanceOf({ CheckID, Notes }: Pick<HealthCheck, 'CheckID' | 'Notes'>): Maintenance | undefined {
+  const reason = defaultNotes.test(Notes) ? '' : Notes;
+  if (CheckID === '_node_maintenance') return { kind: 'node', reason };
+  if (!CheckID.startsWith('_service_maintenance:')) return undefined;
+  if (!Notes.startsWith(drainPrefix)) return { kind: 'service', reason };
+  return { kind: 'drain', reason: Notes.split(': ').slice(1).join(': ') };
+}
+
+/** Returns the drain or maintenance mode of the service itself, and ignores that of its node. */
+export function serviceMaintenanceIn(checks: readonly HealthCheck[]): Maintenance | undefined {
+  return checks.map(maintenanceOf).find((each) => each !== undefined && each.kind !== 'node');
+}
+
+export function nodeMaintenanceIn(checks: readonly HealthCheck[]): Maintenance | undefined {
+  return checks.map(maintenanceOf).find((each) => each?.kind === 'node');
+}

@@ -1,0 +1,37 @@
+/** Example shell commands that query a service. They use the host and port from which the page was loaded. */
+import type { JSX } from 'preact';
+import type { CheckServiceNode } from '../../../model/index.ts';
+import { type QueryTarget, curlCommand, digCommand } from '../../../views/index.ts';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { datacenter } from '../../router.ts';
+import { settings } from '../../settings.ts';
+import { serviceUrl } from './service-url.ts';
+
+function queryTarget(): QueryTarget {
+  const { domain, dnsPort } = settings;
+  const target = { host: location.hostname, dnsPort, domain, http: location.origin.replace('http://', '') };
+  return datacenter.value === settings.datacenter ? target : { ...target, datacenter: datacenter.value };
+}
+
+/** @param props.instances All instances of the service. With them, the examples include its URL. */
+export function QueryExamples(props: {
+  readonly name: string;
+  readonly instances?: readonly CheckServiceNode[];
+}): JSX.Element {
+  const { name, instances = [] } = props;
+  const target = queryTarget();
+  const dig = digCommand(name, target);
+  const host = [name, 'service', target.datacenter, target.domain].filter(Boolean).join('.');
+  // The URL contains the DNS name, so it is valid only if the name can be queried.
+  const url = dig === undefined ? undefined : serviceUrl(host, instances);
+  const lines = [dig, curlCommand(name, target), url].filter((line) => line !== undefined);
+  return (
+    <ul class="lines">
+      {lines.map((line) => (
+        <li key={line}>
+          <CopyButton text={line} />
+        </li>
+      ))}
+    </ul>
+  );
+}

@@ -1,0 +1,45 @@
+/** Suggests the URL of a service. The catalog has no protocol field, so the scheme is used only if there is evidence. */
+import type { CheckServiceNode } from '../../../model/index.ts';
+
+const schemesByPort: ReadonlyMap<number, string> = new Map([
+  [80, 'http'],
+  [443, 'https'],
+  [1883, 'mqtt'],
+  [3306, 'mysql'],
+  [4222, 'nats'],
+  [5432, 'postgresql'],
+  [5672, 'amqp'],
+  [6379, 'redis'],
+  [8080, 'http'],
+  [8443, 'https'],
+  [27_017, 'mongodb'],
+]);
+
+type Instance = Pick<CheckServiceNode, 'Service' | 'Checks'>;
+
+function schemeOf({ Service, Checks }: Instance): string | undefined {
+  const tags = Service.Tags ?? [];
+  const containerPort = Service.Meta?.['portolan-port'] ?? '';
+  if (containerPort.includes('/udp') || tags.includes('udp')) return undefined;
+  for (const { Output } of Checks) {
+    // An HTTP check of another port, such as an admin port, says nothing about the service's port.
+    const [, scheme, port] = /^HTTP \w+ (https?):\/\/[^\s/]+:(\d+)/.exec(Output) ?? [];
+    if (Number(port) === Service.Port) return scheme;
+  }
+  if (tags.some((tag) => /^traefik\.http\..*\.scheme=https$/.test(tag))) return 'https';
+  if (tags.some((tag) => tag.startsWith('traefik.http.'))) return 'http';
+  const tagged = ['https', 'http'].find((scheme) => tags.includes(scheme));
+  return tagged ?? schemesByPort.get(Number.parseInt(containerPort, 10) || Service.Port);
+}
+
+/**
+ * Returns a URL, or `host:port` if the protocol is unknown. Returns undefined if the instances have no common port.
+ * @param host The service's DNS name.
+ */
+export function serviceUrl(host: string, instances: readonly Instance[]): string | undefined {
+  const port = instances[0]?.Service.Port ?? 0;
+  if (port === 0 || instances.some(({ Service }) => Service.Port !== port)) return undefined;
+  const scheme = instances.map(schemeOf).find((each) => each !== undefined);
+  if (scheme === undefined) return `${host}:${port}`;
+  return `${scheme}://${host}:${port}${scheme.startsWith('http') ? '/' : ''}`;
+}

@@ -1,0 +1,75 @@
+/** Adds groups, maintenance states and flapping to the rows of the host page, and gives them a stable order. */
+import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
+import type { ContainerExplanation } from '../../../registrator/index.ts';
+import { type HostRow, stateName } from '../../../views/index.ts';
+import { type DisplayedHealth, hasNoResult, healthOf } from '../catalog/instance-health.ts';
+
+/** A check is flapping if its status has changed this many times within the window. One outage causes two changes. */
+export const flapChangesMin = 4;
+export const flapWindowMs = 10 * 60_000;
+
+export interface Group {
+  readonly kind: 'Compose project' | 'ECS task';
+  readonly name: string;
+}
+
+export interface HostItem extends HostRow {
+  readonly group: Group | undefined;
+  readonly health: DisplayedHealth;
+  /** The number of recent status changes if a check is flapping, and otherwise 0. */
+  readonly flaps: number;
+}
+
+/** The length of a task ID as the ECS console abbreviates it. */
+const taskIdLength = 8;
+const byName = new Intl.Collator('en', { numeric: true }).compare;
+
+export const serviceIdOf = ({ service, own }: HostRow): string => service?.id ?? own?.ID ?? '';
+export const serviceNameOf = ({ service, own }: HostRow): string => service?.name ?? own?.Service ?? '';
+export const tagsOf = ({ service, own }: HostRow): readonly string[] => service?.tags ?? own?.Tags ?? [];
+export const groupKey = (group: Group | undefined): string =>
+  group === undefined ? '' : `${group.name} ${group.kind}`;
+
+function groupOf(container: ContainerExplanation | undefined): Group | undefined {
+  const { ecs, compose } = container ?? {};
+  if (ecs !== undefined) return { kind: 'ECS task', name: `${ecs.family} ${ecs.task.slice(0, taskIdLength)}`.trim() };
+  return compose && { kind: 'Compose project', name: compose.project };
+}
+
+/** Returns the number of recent status changes of each service that has a flapping check. */
+export function flappingServices(events: readonly TimelineEvent[], nowMs: number): ReadonlyMap<string, number> {
+  const changes = new Map<string, number>();
+  const flapping = new Map<string, number>();
+  for (const { kind, at, serviceId, check, previousOutput, from } of events) {
+    if (kind !== 'turned' || at <= nowMs - flapWindowMs || hasNoResult(from, previousOutput)) continue;
+    const key = JSON.stringify([serviceId, check]);
+    const number = (changes.get(key) ?? 0) + 1;
+    changes.set(key, number);
+    if (number >= flapChangesMin) flapping.set(serviceId, Math.max(number, flapping.get(serviceId) ?? 0));
+  }
+  return flapping;
+}
+
+/** Sorts by group and name, never by health, so that a change of health moves no row. Ungrouped rows come last. */
+export function hostItems(
+  rows: readonly HostRow[],
+  nodeChecks: readonly HealthCheck[],
+  flapping: ReadonlyMap<string, number>,
+): readonly HostItem[] {
+  const nameOf = (row: HostRow): string => row.container?.name ?? serviceIdOf(row);
+  return rows
+    .map((row): HostItem => {
+      const isRegistered = row.skipped === undefined;
+      const health: DisplayedHealth = isRegistered
+        ? healthOf([...row.checks, ...nodeChecks])
+        : { state: 'none', label: stateName('none'), line: '' };
+      const flaps = isRegistered ? (flapping.get(serviceIdOf(row)) ?? 0) : 0;
+      return { ...row, state: health.state, health, flaps, group: groupOf(row.container) };
+    })
+    .sort(
+      (a, b) =>
+        Number(a.group === undefined) - Number(b.group === undefined) ||
+        byName(groupKey(a.group), groupKey(b.group)) ||
+        byName(nameOf(a), nameOf(b)),
+    );
+}

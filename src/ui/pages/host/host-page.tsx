@@ -1,0 +1,144 @@
+/** The page for the agent's own host, with its containers, their services and the reasons for each registration. */
+import { computed } from '@preact/signals';
+import type { JSX } from 'preact';
+import { useEffect, useMemo, useRef } from 'preact/hooks';
+import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
+import type { HealthCheck, NodeService, TimelineEvent } from '../../../model/index.ts';
+import { bySeverity, hostView, type HostView } from '../../../views/index.ts';
+import { now } from '../../components/live-time.ts';
+import { Loaded } from '../../components/loaded.tsx';
+import { type Live, useLive } from '../../data/live-query.ts';
+import {
+  FilterBar,
+  filterText,
+  inSelectedState,
+  matchesTerms,
+  selectedState,
+  type StateFilters,
+  termsOf,
+} from '../catalog/filter-bar.tsx';
+import { useHeldRows } from '../catalog/held-rows.ts';
+import { ContainerDetails, MissingContainer } from './container-details.tsx';
+import { EmptyHost } from './empty-host.tsx';
+import { flappingServices, groupKey, type HostItem, hostItems, serviceNameOf, tagsOf } from './host-items.ts';
+import { HostTable } from './host-table.tsx';
+import { HostTitle } from './host-title.tsx';
+
+/** The interval at which flapping labels expire without a new event, in ms. */
+const flapRecheckMs = 30_000;
+const flapClock = computed(() => now.value - (now.value % flapRecheckMs));
+
+const states: StateFilters<HostItem> = {
+  problems: ({ state, flaps }) => state === 'critical' || state === 'warning' || state === 'none' || flaps > 0,
+  maintenance: ({ state }) => state === 'stopping',
+};
+
+interface Host {
+  readonly registrator: RegistratorView;
+  readonly view: HostView;
+  readonly items: readonly HostItem[];
+  readonly events: readonly TimelineEvent[];
+}
+
+export function HostPage({ node, selected }: { readonly node: string; readonly selected: string }): JSX.Element {
+  return (
+    <Loaded
+      live={useHost()}
+      title="This host"
+      what="view this host's containers"
+      needs={[{ resource: 'agent' }, { resource: 'service' }]}
+    >
+      {(host) => <Containers node={node} selected={selected} host={host} />}
+    </Loaded>
+  );
+}
+
+/** Combines the agent's responses. There is no data until all have arrived, so that the first rows are final. */
+function useHost(): Live<Host> {
+  const registrator = useLive<RegistratorView>('/v1/agent/registrator');
+  const timeline = useLive<TimelineView>('/v1/agent/timeline');
+  const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
+  const services = useLive<Readonly<Record<string, NodeService>>>('/v1/agent/services');
+  const nodeAddress = useLive<AgentSelf>('/v1/agent/self').data?.Member.Addr ?? '';
+  // The checks and services endpoints do not support blocking queries, so they are refreshed after each event.
+  useEffect(() => {
+    checks.refresh();
+    services.refresh();
+  }, [timeline.data]);
+  const nowMs = flapClock.value;
+  const data = useMemo(() => {
+    if (!registrator.data || !timeline.data || !checks.data || !services.data) return undefined;
+    const { events } = timeline.data;
+    const allChecks = Object.values(checks.data);
+    const { engines } = registrator.data;
+    const containers = engines.flatMap((engine) => engine.containers);
+    // The services of a removed container can still be in the older response, and must not get a row of their own.
+    const listedEngines = new Set<string | undefined>(
+      engines.flatMap(({ status, error }) => (error === undefined ? status.engineId : [])),
+    );
+    const others = Object.values(services.data).filter(({ Meta }) => !listedEngines.has(Meta?.['portolan-engine']));
+    const view = hostView({
+      containers,
+      services: others,
+      checks: allChecks,
+      events,
+      nodeAddress,
+    });
+    const nodeChecks = allChecks.filter(({ ServiceID }) => ServiceID === '');
+    const items = hostItems(view.rows, nodeChecks, flappingServices(events, nowMs));
+    return { registrator: registrator.data, view, items, events };
+  }, [registrator.data, timeline.data, checks.data, services.data, nodeAddress, nowMs]);
+  const all = [registrator, timeline, checks, services];
+  const error = all.find((each) => each.error !== undefined)?.error;
+  const stale = all.find((each) => each.stale !== undefined)?.stale;
+  return { data, stale, isFiltered: services.isFiltered, ...(error && { error }) };
+}
+
+function Containers(props: { readonly node: string; readonly selected: string; readonly host: Host }): JSX.Element {
+  const { node, selected, host } = props;
+  const { registrator, view, items, events } = host;
+  const filter = filterText();
+  const found = useMemo(() => {
+    const terms = termsOf(filter);
+    return items.filter((item) => matchesTerms(terms, searchTextsOf(item)));
+  }, [items, filter]);
+  const shown = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
+  const { rows, area } = useHeldRows(shown, ({ key }) => key, items);
+  // Without a selection in the URL, the panel shows the row that was worst when the page loaded, and stays there.
+  const initialKey = useRef<string>(undefined);
+  initialKey.current ??= [...items].sort((a, b) => bySeverity(a.state, b.state))[0]?.key;
+  const key = selected || (initialKey.current ?? '');
+  // If the selected port is gone, the container's first row replaces it.
+  const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
+  const title = <HostTitle node={node} registrator={registrator} view={{ ...view, rows: items }} items={items} />;
+  if (items.length === 0 && selected === '') {
+    const { ipv4, ipv6 } = registrator.hostAddress;
+    return <EmptyHost title={title} address={ipv4 ?? ipv6 ?? 'ADDRESS'} />;
+  }
+  return (
+    <div class={selected === '' ? 'split' : 'split detail'} {...area}>
+      <div class="list">
+        {title}
+        <FilterBar
+          label="Filter containers"
+          placeholder="Filter by name, image, project or tag"
+          items={found}
+          states={states}
+        />
+        <HostTable node={node} rows={rows} selectedKey={item?.key ?? key} view={view} />
+      </div>
+      <aside id="details" class="panel follows" aria-label="Details" tabIndex={-1}>
+        {item === undefined ? (
+          <MissingContainer name={key} node={node} reason={view.excluded.find(({ name }) => name === key)?.reason} />
+        ) : (
+          <ContainerDetails line={item} node={node} events={events} />
+        )}
+      </aside>
+    </div>
+  );
+}
+
+function searchTextsOf(item: HostItem): readonly string[] {
+  const { container, group, port } = item;
+  return [container?.name ?? '', container?.image ?? '', serviceNameOf(item), groupKey(group), port, ...tagsOf(item)];
+}

@@ -1,0 +1,69 @@
+/** The heading of the host page, with a summary of its health and the state of the Docker connection. */
+import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
+import type { RegistratorView } from '../../../http/index.ts';
+import { count, countStates, type HostView, summarizeHost } from '../../../views/index.ts';
+import { announceThrottled } from '../../components/live-region.tsx';
+import type { HostItem } from './host-items.ts';
+
+export function HostTitle(props: {
+  readonly node: string;
+  readonly registrator: RegistratorView;
+  readonly view: HostView;
+  readonly items: readonly HostItem[];
+}): JSX.Element {
+  const { node, registrator, view, items } = props;
+  const { hostAddress, engines } = registrator;
+  const summary = summarize(view, items, engines.length > 0);
+  useEffect(() => announceThrottled(summary), [summary]);
+  const address = hostAddress.ipv4 ?? hostAddress.ipv6;
+  return (
+    <div class="title">
+      <h1>{node}</h1>
+      <p class="say">
+        <Summary view={view} text={summary} />
+      </p>
+      <p class="facts">
+        {address !== undefined && (
+          <span>
+            Host address: {address} ({hostAddress.source})
+            {hostAddress.reach === 'this-host' && ', reachable only from this host and its containers'}
+          </span>
+        )}
+        {engines.map(({ status: { engine }, error }) => (
+          <span key={engine.name} title={engine.name}>
+            {engine.state === 'up' && error === undefined
+              ? `Connected to Docker${engines.length > 1 ? ` at ${engine.name}` : ''}`
+              : `Not connected to Docker: ${error ?? engine.lastError ?? 'connecting'}`}
+          </span>
+        ))}
+        {engines.length === 0 && (
+          <span>
+            Container registration is disabled. Enable it with <code>-registrator</code>.
+          </span>
+        )}
+      </p>
+    </div>
+  );
+}
+
+function summarize(view: HostView, items: readonly HostItem[], isRegistering: boolean): string {
+  const text = summarizeHost(view, isRegistering);
+  const inMaintenance = items.filter(({ state }) => state === 'stopping').length;
+  if (inMaintenance === 0) return text;
+  const maintenance = `${count(inMaintenance, 'service is', 'services are')} in maintenance.`;
+  return inMaintenance === items.length ? maintenance : `${text.replace(/^All /, '')} ${maintenance}`;
+}
+
+/** Renders the summary with its leading clause in the colour of the worst state. */
+function Summary({ view, text }: { readonly view: HostView; readonly text: string }): JSX.Element {
+  const { critical, warning } = countStates(view);
+  const words = critical + warning > 0 ? text.split(/[,.]\s|\.$| and /)[0] : undefined;
+  if (words === undefined) return <b>{text}</b>;
+  return (
+    <>
+      <b class={critical > 0 ? 'crit' : 'warn'}>{words}</b>
+      {text.slice(words.length)}
+    </>
+  );
+}

@@ -1,0 +1,187 @@
+/** The page for one service instance on any node, with its checks, tags, metadata and maintenance controls. */
+import type { JSX } from 'preact';
+import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
+import type { CheckServiceNode } from '../../../model/index.ts';
+import { count, hostPort, portText } from '../../../views/index.ts';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { Empty } from '../../components/data-states.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { StatusIcon } from '../../components/status-icon.tsx';
+import { useLive, usePolled } from '../../data/live-query.ts';
+import { datacenter, pageUrl } from '../../router.ts';
+import { settings } from '../../settings.ts';
+import { CheckList } from '../catalog/check-list.tsx';
+import { HealthLabel } from '../catalog/health-cell.tsx';
+import { healthOf, isAgentCheck, isDiscoverable, isNodeDown, serverServiceId } from '../catalog/instance-health.ts';
+import { addressOf, containerIdOf, containerNameOf, instanceName, useInstances } from '../catalog/instance.ts';
+import { nodeMaintenanceIn } from '../catalog/maintenance.ts';
+import { PairList, TagList } from '../catalog/tags.tsx';
+import { LocalMaintenance } from './local-maintenance.tsx';
+import { RemoteMaintenance } from './remote-maintenance.tsx';
+
+/** The metadata keys with which the registrator marks its services. */
+const ownershipKey = /^(?:external-source|portolan-(?:engine|container|port|digest))$/;
+/** The length of a container ID as the Docker CLI displays it. */
+const shortIdLength = 12;
+
+export function InstancePage(props: {
+  readonly service: string;
+  readonly node: string;
+  readonly id: string;
+}): JSX.Element {
+  const { service, node, id } = props;
+  const find = (instances: readonly CheckServiceNode[]): CheckServiceNode | undefined =>
+    instances.find(({ Node, Service }) => Node.Node === node && Service.ID === id);
+  return (
+    <Loaded
+      live={useInstances(service)}
+      title={id}
+      what={`view the service ${service} on ${node}`}
+      needs={[
+        { resource: 'service', name: service },
+        { resource: 'node', name: node },
+      ]}
+      isEmpty={(instances) => find(instances) === undefined}
+    >
+      {(instances) => {
+        const instance = find(instances);
+        if (instance !== undefined) return <Instance instance={instance} all={instances} />;
+        return (
+          <div class="title">
+            <h1>{id}</h1>
+            <Empty title={`This instance is not registered on ${node}.`}>
+              <a href={pageUrl('services', service)}>All instances of {service}</a>
+            </Empty>
+          </div>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function Instance(props: {
+  readonly instance: CheckServiceNode;
+  readonly all: readonly CheckServiceNode[];
+}): JSX.Element {
+  const { instance, all } = props;
+  const { Node: node, Service: service, Checks: checks } = instance;
+  const self = useLive<AgentSelf>('/v1/agent/self');
+  const isLocal = datacenter.value === settings.datacenter && self.data?.Config.NodeName === node.Node;
+  const containerId = containerIdOf(service);
+  const hasContainer = isLocal && containerId !== undefined;
+  const registrator = usePolled<RegistratorView>(
+    hasContainer ? `/v1/agent/registrator/${encodeURIComponent(containerId)}` : undefined,
+  ).data;
+  const container = registrator?.engines[0]?.containers[0];
+  const health = healthOf(checks, service.ID);
+  const others = all.filter((each) => each !== instance && isDiscoverable(healthOf(each.Checks).state)).length;
+  const nodeMaintenance = nodeMaintenanceIn(checks);
+  const obstacle = maintenanceObstacle(instance);
+  return (
+    <div class="split instance">
+      <div class="list">
+        <div class="title">
+          <p class="muted">
+            Instance of <a href={pageUrl('services', service.Service)}>{service.Service}</a> on{' '}
+            <a href={pageUrl('nodes', node.Node)}>{node.Node}</a>
+          </p>
+          <h1>{container?.name ?? instanceName(service)}</h1>
+          <p class="say">
+            <StatusIcon state={health.state} /> <HealthLabel {...health} />
+            <span class="muted">
+              {isDiscoverable(health.state) ? ', included in' : ', excluded from'} DNS responses and queries for healthy
+              instances
+            </span>
+          </p>
+        </div>
+        <div class="pad sections">
+          <section>
+            <h2>Health checks</h2>
+            {health.state === 'unchecked' && <p>This instance has no check of its own, so a failure goes unnoticed.</p>}
+            {isNodeDown(checks) && <p>The node is down. The other checks show their last known results.</p>}
+            <CheckList checks={checks} />
+          </section>
+          <section>
+            <h2>Registration</h2>
+            <PairList pairs={registrationOf(instance, container?.image)} />
+          </section>
+          <section>
+            <h2>Tags</h2>
+            <TagList tags={service.Tags ?? []} />
+          </section>
+          <section>
+            <h2>Metadata</h2>
+            <PairList
+              pairs={Object.entries(service.Meta ?? {}).filter(
+                ([key]) => containerId === undefined || !ownershipKey.test(key),
+              )}
+            />
+          </section>
+        </div>
+      </div>
+      <aside class="panel" aria-label="Actions">
+        <section class="actions">
+          <h2>Maintenance</h2>
+          {isDiscoverable(health.state) && obstacle === undefined && (
+            <p class={others === 0 ? 'warn' : ''}>
+              {others === 0
+                ? `This is the only available instance of ${service.Service}.`
+                : `${count(others, 'other instance is', 'other instances are')} available.`}
+            </p>
+          )}
+          {nodeMaintenance !== undefined && (
+            <p>
+              The whole node is in maintenance mode. To end it, run <code>portolan maint -disable</code> on {node.Node}.
+            </p>
+          )}
+          {obstacle !== undefined ? (
+            <p>{obstacle}</p>
+          ) : isLocal ? (
+            <LocalMaintenance instance={instance} startedAt={container?.startedAt ?? ''} />
+          ) : (
+            (self.data ?? self.error) !== undefined && <RemoteMaintenance instance={instance} self={self.data} />
+          )}
+        </section>
+        {registrator !== undefined && container !== undefined && (
+          <section>
+            <h2>Container</h2>
+            <div class="bar">
+              <a href={pageUrl('nodes', node.Node, 'containers', container.name)}>Registration details</a>
+            </div>
+          </section>
+        )}
+      </aside>
+    </div>
+  );
+}
+
+/** Explains why no agent can change the instance's maintenance mode, or returns undefined if one can. */
+function maintenanceObstacle({ Node, Service, Checks }: CheckServiceNode): string | undefined {
+  if (Service.ID === serverServiceId)
+    return 'The leader manages this instance, so it has no maintenance mode of its own.';
+  if (isNodeDown(Checks)) return `The agent on ${Node.Node} is down. Maintenance mode can be changed when it is back.`;
+  if (Checks.some(isAgentCheck)) return undefined;
+  return 'Maintenance mode requires an agent, and this external node has none. Use the program that registered the instance to change it.';
+}
+
+function registrationOf(
+  instance: CheckServiceNode,
+  image: string | undefined,
+): readonly (readonly [string, JSX.Element | string])[] {
+  const { Service: service } = instance;
+  const containerId = containerIdOf(service)?.slice(0, shortIdLength);
+  const name = containerNameOf(service);
+  const pairs: readonly (readonly [string, JSX.Element | string | undefined])[] = [
+    ['Address', <CopyButton key="address" text={service.SocketPath || hostPort(addressOf(instance), service.Port)} />],
+    ...Object.entries(service.TaggedAddresses ?? {})
+      .filter(([, { Address, Port }]) => Address !== addressOf(instance) || Port !== service.Port)
+      .map(([tag, { Address, Port }]) => [`Address (${tag})`, hostPort(Address, Port)] as const),
+    ['Service ID', <CopyButton key="id" text={service.ID} />],
+    ['Kind', service.Kind],
+    ['Container', containerId && (name === undefined ? containerId : `${name} (${containerId})`)],
+    ['Container port', portText(service.Meta?.['portolan-port'] ?? '')],
+    ['Image', image],
+    ['DNS weights', service.Weights ? `passing ${service.Weights.Passing}, warning ${service.Weights.Warning}` : ''],
+  ];
+  return pairs.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
+}

@@ -1,0 +1,198 @@
+/** The page for another node. It shows only catalog data, because only a node's own agent knows its containers. */
+import type { JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
+import type { NodeInfo, NodeService } from '../../../model/index.ts';
+import { bySeverity, checksByService, hostPort, shellQuote, type State } from '../../../views/index.ts';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { Empty } from '../../components/data-states.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { Row, SplitTable } from '../../components/split-table.tsx';
+import { DividerIcon } from '../../components/status-icon.tsx';
+import { useLive } from '../../data/live-query.ts';
+import { inDatacenter, pageUrl } from '../../router.ts';
+import { CheckList } from '../catalog/check-list.tsx';
+import { Clauses } from '../catalog/clauses.tsx';
+import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import type { HeldRow } from '../catalog/held-order.ts';
+import { useHeldRows } from '../catalog/held-rows.ts';
+import { type DisplayedHealth, healthOf, isAgentCheck, isNodeDown } from '../catalog/instance-health.ts';
+import { instanceName, instanceUrl } from '../catalog/instance.ts';
+import { twoLineRowPx, VirtualRows, WideRow } from '../catalog/table-rows.tsx';
+import { PairList, TagSummary } from '../catalog/tags.tsx';
+
+interface Instance {
+  readonly service: NodeService;
+  readonly health: DisplayedHealth;
+}
+
+export function NodePage({ name }: { readonly name: string }): JSX.Element {
+  const node = useLive<NodeInfo>(inDatacenter(`/v1/internal/ui/node/${encodeURIComponent(name)}`));
+  const notFound = (
+    <div class="title">
+      <h1>{name}</h1>
+      <Empty title="This node is not in the catalog.">
+        It has left the cluster, or the name is wrong. <a href={pageUrl('nodes')}>All nodes</a>
+      </Empty>
+    </div>
+  );
+  return (
+    <Loaded
+      live={node}
+      title={name}
+      what={`view the node ${name}`}
+      needs={[{ resource: 'node', name }, { resource: 'service' }]}
+      notFound={notFound}
+    >
+      {(data) => <NodeDetails node={data} />}
+    </Loaded>
+  );
+}
+
+function NodeDetails({ node }: { readonly node: NodeInfo }): JSX.Element {
+  const checksOf = useMemo(() => checksByService(node.Checks ?? []), [node]);
+  const nodeChecks = checksOf('');
+  const instances = useMemo(
+    () =>
+      (node.Services ?? [])
+        .map((service): Instance => ({
+          service,
+          health: healthOf([...checksOf(service.ID), ...nodeChecks], service.ID),
+        }))
+        .sort((a, b) => bySeverity(a.health.state, b.health.state)),
+    [node],
+  );
+  const hasAgent = nodeChecks.some(isAgentCheck);
+  const isDown = isNodeDown(nodeChecks);
+  return (
+    <div class="split">
+      <div class="list">
+        <div class="title">
+          <h1>{node.Node}</h1>
+          <p class="say">
+            {isDown ? (
+              <b class="crit">This node is down, so its services are excluded from DNS responses.</b>
+            ) : (
+              <>
+                {hasAgent && 'This node is up. '}
+                <Summary instances={instances} />
+              </>
+            )}
+          </p>
+          <p class="facts">
+            <span>{node.Address}</span>
+          </p>
+        </div>
+        <InstanceTable node={node} instances={instances} />
+      </div>
+      <aside class="panel" aria-label={`Details of ${node.Node}`}>
+        {hasAgent ? (
+          <section class="actions">
+            <h2>Containers</h2>
+            <p>Only the agent on {node.Node} knows its containers. To list them, run:</p>
+            <ul class="lines">
+              <li>
+                <CopyButton text={`ssh -- ${shellQuote(node.Address)} portolan ps`} />
+              </li>
+            </ul>
+          </section>
+        ) : (
+          <p>This is an external node. It runs no agent and was registered through the catalog API.</p>
+        )}
+        {nodeChecks.length > 0 && (
+          <section>
+            <h3>Node checks</h3>
+            <CheckList checks={nodeChecks} />
+          </section>
+        )}
+        <section>
+          <h3>Metadata</h3>
+          <PairList pairs={Object.entries(node.Meta ?? {}).filter(([, value]) => value !== '')} />
+        </section>
+      </aside>
+    </div>
+  );
+}
+
+function Summary({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
+  const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
+  return (
+    <Clauses
+      clauses={[
+        { number: of('critical'), one: 'service is critical', many: 'services are critical', tone: 'crit' },
+        { number: of('warning'), one: 'service has a warning', many: 'services have warnings', tone: 'warn' },
+        { number: of('stopping'), one: 'service is in maintenance', many: 'services are in maintenance' },
+        { number: of('passing'), one: 'service is passing', many: 'services are passing' },
+        { number: of('unchecked'), one: 'service has no check', many: 'services have no check' },
+      ]}
+    />
+  );
+}
+
+function InstanceTable({
+  node,
+  instances,
+}: {
+  readonly node: NodeInfo;
+  readonly instances: readonly Instance[];
+}): JSX.Element {
+  const { rows, area } = useHeldRows(instances, ({ service }) => service.ID);
+  const heights = useMemo(() => rows.map(() => twoLineRowPx), [rows]);
+  return (
+    <div class="held" {...area}>
+      <SplitTable
+        kind="host node-services two-lines"
+        label={`Services on ${node.Node}`}
+        count={rows.length + 1}
+        head={[
+          { place: 'land', children: 'Instance' },
+          { place: 'port' },
+          { place: 'name', children: 'Service' },
+          { place: 'addr', children: 'Address' },
+          { place: 'health last', children: 'Health' },
+        ]}
+      >
+        <VirtualRows rows={rows} heights={heights}>
+          {(row, index) => <InstanceRow key={row.key} node={node} row={row} index={index} />}
+        </VirtualRows>
+        {rows.length === 0 && (
+          <WideRow>
+            <Empty title="This node has no services." />
+          </WideRow>
+        )}
+      </SplitTable>
+    </div>
+  );
+}
+
+function InstanceRow(props: {
+  readonly node: NodeInfo;
+  readonly row: HeldRow<Instance>;
+  readonly index: number;
+}): JSX.Element {
+  const { node, row, index } = props;
+  const { service } = row.item;
+  const health = row.isRemoved ? removedHealth : row.item.health;
+  return (
+    <Row
+      index={index}
+      cells={[
+        { place: 'land', children: <b>{instanceName(service)}</b> },
+        { place: 'port' },
+        {
+          place: 'name',
+          children: (
+            <>
+              <DividerIcon state={health.state} />
+              <a class="go" href={instanceUrl(service.Service, node.Node, service.ID)} title={service.Service}>
+                {service.Service}
+              </a>
+              <TagSummary tags={service.Tags ?? []} />
+            </>
+          ),
+        },
+        { place: 'addr', children: <CopyButton text={hostPort(service.Address || node.Address, service.Port)} /> },
+        { place: 'health last', children: <HealthCell health={health} /> },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,121 @@
+/** Builds the rows of the node list. The state of a node is separate from the health of its services. */
+import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../../../model/index.ts';
+import { bySeverity, count, formatList, type State, summarizeOutput } from '../../../views/index.ts';
+import { type FailingChecks, type FailingInstance, groupBy } from '../catalog/failing-checks.ts';
+import { type DisplayedHealth, healthOf, isNodeDown, sortChecks } from '../catalog/instance-health.ts';
+
+export interface NodeRow {
+  readonly name: string;
+  readonly address: string;
+  /** `external` is a node without an agent. The role is "" if the gossip pool of the datacenter is unknown. */
+  readonly role: 'leader' | 'server' | 'client' | 'external' | '';
+  /** `Portolan`, `Consul 1.8.7`, or "". */
+  readonly product: string;
+  /** Whether the agent has failed, or is a server that is no longer in the cluster. */
+  readonly isDown: boolean;
+  readonly isInCatalog: boolean;
+  readonly status: DisplayedHealth;
+  readonly serviceHealth: DisplayedHealth;
+  readonly serviceNames: string;
+}
+
+/** The values of `memberStatus`. The UI imports only types from the model. */
+const left: MemberStatus = 3;
+const failed: MemberStatus = 4;
+
+export const isServer = ({ role }: NodeRow): boolean => role === 'leader' || role === 'server';
+const isServerMember = ({ Tags }: Member): boolean => Tags['role'] === 'consul';
+
+/**
+ * Autopilot removes a failed server from the catalog within seconds, so such servers are added from the gossip pool.
+ * @param input.members Undefined for another datacenter, and until the list is loaded.
+ * @param input.leader The leader's `host:port`, or "".
+ */
+export function nodeRows(input: {
+  readonly nodes: readonly NodeSummary[];
+  readonly members: readonly Member[] | undefined;
+  readonly failing: FailingChecks;
+  readonly leader: string;
+}): readonly NodeRow[] {
+  const { nodes, members, failing, leader } = input;
+  const memberByName = new Map(members?.map((member) => [member.Name, member]));
+  const failures = groupBy(failing.instances, ({ node }) => node);
+  const rowOf = (name: string, address: string, node: NodeSummary | undefined): NodeRow => {
+    const member = memberByName.get(name);
+    const nodeChecks = failing.ofNodes.get(name) ?? [];
+    const isDown = isNodeDown(nodeChecks) || member?.Status === failed || member?.Status === left;
+    const role = members === undefined ? roleInCatalog(node, leader) : roleOf(member, leader);
+    // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
+    const [version, revision] = member?.Tags['build']?.split(':') ?? [];
+    return {
+      name,
+      address,
+      role,
+      product: version === undefined ? '' : revision === 'portolan' ? 'Portolan' : `Consul ${version}`,
+      isDown,
+      isInCatalog: node !== undefined,
+      status: isDown ? downStatus(member) : liveStatus(nodeChecks, role),
+      serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown),
+      serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
+    };
+  };
+  const inCatalog = new Set(nodes.map(({ Node }) => Node));
+  const missing = (members ?? []).filter((member) => !inCatalog.has(member.Name) && isServerMember(member));
+  return [
+    ...nodes.map((node) => rowOf(node.Node, node.Address, node)),
+    ...missing.map(({ Name, Addr }) => rowOf(Name, Addr, undefined)),
+  ].sort(
+    (a, b) =>
+      bySeverity(a.status.state, b.status.state) ||
+      Number(isServer(b)) - Number(isServer(a)) ||
+      (isServer(a) ? 0 : bySeverity(a.serviceHealth.state, b.serviceHealth.state)) ||
+      (a.name < b.name ? -1 : 1),
+  );
+}
+
+const hostOf = (address: string): string => address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+
+function roleOf(member: Member | undefined, leader: string): NodeRow['role'] {
+  if (member === undefined) return 'external';
+  if (!isServerMember(member)) return 'client';
+  return hostOf(leader) === member.Addr && leader.endsWith(`:${member.Tags['port']}`) ? 'leader' : 'server';
+}
+
+function roleInCatalog(node: NodeSummary | undefined, leader: string): NodeRow['role'] {
+  if (node?.Address === hostOf(leader)) return 'leader';
+  return node?.Services.includes('consul') === true ? 'server' : '';
+}
+
+function downStatus(member: Member | undefined): DisplayedHealth {
+  // Gossip reports a server that autopilot has removed in the same way as one that has left on purpose.
+  if (member?.Status === left) return { state: 'critical', label: 'left', line: 'Stopped, or removed after a failure' };
+  return { state: 'critical', label: 'down', line: 'The agent does not respond' };
+}
+
+/** @param checks The failing node-level checks. */
+function liveStatus(checks: readonly HealthCheck[], role: NodeRow['role']): DisplayedHealth {
+  const [worst] = sortChecks(checks);
+  if (worst === undefined) {
+    return role === 'external'
+      ? { state: 'unchecked', label: 'no agent', line: '' }
+      : { state: 'passing', label: 'up', line: '' };
+  }
+  const health = healthOf(checks);
+  if (health.state === 'stopping') return { ...health, label: 'maintenance' };
+  return { ...health, label: `node check ${health.label}`, line: `${worst.Name}: ${summarizeOutput(worst)}` };
+}
+
+function serviceHealthOf(instances: number, failures: readonly FailingInstance[], isDown: boolean): DisplayedHealth {
+  if (instances === 0) return { state: 'unchecked', label: 'none', line: '' };
+  if (isDown) return { state: 'stopping', label: `${instances} unavailable`, line: '' };
+  const [worst] = [...failures].sort((a, b) => bySeverity(a.state, b.state));
+  if (worst === undefined)
+    return { state: 'passing', label: `${count(instances, 'instance')}, none failing`, line: '' };
+  const words: Partial<Record<State, string>> = { warning: 'with a warning', stopping: 'in maintenance' };
+  const affected = failures.filter(({ state }) => state === worst.state).length;
+  return {
+    state: worst.state,
+    label: `${affected} of ${instances} ${words[worst.state] ?? worst.state}`,
+    line: `${worst.service}: ${worst.line || worst.label}`,
+  };
+}

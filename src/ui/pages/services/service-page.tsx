@@ -1,0 +1,205 @@
+/** The page for one service, with the health of its instances and example queries. */
+import type { JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
+import type { CheckServiceNode } from '../../../model/index.ts';
+import { bySeverity, count, formatList, hostPort, type State } from '../../../views/index.ts';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { Empty } from '../../components/data-states.tsx';
+import { age } from '../../components/live-time.ts';
+import { Loaded } from '../../components/loaded.tsx';
+import { Row, SplitTable } from '../../components/split-table.tsx';
+import { DividerIcon } from '../../components/status-icon.tsx';
+import { datacenter, pageUrl } from '../../router.ts';
+import { Clauses } from '../catalog/clauses.tsx';
+import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import type { HeldRow } from '../catalog/held-order.ts';
+import { useHeldRows } from '../catalog/held-rows.ts';
+import { type DisplayedHealth, healthOf, isDiscoverable } from '../catalog/instance-health.ts';
+import { addressOf, instanceName, instanceUrl, useInstances } from '../catalog/instance.ts';
+import { QueryExamples } from '../catalog/query-examples.tsx';
+import { twoLineRowPx, VirtualRows } from '../catalog/table-rows.tsx';
+import { TagList, TagSummary } from '../catalog/tags.tsx';
+import { StateChangeTracker } from './state-since.ts';
+
+interface Instance extends CheckServiceNode {
+  readonly health: DisplayedHealth;
+}
+
+/** The number of records in a DNS response over UDP. */
+const udpRecordsMax = 3;
+/** The maximum number of tags listed. A tag that differs for each instance would otherwise fill the panel. */
+const tagsMax = 100;
+
+const stateChanges = new StateChangeTracker();
+
+export function ServicePage({ name }: { readonly name: string }): JSX.Element {
+  return (
+    <Loaded
+      live={useInstances(name)}
+      title={name}
+      what={`view the service ${name}`}
+      needs={[{ resource: 'service', name }, { resource: 'node' }]}
+      isEmpty={(data) => data.length === 0}
+    >
+      {(data) => (data.length === 0 ? <NoInstances name={name} /> : <Service name={name} data={data} />)}
+    </Loaded>
+  );
+}
+
+function NoInstances({ name }: { readonly name: string }): JSX.Element {
+  return (
+    <div class="title">
+      <h1 class="sea-name">{name}</h1>
+      <Empty title="This service has no instances.">
+        New instances appear here automatically. <a href={pageUrl('services')}>All services</a>
+      </Empty>
+    </div>
+  );
+}
+
+function Service({ name, data }: { readonly name: string; readonly data: readonly CheckServiceNode[] }): JSX.Element {
+  const instances = useMemo(
+    () =>
+      data
+        .map((each): Instance => ({ ...each, health: healthOf(each.Checks, each.Service.ID) }))
+        .sort((a, b) => bySeverity(a.health.state, b.health.state)),
+    [data],
+  );
+  const tags = [...new Set(data.flatMap((each) => each.Service.Tags ?? []))].sort();
+  return (
+    <div class="split">
+      <div class="list">
+        <div class="title">
+          <h1 class="sea-name">{name}</h1>
+          <Summary instances={instances} />
+          <p class="facts">
+            <span>{describeSources(data)}</span>
+          </p>
+        </div>
+        <InstanceTable instances={instances} />
+      </div>
+      <aside class="panel" aria-label={`Details of ${name}`}>
+        <section>
+          <h2>Query this service</h2>
+          <QueryExamples name={name} instances={data} />
+          {new Set(data.map((each) => each.Service.Port)).size > 1 && (
+            <p class="muted">The instances use different ports, so DNS clients must query SRV records.</p>
+          )}
+        </section>
+        <DnsRecords available={instances.filter(({ health }) => isDiscoverable(health.state))} />
+        <section>
+          <h3>Tags of all instances</h3>
+          <TagList tags={tags.slice(0, tagsMax)} />
+          {tags.length > tagsMax && <p class="muted">and {count(tags.length - tagsMax, 'more tag')}</p>}
+        </section>
+      </aside>
+    </div>
+  );
+}
+
+function describeSources(instances: readonly CheckServiceNode[]): string {
+  const sources = [...new Set(instances.flatMap((each) => each.Service.Meta?.['external-source'] ?? []))];
+  if (sources.includes('portolan')) return 'Registered from containers by Portolan';
+  return `Registered ${sources.length > 0 ? `by ${formatList(sources)}` : 'through the API or a configuration file'}`;
+}
+
+function Summary({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
+  const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
+  const [all, healthy, unchecked] = [instances.length, of('passing'), of('unchecked')];
+  if (unchecked === all) return <p class="say">{count(all, 'instance has', 'instances have')} no health check.</p>;
+  return (
+    <p class="say">
+      <b>
+        {healthy.toLocaleString('en')} of {count(all, 'instance')} {healthy === 1 || all === 1 ? 'is' : 'are'} healthy.
+      </b>{' '}
+      <Clauses
+        clauses={[
+          { number: of('critical'), one: 'is critical', many: 'are critical', tone: 'crit' },
+          { number: of('warning'), one: 'has a warning', many: 'have warnings', tone: 'warn' },
+          { number: of('stopping'), one: 'is in maintenance', many: 'are in maintenance' },
+          { number: unchecked, one: 'has no check', many: 'have no check' },
+        ]}
+      />
+    </p>
+  );
+}
+
+function DnsRecords({ available }: { readonly available: readonly Instance[] }): JSX.Element {
+  const records = available
+    .slice(0, udpRecordsMax)
+    .map((each) => `${addressOf(each).padEnd(15)} port ${each.Service.Port}`);
+  return (
+    <section>
+      <h3>Current DNS records (returned in random order)</h3>
+      <pre>{records.join('\n') || '(no healthy instances)'}</pre>
+      {available.length > udpRecordsMax && (
+        <p class="muted">
+          and {available.length - udpRecordsMax} more. A UDP response contains up to {udpRecordsMax} records.
+        </p>
+      )}
+    </section>
+  );
+}
+
+function InstanceTable({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
+  const { rows, area } = useHeldRows(instances, (each) => JSON.stringify([each.Node.Node, each.Service.ID]));
+  const heights = useMemo(() => rows.map(() => twoLineRowPx), [rows]);
+  return (
+    <div class="held" {...area}>
+      <SplitTable
+        kind="instances two-lines"
+        label="Instances, sorted by health"
+        count={rows.length + 1}
+        head={[
+          { place: 'land', children: 'Instance' },
+          { place: 'port' },
+          { place: 'name', children: 'Address and tags' },
+          { place: 'health last', children: 'Health' },
+        ]}
+      >
+        <VirtualRows rows={rows} heights={heights}>
+          {(row, index) => <InstanceRow key={row.key} row={row} index={index} />}
+        </VirtualRows>
+      </SplitTable>
+    </div>
+  );
+}
+
+function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly index: number }): JSX.Element {
+  const { Node: node, Service: service } = row.item;
+  const health = row.isRemoved ? removedHealth : row.item.health;
+  const since = stateChanges.record(`${datacenter.value}/${row.key}`, health.state, Date.now());
+  return (
+    <Row
+      index={index}
+      cells={[
+        {
+          place: 'land',
+          children: (
+            <>
+              <a class="go" href={instanceUrl(service.Service, node.Node, service.ID)} title={service.ID}>
+                {instanceName(service)}
+              </a>
+              <small> on {node.Node}</small>
+            </>
+          ),
+        },
+        { place: 'port' },
+        {
+          place: 'name',
+          children: (
+            <>
+              <DividerIcon state={health.state} />
+              <CopyButton text={hostPort(addressOf(row.item), service.Port)} />
+              <TagSummary tags={service.Tags ?? []} />
+            </>
+          ),
+        },
+        {
+          place: 'health last',
+          children: <HealthCell health={health} detail={since === undefined ? '' : age(since)} />,
+        },
+      ]}
+    />
+  );
+}

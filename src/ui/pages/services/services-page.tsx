@@ -1,0 +1,204 @@
+/** The page for all services of a datacenter, with a summary, a chart and a list that scales to 10,000 services. */
+import type { JSX } from 'preact';
+import { useEffect, useMemo } from 'preact/hooks';
+import type { SummaryView } from '../../../http/index.ts';
+import type { NodeService } from '../../../model/index.ts';
+import { bySeverity, count, type State } from '../../../views/index.ts';
+import { Empty } from '../../components/data-states.tsx';
+import { announceThrottled } from '../../components/live-region.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { Row, SplitTable } from '../../components/split-table.tsx';
+import { DividerIcon } from '../../components/status-icon.tsx';
+import { useSummary } from '../../data/catalog-summary.ts';
+import { usePolled } from '../../data/live-query.ts';
+import { datacenter, inDatacenter, pageUrl } from '../../router.ts';
+import { Clauses } from '../catalog/clauses.tsx';
+import { useFailingChecks } from '../catalog/failing-checks.ts';
+import {
+  FilterBar,
+  filterText,
+  inSelectedState,
+  selectedState,
+  type StateFilters,
+  termsOf,
+} from '../catalog/filter-bar.tsx';
+import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import type { HeldRow } from '../catalog/held-order.ts';
+import { useHeldRows } from '../catalog/held-rows.ts';
+import { NoMatchRow, VirtualRows } from '../catalog/table-rows.tsx';
+import { TagSummary } from '../catalog/tags.tsx';
+import { ClusterChart } from './cluster-chart.tsx';
+import { type ServiceRow, serviceRows } from './service-row.ts';
+
+/** The minimum number of services for the chart. With fewer, it adds nothing to the list. */
+const chartServicesMin = 25;
+/** All rows have one line, so that a change of health moves no row. */
+const rowPx = 37;
+
+const states: StateFilters<ServiceRow> = {
+  critical: ({ state }) => state === 'critical',
+  warning: ({ state }) => state === 'warning',
+  maintenance: ({ state }) => state === 'stopping',
+  passing: ({ state }) => state === 'passing',
+};
+
+export function ServicesPage(): JSX.Element {
+  const title = `Services in ${datacenter.value}`;
+  return (
+    <Loaded
+      live={useSummary()}
+      title={title}
+      what="view services"
+      needs={[{ resource: 'service' }, { resource: 'node' }]}
+      isEmpty={({ Services }) => Services.length === 0}
+    >
+      {(data) => <Services title={title} data={data} />}
+    </Loaded>
+  );
+}
+
+function Services({ title, data }: { readonly title: string; readonly data: SummaryView }): JSX.Element {
+  const failing = useFailingChecks();
+  const services = useMemo(() => serviceRows(data.Services, failing), [data, failing]);
+  const filter = filterText();
+  const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
+  const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
+  const rows = useMemo(
+    () => [...inSelectedState(found, states)].sort((a, b) => bySeverity(a.state, b.state)),
+    [found, selectedState()],
+  );
+  const nodes = data.Nodes.filter(({ Instances }) => Instances > 0).length;
+  const instances = services.reduce((sum, each) => sum + each.instances, 0);
+  const hasChart = services.length >= chartServicesMin;
+  if (services.length === 0) {
+    return (
+      <div class="title">
+        <h1>{title}</h1>
+        <Empty title="There are no services.">A container that publishes a port appears here automatically.</Empty>
+      </div>
+    );
+  }
+  return (
+    <>
+      <div class="title">
+        <h1>{title}</h1>
+        <Summary services={services} />
+        <p class="facts">
+          <span>
+            {count(instances, 'instance')} on {count(nodes, 'node')}
+            {hasChart && '. The chart shows the number of instances of each service, from A to Z.'}
+          </span>
+        </p>
+      </div>
+      {hasChart && <ClusterChart services={services} />}
+      <FilterBar
+        label="Filter services"
+        placeholder="Filter by name, tag:v2 or node:host-2"
+        items={found}
+        states={states}
+      />
+      <ServiceTable shown={rows} all={services} />
+    </>
+  );
+}
+
+function Summary({ services }: { readonly services: readonly ServiceRow[] }): JSX.Element {
+  const of = (wanted: State): number => services.filter(({ state }) => state === wanted).length;
+  const [critical, warning, passing] = [of('critical'), of('warning'), of('passing')];
+  useEffect(
+    () => announceThrottled(`${critical} critical, ${warning} warning, ${passing} passing`),
+    [critical, warning, passing],
+  );
+  return (
+    <p class="say">
+      {passing === services.length && passing > 1 ? (
+        <b>All {passing.toLocaleString('en')} services are passing.</b>
+      ) : (
+        <Clauses
+          clauses={[
+            { number: critical, one: 'service is critical', many: 'services are critical', tone: 'crit' },
+            { number: warning, one: 'service has a warning', many: 'services have warnings', tone: 'warn' },
+            { number: of('stopping'), one: 'service is in maintenance', many: 'services are in maintenance' },
+            { number: passing, one: 'service is passing', many: 'services are passing' },
+          ]}
+        />
+      )}
+    </p>
+  );
+}
+
+function ServiceTable(props: {
+  readonly shown: readonly ServiceRow[];
+  readonly all: readonly ServiceRow[];
+}): JSX.Element {
+  const { rows, area } = useHeldRows(props.shown, ({ name }) => name, props.all);
+  const heights = useMemo(() => rows.map(() => rowPx), [rows]);
+  return (
+    <div class="held" {...area}>
+      <SplitTable
+        kind="services single-line"
+        label="Services, sorted by health"
+        count={rows.length + 1}
+        head={[
+          { place: 'land', children: 'Instances' },
+          { place: 'port' },
+          { place: 'name', children: 'Service' },
+          { place: 'health', children: 'Health' },
+          { place: 'tags last', children: 'Tags' },
+        ]}
+      >
+        <VirtualRows rows={rows} heights={heights}>
+          {(row, index) => <ServiceTableRow key={row.key} row={row} index={index} />}
+        </VirtualRows>
+        {rows.length === 0 && <NoMatchRow what="services" />}
+      </SplitTable>
+    </div>
+  );
+}
+
+function ServiceTableRow({ row, index }: { readonly row: HeldRow<ServiceRow>; readonly index: number }): JSX.Element {
+  const { name, instances, healthy, nodes, tags } = row.item;
+  const health = row.isRemoved ? removedHealth : row.item;
+  const detail = row.isRemoved || healthy === instances || instances === 1 ? '' : `${healthy} of ${instances} healthy`;
+  return (
+    <Row
+      index={index}
+      cells={[
+        { place: 'land', children: `${instances.toLocaleString('en')} on ${count(nodes, 'node')}` },
+        { place: 'port' },
+        {
+          place: 'name',
+          children: (
+            <>
+              <DividerIcon state={health.state} />
+              <a class="go" href={pageUrl('services', name)} title={name}>
+                {name}
+              </a>
+            </>
+          ),
+        },
+        { place: 'health', children: <HealthCell health={health} detail={detail} /> },
+        { place: 'tags last', children: <TagSummary tags={tags} /> },
+      ]}
+    />
+  );
+}
+
+/** Returns the names of a node's services, or an empty set until they are loaded. */
+function useServicesOf(node: string | undefined): ReadonlySet<string> {
+  const path = inDatacenter(`/v1/catalog/node/${encodeURIComponent(node ?? '')}`);
+  const { data } = usePolled<{ readonly Services: Readonly<Record<string, NodeService>> } | null>(node && path);
+  return useMemo(() => new Set(Object.values(data?.Services ?? {}).map(({ Service }) => Service)), [data]);
+}
+
+/** Filters by name substrings and by `tag:` and `node:` terms. All terms must match. */
+function filtered(services: readonly ServiceRow[], filter: string, onNode: ReadonlySet<string>): readonly ServiceRow[] {
+  const terms = termsOf(filter);
+  return services.filter(({ name, tags }) =>
+    terms.every((term) => {
+      if (term.startsWith('tag:')) return tags.some((tag) => tag.toLowerCase().startsWith(term.slice('tag:'.length)));
+      if (term.startsWith('node:')) return onNode.has(name);
+      return name.toLowerCase().includes(term);
+    }),
+  );
+}

@@ -1,0 +1,97 @@
+/** Draws the lanes of the timeline. Dragging across them selects a new time range. */
+import type { JSX } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import { count, formatTime } from '../../../views/index.ts';
+import type { Lane } from './lanes.ts';
+import { ticksOf, type TimeRange } from './time-range.ts';
+
+/** The maximum number of lanes. The worst are sorted first. */
+const lanesMax = 40;
+/** The shortest drag that zooms, as a share of the axis. A shorter one is probably a click. */
+const dragShareMin = 0.01;
+
+export function LaneChart(props: {
+  readonly lanes: readonly Lane[];
+  readonly range: TimeRange;
+  readonly onZoom: (range: TimeRange) => void;
+}): JSX.Element {
+  const { lanes, range, onZoom } = props;
+  const axis = useRef<HTMLDivElement>(null);
+  const [drag, setDrag] = useState<{ readonly start: number; readonly end: number }>();
+  const span = range.to - range.from;
+  const percent = (ms: number): string => `${(ms / span) * 100}%`;
+  const position = ({ from, to }: TimeRange) => ({ left: percent(from - range.from), width: percent(to - from) });
+  const timeAt = ({ clientX }: PointerEvent): number => {
+    const { left, width } = axis.current!.getBoundingClientRect();
+    return range.from + Math.min(1, Math.max(0, (clientX - left) / width)) * span;
+  };
+  const between = (a: number, b: number): TimeRange => ({ from: Math.min(a, b), to: Math.max(a, b) });
+  const startDrag = (event: PointerEvent): void => {
+    if (event.button !== 0) return;
+    (event.currentTarget as HTMLElement).setPointerCapture(event.pointerId);
+    setDrag({ start: timeAt(event), end: timeAt(event) });
+  };
+  const endDrag = (event: PointerEvent): void => {
+    setDrag(undefined);
+    if (drag && Math.abs(timeAt(event) - drag.start) > span * dragShareMin) onZoom(between(drag.start, timeAt(event)));
+  };
+  const { times, hasSeconds } = ticksOf(range);
+  const grid = times.map((time) => <span key={time} class="tick" style={{ left: percent(time - range.from) }} />);
+  const selection = drag && <span class="selection" style={position(between(drag.start, drag.end))} />;
+  return (
+    <div
+      class="split-table lanes"
+      role="img"
+      aria-label="Health of each instance over time. The table below lists the same events."
+      onPointerDown={startDrag}
+      onPointerMove={(event) => drag && setDrag({ ...drag, end: timeAt(event) })}
+      onPointerUp={endDrag}
+      onPointerCancel={() => setDrag(undefined)}
+    >
+      <div class="row lane">
+        <div class="land" />
+        <div ref={axis} class="track axis">
+          {times.map((time) => (
+            <span key={time} class="tick" style={{ left: percent(time - range.from) }}>
+              <span>{tickLabel(time, hasSeconds)}</span>
+            </span>
+          ))}
+          {selection}
+        </div>
+      </div>
+      {lanes.slice(0, lanesMax).map(({ id, service, instance, segments }) => (
+        <div key={id} class="row lane">
+          <div class="land" title={id}>
+            <b>{service}</b> {instance !== service && <span class="muted">{instance}</span>}
+          </div>
+          <div class="track">
+            {grid}
+            {segments.map((segment, index) => (
+              <span key={index} class={`seg ${segment.state}`} style={position(segment)} />
+            ))}
+            {selection}
+          </div>
+        </div>
+      ))}
+      <div class="row lane">
+        <div class="land muted">
+          {lanes.length > lanesMax && `and ${count(lanes.length - lanesMax, 'more instance')}`}
+        </div>
+        <div class="track legend">
+          {Object.entries({ passing: 'passing', warning: 'warning', critical: 'critical', unchecked: 'no result' }).map(
+            ([state, text]) => (
+              <span key={state}>
+                <span class={`seg ${state}`} /> {text}
+              </span>
+            ),
+          )}
+        </div>
+      </div>
+    </div>
+  );
+}
+
+function tickLabel(time: number, hasSeconds: boolean): string {
+  if (hasSeconds) return new Date(time).toLocaleTimeString('en-GB');
+  return formatTime(time, Date.now()).replace(/(\d\d:\d\d):\d\d$/, '$1');
+}

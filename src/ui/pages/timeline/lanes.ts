@@ -1,0 +1,86 @@
+/** Reconstructs the health of each of a host's service instances over time, from the events and the current checks. */
+import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
+import { bySeverity, checksByService, type State, stateOf, worstOf } from '../../../views/index.ts';
+import { hasNoResult } from '../catalog/instance-health.ts';
+import { maintenanceOf } from '../catalog/maintenance.ts';
+import type { TimeRange } from './time-range.ts';
+
+interface Segment extends TimeRange {
+  /** `unchecked` means that no check result is known for this time. */
+  readonly state: State;
+}
+
+export interface Lane {
+  /** The service ID. */
+  readonly id: string;
+  readonly service: string;
+  /** The container's name, or else the service ID. */
+  readonly instance: string;
+  readonly segments: readonly Segment[];
+}
+
+/** Returns a lane for each service that has an event. */
+export function lanesOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[]): readonly Lane[] {
+  // The events of each service are split into registrations, because an ID can be registered several times.
+  const registrations = new Map<string, TimelineEvent[][]>();
+  for (const event of events) {
+    if (event.serviceId === '') continue;
+    const all = registrations.get(event.serviceId) ?? [];
+    registrations.set(event.serviceId, all);
+    if (all.length === 0 || event.kind === 'registered') all.push([]);
+    all.at(-1)!.push(event);
+  }
+  const checksOf = checksByService(checks.filter((check) => maintenanceOf(check) === undefined));
+  return [...registrations].map(([id, all]) => {
+    const { service, container } = all.at(-1)!.at(-1)!;
+    const segments = all.flatMap((own) =>
+      segmentsOf(own, own.at(-1)!.kind === 'gone' ? [] : checksOf(id), events[0]!.at),
+    );
+    return { id, service, instance: container || id, segments };
+  });
+}
+
+/**
+ * @param events The events of one registration.
+ * @param checks The current checks of the registration, if it still exists.
+ * @param oldestMs The time of the oldest stored event. A registration without its first event is older than that.
+ */
+function segmentsOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[], oldestMs: number): Segment[] {
+  // A check without an event has always had its current status. Any other started with the `from` of its first event.
+  const states = new Map(checks.map(({ Name, Status, Output }) => [Name, initialState(Status, Output)]));
+  for (const { kind, check = '', from = '', previousOutput = '' } of [...events].reverse()) {
+    if (kind === 'turned') states.set(check, initialState(from, previousOutput));
+  }
+  const segments: Segment[] = [];
+  let from = events[0]!.kind === 'registered' ? events[0]!.at : oldestMs;
+  const endSegment = (to: number): void => {
+    const results = [...states.values()].filter((state) => state !== 'unchecked');
+    segments.push({ state: results.length === 0 ? 'unchecked' : worstOf(results), from, to });
+    from = to;
+  };
+  for (const { kind, at, check = '', to = '' } of events) {
+    if (kind === 'gone' || kind === 'turned') endSegment(at);
+    if (kind === 'gone') return segments;
+    if (kind === 'turned') states.set(check, stateOf(to));
+  }
+  endSegment(Number.MAX_SAFE_INTEGER);
+  return segments;
+}
+
+/** The time before a check's first result is not shown as a failure. */
+function initialState(status: string, output: string): State {
+  return hasNoResult(status, output) ? 'unchecked' : stateOf(status);
+}
+
+/** Cuts the lanes to the range, and sorts them by their worst state within it. The page's summary counts that state. */
+export function lanesInRange(lanes: readonly Lane[], range: TimeRange): readonly (Lane & { readonly worst: State })[] {
+  return lanes
+    .map((lane) => {
+      const segments = lane.segments
+        .filter(({ from, to }) => to > range.from && from <= range.to)
+        .map(({ state, from, to }) => ({ state, from: Math.max(from, range.from), to: Math.min(to, range.to) }));
+      return { ...lane, segments, worst: worstOf(segments.map(({ state }) => state)) };
+    })
+    .filter(({ segments }) => segments.length > 0)
+    .sort((a, b) => bySeverity(a.worst, b.worst) || a.service.localeCompare(b.service) || a.id.localeCompare(b.id));
+}

@@ -1,0 +1,141 @@
+/** The timeline of this host. The summary, the lanes and the event list all show the same time range. */
+import type { JSX } from 'preact';
+import { useEffect, useMemo } from 'preact/hooks';
+import type { TimelineView } from '../../../http/index.ts';
+import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
+import { formatDuration, type State } from '../../../views/index.ts';
+import { Empty } from '../../components/data-states.tsx';
+import { clock, now } from '../../components/live-time.ts';
+import { Loaded } from '../../components/loaded.tsx';
+import { useLive } from '../../data/live-query.ts';
+import { navigate, query } from '../../router.ts';
+import { Clauses } from '../catalog/clauses.tsx';
+import { urlWith } from '../catalog/filter-bar.tsx';
+import { EventTable } from './event-table.tsx';
+import { LaneChart } from './lane-chart.tsx';
+import { lanesInRange, lanesOf } from './lanes.ts';
+import { clampRange, fitRange, hourMs, shiftRange, type TimeRange, zoomRange } from './time-range.ts';
+
+/** The ranges that follow new events, by the value of the `range` parameter. */
+const presets = [
+  ['', 'Latest events'],
+  ['hour', 'Last hour'],
+  ['all', 'All events'],
+] as const;
+
+const steps: readonly (readonly [string, (range: TimeRange) => TimeRange])[] = [
+  ['Zoom in', (range) => zoomRange(range, 0.5)],
+  ['Zoom out', (range) => zoomRange(range, 2)],
+  ['Earlier', (range) => shiftRange(range, -0.5)],
+  ['Later', (range) => shiftRange(range, 0.5)],
+];
+
+export function TimelinePage({ node }: { readonly node: string }): JSX.Element {
+  const timeline = useLive<TimelineView>('/v1/agent/timeline');
+  const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
+  useEffect(() => checks.refresh(), [timeline.data]);
+  const title = `Timeline of ${node}`;
+  return (
+    <Loaded
+      live={timeline}
+      title={title}
+      what="view this host's timeline"
+      needs={[{ resource: 'agent' }, { resource: 'service' }]}
+    >
+      {({ events }) =>
+        events.length > 0 ? (
+          <Timeline title={title} node={node} events={events} checks={checks.data} />
+        ) : (
+          <div class="title">
+            <h1>{title}</h1>
+            <Empty title="There have been no events since the agent started.">
+              Container starts, registrations and changes of health appear here.
+            </Empty>
+          </div>
+        )
+      }
+    </Loaded>
+  );
+}
+
+/** Returns the range that the URL selects, and the name of its preset unless the user has zoomed. */
+function selectedRange(events: readonly TimelineEvent[], nowMs: number): { range: TimeRange; preset?: string } {
+  const [from = 0, to = 0] = ['from', 'to'].map((name) => Number(query.value.get(name)));
+  if (from > 0 && to > from && Number.isFinite(to)) return { range: clampRange({ from, to }, nowMs) };
+  const preset = query.value.get('range') ?? '';
+  if (preset === 'hour') return { range: { from: nowMs - hourMs, to: nowMs }, preset };
+  const times = events.map(({ at }) => at);
+  return { range: fitRange(times, nowMs, preset === 'all' ? Infinity : hourMs), preset };
+}
+
+function Timeline(props: {
+  readonly title: string;
+  readonly node: string;
+  readonly events: readonly TimelineEvent[];
+  readonly checks: Readonly<Record<string, HealthCheck>> | undefined;
+}): JSX.Element {
+  const { title, node, events, checks } = props;
+  // The agent's clock may be ahead of the browser's.
+  const nowMs = Math.max(now.value, events.at(-1)!.at);
+  const { range, preset } = selectedRange(events, nowMs);
+  const allLanes = useMemo(() => lanesOf(events, Object.values(checks ?? {})), [events, checks]);
+  const lanes = lanesInRange(allLanes, range);
+  const shown = events.filter(({ at }) => at >= range.from && at <= range.to);
+  const show = (next: TimeRange): void => {
+    const { from, to } = clampRange(next, nowMs);
+    navigate(urlWith({ range: '', from: String(from), to: String(to) }));
+  };
+  const lanesThatWere = (state: State): number => lanes.filter(({ worst }) => worst === state).length;
+  const eventsOf = (wanted: TimelineEvent['kind']) => shown.filter(({ kind }) => kind === wanted);
+  const [critical, warning] = [lanesThatWere('critical'), lanesThatWere('warning')];
+  // Registrations of containers are already counted as container starts.
+  const registered = eventsOf('registered').filter(({ container }) => container === '').length;
+  return (
+    <>
+      <div class="title">
+        <h1>{title}</h1>
+        <p class="say">
+          {critical + warning === 0 && 'No instance failed. '}
+          <Clauses
+            clauses={[
+              { number: critical, one: 'instance was critical', many: 'instances were critical', tone: 'crit' },
+              { number: warning, one: 'instance had a warning', many: 'instances had warnings', tone: 'warn' },
+              { number: eventsOf('started').length, one: 'container started', many: 'containers started' },
+              { number: eventsOf('ended').length, one: 'container exited', many: 'containers exited' },
+              { number: registered, one: 'service was registered', many: 'services were registered' },
+            ]}
+          />
+        </p>
+        <p class="facts">
+          <span>
+            From {clock(range.from)} to {range.to === nowMs ? 'now' : clock(range.to)} (
+            {formatDuration(range.to - range.from)})
+          </span>
+          <span>Drag across the lanes to zoom in.</span>
+        </p>
+      </div>
+      <div class="filter" role="group" aria-label="Time range">
+        <span class="bar zoom">
+          {steps.map(([label, change]) => (
+            <button key={label} type="button" class="button quiet" onClick={() => show(change(range))}>
+              {label}
+            </button>
+          ))}
+        </span>
+        <span id="states">
+          {presets.map(([value, label]) => (
+            <a
+              key={value}
+              href={urlWith({ range: value, from: '', to: '' })}
+              aria-current={value === preset ? 'true' : undefined}
+            >
+              {label}
+            </a>
+          ))}
+        </span>
+      </div>
+      <LaneChart lanes={lanes} range={range} onZoom={show} />
+      <EventTable node={node} events={shown} />
+    </>
+  );
+}

@@ -1,0 +1,277 @@
+// Completes an operator's daily tasks on a cluster of three agents, with the mouse and with the keyboard alone. The
+// tests share the cluster, and the last ones stop two of its servers.
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import type { Browser, Locator, Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import type { CheckServiceNode } from '../../../src/model/index.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { expectAccessible, tabTo } from '../access/fixture.ts';
+import { browserSkipReason, openBrowser, openPage } from '../support.ts';
+import { Stack, stackToken, useStackToken } from './stack.ts';
+
+const markup = '<img src=x onerror=alert(1)>';
+const slowly = { timeout: 30_000 };
+/** The time limit for gossip and Raft to detect a failure on a busy machine, in ms. */
+const detectionMs = 90_000;
+
+interface Input {
+  readonly name: string;
+  activate(target: Locator): Promise<void>;
+  type(target: Locator, text: string): Promise<void>;
+}
+
+const mouse: Input = {
+  name: 'the mouse',
+  activate: (target) => target.click(),
+  type: (target, text) => target.fill(text),
+};
+const keyboard: Input = {
+  name: 'the keyboard alone',
+  async activate(target) {
+    await tabTo(target);
+    await target.page().keyboard.press('Enter');
+  },
+  async type(target, text) {
+    await tabTo(target);
+    await target.page().keyboard.type(text);
+  },
+};
+
+describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers', { timeout: 240_000 }, () => {
+  let stack: Stack;
+  let browser: Browser;
+  let page: Page;
+  let pageErrors: string[];
+
+  const open = (path: string, node = 0): Promise<unknown> => page.goto(`${stack.nodes[node]!.url}/ui/${path}`);
+  const link = (name: string): Locator => page.getByRole('link', { name, exact: true });
+  const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
+  const row = (text: string): Locator => page.getByRole('row').filter({ hasText: text });
+  const inMain = (text: string | RegExp): Locator => page.locator('main').getByText(text);
+  const instancePath = (service: string, node: string, rest: string): string =>
+    `dc1/services/${service}/instances/${node}/${node}:${rest}`;
+  const passing = async (service: string): Promise<string[]> =>
+    (await stack.api<readonly CheckServiceNode[]>('GET', `/v1/health/service/${service}?passing`)).map(
+      ({ Service }) => Service.ID,
+    );
+  const runContainer = (
+    name: string,
+    labels: Readonly<Record<string, string>>,
+    logs?: readonly string[],
+  ): Promise<void> => stack.run({ node: 0, name, image: 'acme/app:1', port: 80, published: 80, labels }, logs);
+
+  beforeAll(async () => {
+    stack = await Stack.start();
+    browser = await openBrowser();
+    ({ page, pageErrors } = await openPage(browser, { viewport: { width: 1440, height: 900 } }));
+    await useStackToken(page);
+  }, 300_000);
+
+  afterAll(async () => {
+    await browser?.close();
+    await stack?.close();
+  });
+
+  afterEach(() => {
+    expect(pageErrors.splice(0)).toEqual([]);
+  });
+
+  test.each([mouse, keyboard])(
+    'the cause of a critical instance on another node is found with $name',
+    async (input) => {
+      await open('');
+      await input.activate(page.getByRole('navigation').getByRole('link', { name: 'Services' }));
+      await row('api').getByText('1 of 3 healthy').waitFor();
+      await input.activate(link('api'));
+      await inMain('1 of 3 instances is healthy.').waitFor();
+      await input.activate(link('shop-api-2'));
+      await inMain('connection pool exhausted: 20 of 20 connections are in use').waitFor();
+      await inMain('Agent alive and reachable').waitFor();
+      await inMain('traefik.http.routers.api.rule=Host(`shop.example.com`) && PathPrefix(`/api`)').waitFor();
+      await page.getByRole('definition').getByText('1.14.0', { exact: true }).waitFor();
+    },
+  );
+
+  test.each([mouse, keyboard])('an instance on another node is drained and brought back with $name', async (input) => {
+    const id = 'host-2:shop-web-3:80';
+    await open(instancePath('web', 'host-2', 'shop-web-3:80'));
+    await inMain('portolan drain shop-web-3').waitFor();
+    await input.activate(link('Open this page on host-2'));
+    await button('Drain container').waitFor();
+    await input.type(page.getByLabel('Reason'), 'slow disk');
+    await input.activate(button('Drain container'));
+    await inMain('Reason: slow disk').waitFor();
+    await expect.poll(() => passing('web'), slowly).not.toContain(id);
+
+    await input.activate(link('web'));
+    await inMain('3 of 4 instances are healthy. 1 is in maintenance.').waitFor();
+    await row('shop-web-3').filter({ hasText: 'drained' }).getByText('slow disk').waitFor();
+    await input.activate(link('shop-web-3'));
+    await input.activate(button('End drain'));
+    await inMain('included in DNS responses').waitFor();
+    await expect.poll(() => passing('web'), slowly).toContain(id);
+  });
+
+  test('the commands for an instance on another node work on that node', async () => {
+    const run = async (start: string): Promise<void> => {
+      const command = await page.locator(`[data-copy^="${start}"]`).getAttribute('data-copy');
+      const env = {
+        CONSUL_HTTP_ADDR: stack.nodes[2]!.url,
+        CONSUL_HTTP_TOKEN: stackToken,
+        NODE: process.execPath,
+        bundle,
+      };
+      await promisify(execFile)('/bin/sh', ['-c', `portolan() { "$NODE" "$bundle" "$@"; }; ${command}`], { env });
+    };
+    const reason = `it's "$HOME" ${markup}`;
+    await open(instancePath('rabbitmq', 'host-3', 'shop-rabbitmq-1:5672'));
+    await inMain('This is the only available instance of rabbitmq.').waitFor();
+    await page.getByLabel('Reason').fill(reason);
+    await run('portolan maint -enable');
+    await page.locator('.checks').getByText(reason, { exact: true }).waitFor();
+    await run('portolan maint -disable');
+    await inMain('included in DNS responses').waitFor();
+  });
+
+  test('a restart of the container ends a drain that the page has started', async () => {
+    await open(instancePath('redis', 'host-1', 'shop-redis-1:6379'));
+    await link('Registration details').waitFor();
+    await page.getByLabel('Reason').fill('upgrade: 7.4 to 8');
+    await button('Drain container').click();
+    await button('End drain').waitFor();
+    stack.nodes[0]!.engine.restart('shop-redis-1');
+    await button('Drain container').waitFor();
+  });
+
+  test('a read-only token sees the rules that maintenance requires', async () => {
+    const Rules = ['agent', 'node', 'service']
+      .map((resource) => `${resource}_prefix "" { policy = "read" }`)
+      .join('\n');
+    await stack.api('PUT', '/v1/acl/policy', { Name: 'reader', Rules });
+    const { SecretID } = await stack.api<{ SecretID: string }>('PUT', '/v1/acl/token', {
+      Policies: [{ Name: 'reader' }],
+    });
+    const reader = await browser.newPage();
+    await reader.addInitScript(`sessionStorage.setItem('portolan-token', '${SecretID}')`);
+    await reader.goto(`${stack.nodes[0]!.url}/ui/${instancePath('web', 'host-1', 'shop-web-1:80')}`);
+    await reader.getByText('service "web" { policy = "write" }').waitFor();
+    expect(await reader.getByRole('button', { name: 'Drain container' }).count()).toBe(0);
+    await reader.close();
+  });
+
+  test('the host page groups containers by Compose project and ECS task, and filters them', async () => {
+    await open('', 2);
+    const groups = page.locator('.row.group h2');
+    await expect.poll(() => groups.allTextContents(), slowly).toEqual(['billing 8f03e412', 'monitoring', 'shop']);
+    await page.getByLabel('Filter containers').fill('shop rabbit');
+    await expect.poll(() => page.locator('.host a.go').allTextContents(), slowly).toEqual(['rabbitmq']);
+    await page.getByLabel('Filter containers').fill('nothing');
+    await page.locator('[data-state=empty]').getByText('No containers match the filter.').waitFor();
+  });
+
+  test('rows and the selection stay in place while containers start, stop and change their health', async () => {
+    await runContainer('edge-old', { 'com.docker.compose.project': 'edge', 'com.docker.compose.service': 'old' });
+    await open('');
+    await row('edge-old').waitFor();
+    const details = page.getByRole('complementary', { name: 'Details' });
+    const selected = await details.getByRole('heading', { level: 2 }).textContent();
+    // Positions are relative to the table, because the summary above it can wrap.
+    const positions = (): Promise<string[]> =>
+      page.evaluate(`[...document.querySelectorAll('.host .row:has(a.go)')].map((row) =>
+        row.querySelector('b').textContent + ' ' + (row.offsetTop - row.parentElement.offsetTop))`);
+    await row('shop-web-1').hover();
+    const before = await positions();
+
+    stack.setHealth('monitoring-grafana-1', 500, `${'very long output '.repeat(50)}`);
+    stack.nodes[0]!.engine.remove('edge-old');
+    await runContainer('aaa-new', { 'com.docker.compose.project': 'aaa', 'com.docker.compose.service': 'new' });
+    await row('monitoring-grafana-1').getByText('critical').waitFor();
+    await row('edge-old').getByText('removed').waitFor();
+    await row('aaa-new').waitFor();
+    expect((await positions()).slice(0, before.length)).toEqual(before);
+    expect(await details.getByRole('heading', { level: 2 }).textContent()).toBe(selected);
+
+    await page.mouse.move(700, 10);
+    await row('edge-old').waitFor({ state: 'detached' });
+    expect((await positions())[0]).toMatch(/^aaa-new /);
+    stack.setHealth('monitoring-grafana-1', 200, 'OK');
+    stack.nodes[0]!.engine.remove('aaa-new');
+  });
+
+  test('a flapping check is labelled, and the timeline agrees with its summary at each zoom level', async () => {
+    await stack.api('PUT', '/v1/agent/service/register', { Name: 'flaky', Check: { TTL: '1h', Status: 'passing' } });
+    for (const result of ['fail', 'pass', 'fail', 'pass']) {
+      await stack.api('PUT', `/v1/agent/check/${result}/service:flaky?note=${result}`);
+    }
+    await open('');
+    await row('flaky').getByText('flapping').waitFor();
+    expect(await page.locator('.host').getByText('flapping').count()).toBe(1);
+
+    await link('Timeline').first().click();
+    await page.locator('.lane').filter({ hasText: 'flaky' }).waitFor();
+    const counts = (): Promise<[number, number]> =>
+      page.evaluate(`[Number(/(\\d+) instances? (?:was|were) critical/.exec(document.querySelector('.say').textContent)?.[1] ?? 0),
+        document.querySelectorAll('.lane:has(.track:not(.legend) > .seg.critical)').length]`);
+    const [summarized, drawn] = await counts();
+    expect(summarized).toBeGreaterThan(1);
+    expect(drawn).toBe(summarized);
+
+    const span = (): number => {
+      const { searchParams } = new URL(page.url());
+      return Number(searchParams.get('to')) - Number(searchParams.get('from'));
+    };
+    await keyboard.activate(button('Zoom out'));
+    const wide = span();
+    const axis = (await page.locator('.track.axis').boundingBox())!;
+    await page.mouse.move(axis.x + axis.width * 0.7, axis.y + 5);
+    await page.mouse.down();
+    await page.mouse.move(axis.x + axis.width * 0.95, axis.y + 5);
+    await page.mouse.up();
+    expect(span() / wide).toBeCloseTo(0.25, 1);
+    expect(new Set(await counts()).size).toBe(1);
+  });
+
+  test.each([
+    ['', 2, 'payments-reconciliation-worker'],
+    ['dc1/services', 0, 'payments-reconciliation-worker'],
+    ['dc1/services/api', 0, 'shop-api-2'],
+    [instancePath('api', 'host-1', 'shop-api-1:3000'), 0, 'Registration details'],
+    [instancePath('api', 'host-2', 'shop-api-2:3000'), 0, 'Open this page on host-2'],
+    ['dc1/nodes', 0, 'host-3'],
+    ['dc1/nodes/host-3', 0, 'payments-reconciliation-worker'],
+    ['dc1/nodes/host-1/timeline', 0, 'Last hour'],
+  ])('/ui/%s passes axe and fits a phone', async (path, node, lastLink) => {
+    await open(path, node);
+    await link(lastLink).first().waitFor();
+    await expectAccessible(page);
+  });
+
+  test('the node list distinguishes a failed server from failing services, and marks the leader', async () => {
+    await open('dc1/nodes');
+    await page.getByRole('row').getByText('leader', { exact: true }).waitFor();
+    await row('host-2').filter({ hasText: 'up' }).getByText('1 of 6 critical').waitFor();
+    await stack.nodes[2]!.agent.stop();
+    // Autopilot removes the server from the catalog, and the list keeps it.
+    await row('host-3').getByText('Stopped, or removed after a failure').waitFor({ timeout: detectionMs });
+    await inMain('host-3 is down.').waitFor();
+    await link('down 1').click();
+    await row('host-2').waitFor({ state: 'detached' });
+    await row('host-3').waitFor();
+  });
+
+  test.each([mouse, keyboard])('a lost quorum and its cause are found with $name', async (input) => {
+    await stack.nodes[1]!.agent.stop();
+    await open('');
+    const banner = page.getByRole('region', { name: 'Agent problems' });
+    await banner.getByText('No cluster leader.').waitFor({ timeout: detectionMs });
+    await banner
+      .getByText(/can reach 1 of the \d voters.* needs 2\. Unavailable: .*host-2/)
+      .waitFor({ timeout: detectionMs });
+    await input.activate(page.getByRole('navigation').getByRole('link', { name: 'Nodes' }));
+    await inMain('host-2 and host-3 are down.').waitFor({ timeout: detectionMs });
+    await inMain('1 of 3 servers up').waitFor();
+    await page.locator('main').getByText('No leader', { exact: true }).waitFor();
+    await page.locator('[data-state=stale]').waitFor();
+  });
+});

@@ -1,0 +1,64 @@
+// Tests the logic that the service, instance and node pages share.
+import { expect, test } from 'vitest';
+import type { HealthCheck, NodeService } from '../../../../src/model/index.ts';
+import { drainReason } from '../../../../src/registrator/index.ts';
+import { type HeldRow, holdOrder, removedRowsMax } from '../../../../src/ui/pages/catalog/held-order.ts';
+import { healthOf } from '../../../../src/ui/pages/catalog/instance-health.ts';
+import { drainNotes, maintenanceOf } from '../../../../src/ui/pages/catalog/maintenance.ts';
+import { serviceUrl } from '../../../../src/ui/pages/catalog/service-url.ts';
+
+const check = (fields: Partial<HealthCheck>): HealthCheck =>
+  ({ CheckID: 'c', ServiceID: 'web', Status: 'passing', Notes: '', Output: '', Type: '', ...fields }) as HealthCheck;
+const agent = (Status: string): HealthCheck => check({ CheckID: 'serfHealth', ServiceID: '', Status });
+const maintenance = (Notes: string): HealthCheck =>
+  check({ CheckID: '_service_maintenance:web', Status: 'critical', Notes });
+
+test.each(['', 'ticket 42: slow disk'])(
+  'the UI and the registrator use the same drain format for the reason "%s"',
+  (reason) => {
+    expect(drainNotes(1_000, reason)).toBe(drainReason(1_000, reason));
+    expect(maintenanceOf(maintenance(drainReason(1_000, reason)))).toEqual({ kind: 'drain', reason });
+  },
+);
+
+test.each([
+  ['no check', [agent('passing')]],
+  ['passing', [agent('passing'), check({})]],
+  ['warning', [check({}), check({ ServiceID: '', Status: 'warning' })]],
+  ['maintenance', [check({ Status: 'critical' }), maintenance('repair')]],
+  ['node maintenance', [check({}), check({ CheckID: '_node_maintenance', ServiceID: '', Status: 'critical' })]],
+  ['node down', [agent('critical'), maintenance('repair')]],
+])('an instance is labelled "%s"', (label, checks) => {
+  expect(healthOf(checks).label).toBe(label);
+});
+
+test.each<[string | undefined, Partial<NodeService>, string?]>([
+  ['redis://x:6379', { Port: 6379 }],
+  ['postgresql://x:32768', { Port: 32_768, Meta: { 'portolan-port': '5432/tcp' } }],
+  ['x:8300', { Port: 8300 }],
+  ['x:80', { Port: 80, Meta: { 'portolan-port': '80/udp' } }],
+  ['https://x:9000/', { Port: 9000 }, 'HTTP GET https://10.0.0.1:9000/health: 200 OK'],
+  ['x:9000', { Port: 9000 }, 'HTTP GET http://10.0.0.1:9001/health: 200 OK'],
+  ['http://x:9000/', { Port: 9000, Tags: ['traefik.http.routers.x.rule=Host(`x`)'] }],
+  [undefined, { Port: 0 }],
+])('the suggested URL is %s for %j', (url, service, Output = '') => {
+  expect(serviceUrl('x', [{ Service: service as NodeService, Checks: [check({ Output })] }])).toBe(url);
+});
+
+const rows = (...keys: readonly string[]): HeldRow<string>[] =>
+  keys.map((key) => ({ key, item: key, isRemoved: false }));
+
+test('held rows keep their order, removed rows keep their place, and new rows are appended', () => {
+  const held = holdOrder(rows('a', 'b', 'c'), rows('new', 'c', 'a'));
+  expect(held.map(({ key, isRemoved }) => (isRemoved ? `-${key}` : key))).toEqual(['a', '-b', 'c', 'new']);
+  expect(holdOrder(held, rows('b', 'a', 'c', 'new'))).toEqual(rows('a', 'b', 'c', 'new'));
+});
+
+test('a held row that no longer matches the filter is not marked as removed', () => {
+  expect(holdOrder(rows('a', 'b'), rows('b'), rows('a', 'b', 'c'))).toEqual(rows('a', 'b'));
+});
+
+test('the list is rebuilt if too many rows are removed', () => {
+  const many = rows(...Array.from({ length: removedRowsMax + 1 }, (_, index) => String(index)));
+  expect(holdOrder(many, rows('a'))).toEqual(rows('a'));
+});

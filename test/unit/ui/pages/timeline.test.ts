@@ -1,0 +1,92 @@
+// Tests the lanes and the axis of the timeline, and the detection of flapping.
+import { expect, test } from 'vitest';
+import type { HealthCheck, TimelineEvent } from '../../../../src/model/index.ts';
+import { flapChangesMin, flappingServices, flapWindowMs } from '../../../../src/ui/pages/host/host-items.ts';
+import { lanesInRange, lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
+import { clampRange, fitRange, hourMs, ticksOf, zoomRange } from '../../../../src/ui/pages/timeline/time-range.ts';
+
+function event(at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent {
+  return { index: at, at, kind, container: 'shop-1', service: 'shop', serviceId: 'id', ...more };
+}
+
+const turned = (at: number, check: string, from: string, to: string, previousOutput = 'output'): TimelineEvent =>
+  event(at, 'turned', { check, from, to, previousOutput });
+
+const check = (Name: string, Status: string, CheckID = Name): HealthCheck =>
+  ({ CheckID, Name, Status, ServiceID: 'id', Output: 'output', Notes: '' }) as HealthCheck;
+
+const statesOf = (events: readonly TimelineEvent[], checks: readonly HealthCheck[]): string[] =>
+  lanesOf(events, checks)[0]!.segments.map(({ from, state }) => `${from} ${state}`);
+
+test('each lane is labelled with its service and its container or service ID', () => {
+  const events = [event(1, 'registered'), event(2, 'registered', { container: '', serviceId: 'other' })];
+  expect(lanesOf(events, []).map(({ service, instance }) => `${service} ${instance}`)).toEqual([
+    'shop shop-1',
+    'shop other',
+  ]);
+});
+
+test('a lane shows the worst of several checks', () => {
+  const events = [
+    event(1, 'registered'),
+    turned(2, 'a', 'passing', 'critical'),
+    turned(3, 'b', 'warning', 'passing'),
+    turned(4, 'a', 'critical', 'passing'),
+  ];
+  const checks = [check('a', 'passing'), check('b', 'passing')];
+  expect(statesOf(events, checks)).toEqual(['1 warning', '2 critical', '3 critical', '4 passing']);
+});
+
+test('the time before the first result and a current maintenance mode are not drawn as failures', () => {
+  const events = [event(1, 'registered'), turned(2, 'a', 'critical', 'passing', '')];
+  const checks = [check('a', 'passing'), check('m', 'critical', '_service_maintenance:id')];
+  expect(statesOf(events, checks)).toEqual(['1 unchecked', '2 passing']);
+});
+
+test('current checks apply only to the current registration of a service', () => {
+  const events = [event(1, 'registered'), event(2, 'gone'), event(5, 'registered')];
+  expect(statesOf(events, [check('a', 'critical')])).toEqual(['1 unchecked', '5 critical']);
+});
+
+test('the worst state of a lane depends on the range', () => {
+  const events = [
+    event(1, 'registered'),
+    turned(10, 'a', 'passing', 'critical'),
+    turned(20, 'a', 'critical', 'passing'),
+  ];
+  const worst = (from: number, to: number) => lanesInRange(lanesOf(events, []), { from, to }).map((lane) => lane.worst);
+  expect([worst(-5, 0), worst(2, 9), worst(12, 15), worst(20, 30)]).toEqual([
+    [],
+    ['passing'],
+    ['critical'],
+    ['passing'],
+  ]);
+});
+
+test('an incident of three minutes fills the axis, even hours after it ended', () => {
+  const [start, end] = [10 * hourMs, 10 * hourMs + 180_000];
+  const { from, to } = fitRange([0, start, end], 15 * hourMs, hourMs);
+  expect([from < start, to > end]).toEqual([true, true]);
+  expect((end - start) / (to - from)).toBeGreaterThan(0.8);
+  expect(fitRange([start, end], end + 60_000, hourMs).to).toBe(end + 60_000);
+});
+
+test('zooming never leads to an empty range or into the future, and each range has a few ticks', () => {
+  const nowMs = Date.UTC(2026, 2, 1, 12);
+  for (const factor of [0.5, 2]) {
+    let range = { from: nowMs - hourMs, to: nowMs };
+    for (let step = 0; step < 30; step++) {
+      range = clampRange(zoomRange(range, factor), nowMs);
+      expect(range.to).toBeLessThanOrEqual(nowMs);
+      expect(ticksOf(range).times.length).toSatisfy((ticks: number) => ticks >= 1 && ticks <= 6);
+    }
+  }
+});
+
+test('only recent and repeated changes of one check count as flapping', () => {
+  const flips = Array.from({ length: flapChangesMin }, (_, index) => turned(index + 1, 'a', 'passing', 'critical'));
+  expect([...flappingServices(flips, 10)]).toEqual([['id', flapChangesMin]]);
+  expect(flappingServices(flips, flapWindowMs + 1).size).toBe(0);
+  expect(flappingServices([turned(1, 'b', 'passing', 'critical'), ...flips.slice(1)], 10).size).toBe(0);
+  expect(flappingServices([turned(1, 'a', 'critical', 'passing', ''), ...flips.slice(1)], 10).size).toBe(0);
+});
