@@ -25,6 +25,9 @@ import { TimelinePage } from './pages/timeline/timeline-page.tsx';
 import { datacenter, manualUrl, navigate, pathSegments, rawKey, pageUrl } from './router.ts';
 import { settings } from './settings.ts';
 
+/** Stands for the local node in URLs until the token can read its name, and still opens it after a login. */
+const localNodeAlias = 'this-host';
+
 interface Page {
   /** The index in the navigation bar, or -1 for none. */
   readonly navIndex: number;
@@ -62,7 +65,7 @@ function pageOf(self: string): Page {
     }
     case 'nodes': {
       if (name === '') return { navIndex: 2, title: 'Nodes', body: <NodesPage /> };
-      if (name !== self || !isLocalDatacenter)
+      if ((name !== self && name !== localNodeAlias) || !isLocalDatacenter)
         return { navIndex: 2, title: name, body: <NodePage key={name} name={name} /> };
       if (what === 'timeline') return { navIndex: 3, title: 'Timeline', body: <TimelinePage node={self} /> };
       const selected = what === 'containers' ? more.join('/') : '';
@@ -105,7 +108,7 @@ function helpUrl(navIndex: number): string {
 
 export function App(): JSX.Element {
   const self = useLive<AgentSelf>('/v1/agent/self');
-  const name = self.data?.Config.NodeName ?? 'this-host';
+  const name = self.data?.Config.NodeName ?? localNodeAlias;
   const { navIndex, title, body } = pageOf(name);
   useEffect(() => {
     document.title = `${title} · Portolan`;

@@ -101,13 +101,24 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     await loginControl(page).getByText('current').waitFor();
   });
 
-  test("the agent's recovery token opens the host page, and other pages explain its limits", async () => {
+  test("the agent's recovery token is accepted, and cluster pages explain its limits", async () => {
     const page = await ui.open('dc1/acls/tokens', '');
     await submitSecret(page, recoverySecret);
     await loginControl(page).getByText('Recovery token').waitFor();
     await page.locator('main').getByText('gives access only to this host').waitFor();
+    // The link contains the node name only if the token can read the agent.
+    await link(page, 'This host')
+      .and(page.locator(`[href$="/${nodeName}"]`))
+      .waitFor();
+  });
+
+  test('the host page appears in place after a login', async () => {
+    const page = await ui.open('setting', '');
     await link(page, 'This host').click();
+    await page.getByText("Log in to view this host's containers.").waitFor();
+    await submitSecret(page, managementSecret);
     await page.locator('main .whole').getByRole('heading', { name: nodeName }).waitFor();
+    expect(await link(page, 'This host').getAttribute('aria-current')).toBe('page');
   });
 
   test('a deleted and an expired token have different messages, and input survives the next login', async () => {

@@ -47,6 +47,7 @@ export function HostPage({ node, selected }: { readonly node: string; readonly s
       title="This host"
       what="view this host's containers"
       needs={[{ resource: 'agent' }, { resource: 'service' }]}
+      isEmpty={({ items }) => items.length === 0}
     >
       {(host) => <Containers node={node} selected={selected} host={host} />}
     </Loaded>

@@ -41,6 +41,7 @@ export function TimelinePage({ node }: { readonly node: string }): JSX.Element {
       title={title}
       what="view this host's timeline"
       needs={[{ resource: 'agent' }, { resource: 'service' }]}
+      isEmpty={({ events }) => events.length === 0}
     >
       {({ events }) =>
         events.length > 0 ? (
