@@ -5,6 +5,8 @@ import type { Exchange, ResponseObserver } from '../exchange.ts';
 import type { ApiRequest } from '../request.ts';
 
 export interface FastPath {
+  /** Takes a new connection, and calls `attachParser` when the connection needs the HTTP parser. */
+  accept(socket: Socket, attachParser: () => void): void;
   /**
    * The dispatcher calls this before it runs a handler.
    * @returns an observer if the fast path needs the response, or null.

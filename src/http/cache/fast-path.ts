@@ -1,6 +1,7 @@
 /**
  * Serves a GET without Node's HTTP parser if it hits the response cache or matches a blocking query in flight. On
- * connections that have requested a cacheable endpoint, the fast path reads each chunk before the parser does.
+ * connections that have requested a cacheable endpoint, the fast path reads each chunk before the parser does. A new
+ * connection without TLS gets its parser only after its first cache miss (unparsed-connection.ts).
  *
  * The fast path applies only when the parser is between two messages and all earlier responses are complete. The parser
  * is known to be between messages after a chunk that was exactly one GET and was parsed as such, or when the first
@@ -14,27 +15,19 @@ import type { Exchange, ResponseObserver, WrittenResponse } from '../exchange.ts
 import type { ApiRequest } from '../request.ts';
 import { singleWriteBytesMax } from '../response.ts';
 import type { FastPath } from './fast-path-interface.ts';
-import { type Waiter, type Flight, QueryCoalescer } from './query-coalescer.ts';
+import { type Waiter, type Flight, halfCloseGraceMs, QueryCoalescer } from './query-coalescer.ts';
 import {
   isOnlyInputSoFar,
   matchesParsed,
   mayBeSingleGet,
   type RawRequest,
   requestKeyOf,
-  singleGetText,
+  singleGetOf,
 } from './raw-request.ts';
 import { serializeResponse } from './raw-response.ts';
-import { type CacheableRequest, type CacheEntry, ResponseCache } from './response-cache.ts';
-
-/** The metric with which the server counts incoming queries. */
-const queryCounter: readonly string[] = ['rpc', 'query'];
-
-/**
- * The grace period for a client that half-closes its connection while its request waits for the response to an
- * identical query, in ms. A request that has waited less than this still runs, because its response may be available
- * immediately. An older request is dropped, so that thousands of disconnecting clients do not each cause a state read.
- */
-const halfCloseGraceMs = 100;
+import { type CacheableRequest, ResponseCache } from './response-cache.ts';
+import { UnparsedConnection } from './unparsed-connection.ts';
+import { type BatchedConnection, queryCounter, WriteBatch } from './write-batch.ts';
 
 interface Deps {
   readonly cache: ResponseCache;
@@ -47,6 +40,10 @@ export class CachingFastPath implements FastPath {
   readonly #deps: Deps;
   readonly #connections = new WeakMap<Socket, FastPathConnection>();
   readonly #batch: WriteBatch;
+  readonly #unparsed = new Set<UnparsedConnection>();
+  /** The chunk that a newly attached parser is reading, if it is exactly one GET. */
+  #firstRequest: RawRequest | null = null;
+  #isEnded = false;
 
   constructor(
     deps: ConstructorParameters<typeof ResponseCache>[0] & { readonly clock: Clock; readonly metrics: Metrics },
@@ -57,7 +54,21 @@ export class CachingFastPath implements FastPath {
     this.#batch = new WriteBatch(this.#deps);
   }
 
+  accept(socket: Socket, attachParser: () => void): void {
+    const { cache, coalescer } = this.#deps;
+    if (this.#isEnded || !cache.isEnabled) return attachParser();
+    const parseFirst = (request: RawRequest): void => {
+      this.#firstRequest = request;
+      socket.emit('data', request.bytes);
+      this.#firstRequest = null;
+    };
+    const open = this.#unparsed;
+    open.add(new UnparsedConnection(socket, { cache, coalescer, batch: this.#batch, open, attachParser, parseFirst }));
+  }
+
   onParsed(incoming: IncomingMessage, response: ServerResponse): void {
+    const first = this.#firstRequest;
+    if (first !== null && matchesParsed(first.text, incoming)) this.#deps.cache.setRawRequest(incoming, first);
     this.#connections.get(incoming.socket)?.onParsed(incoming, response);
   }
 
@@ -67,10 +78,11 @@ export class CachingFastPath implements FastPath {
     const scope = endpoint?.cacheScope;
     if (scope === undefined || method !== 'GET') return null;
     const rawRequest = cache.rawRequestOf(incoming);
-    if (rawRequest === undefined) {
-      if (cache.mayCache(scope, request)) this.#attach(exchange);
-      return null;
+    const isFirst = rawRequest === this.#firstRequest;
+    if ((rawRequest === undefined || isFirst) && response.shouldKeepAlive && cache.mayCache(scope, request)) {
+      this.#attach(exchange, isFirst);
     }
+    if (rawRequest === undefined) return null;
     request.waitedMs = rawRequest.waitedMs;
     const cacheable = cache.begin(rawRequest, scope, request, incoming.headers);
     if (cacheable === null) return null;
@@ -87,24 +99,27 @@ export class CachingFastPath implements FastPath {
     this.#deps.cache.clear();
   }
 
-  /** Flushes pending responses and closes waiting connections when the server stops. */
+  /** Flushes pending responses and closes waiting and idle connections when the server stops. */
   end(): void {
+    this.#isEnded = true;
     this.#batch.flush();
     this.#deps.coalescer.end();
+    for (const connection of this.#unparsed) connection.release();
   }
 
   /**
    * Starts reading a connection's chunks before the parser does. This is deferred until it is useful, because Node.js
    * has a faster code path for sockets without other `data` listeners.
+   * @param isOnlyInput whether it is known that the parser has read nothing but this request.
    */
-  #attach(exchange: Exchange): void {
+  #attach(exchange: Exchange, isOnlyInput: boolean): void {
     const { socket, response } = exchange;
     if (this.#connections.has(socket)) return;
     // `data` listeners receive chunks, although `listeners()` is typed more loosely.
     const [parse, ...others] = socket.listeners('data') as ((chunk: Buffer) => void)[];
     if (parse === undefined || others.length > 0) return;
     const connection = new FastPathConnection(socket, parse, this.#deps, this.#batch);
-    connection.begin(response, isOnlyInputSoFar(exchange, exchange.url));
+    connection.begin(response, isOnlyInput || isOnlyInputSoFar(exchange, exchange.url));
     this.#connections.set(socket, connection);
   }
 }
@@ -133,7 +148,8 @@ class ResponseSharer implements ResponseObserver {
     // Serialization is skipped in the common case, in which the response will not be cached and no other request waits
     // for it.
     if (!queries.isShared(request) && !cache.shouldStore(request, status, bytes)) return;
-    const serialized = serializeResponse(status, headers, bytes, Math.floor(clock.wallMs() / 1000));
+    const second = Math.floor(clock.wallMs() / 1000);
+    const serialized = serializeResponse(status, headers, bytes, second, request.closesConnection);
     if (serialized !== null) cache.store(request, serialized, metric);
     const waitsMs = queries.respond(request, serialized);
     for (const waitedMs of waitsMs) metrics.sample(metric, waitedMs);
@@ -141,41 +157,7 @@ class ResponseSharer implements ResponseObserver {
   }
 }
 
-/** Batches the cached responses of one event loop iteration and writes them at its end, as response-writer.ts does. */
-class WriteBatch {
-  readonly #deps: Deps;
-  #ready: { readonly line: FastPathConnection; readonly answer: CacheEntry }[] = [];
-  #startedMs = 0;
-
-  constructor(deps: Deps) {
-    this.#deps = deps;
-  }
-
-  push(connection: FastPathConnection, entry: CacheEntry): void {
-    connection.hasQueuedResponse = true;
-    if (this.#ready.push({ line: connection, answer: entry }) > 1) return;
-    this.#startedMs = this.#deps.clock.monotonicMs();
-    setImmediate(this.flush);
-  }
-
-  readonly flush = (): void => {
-    const ready = this.#ready;
-    if (ready.length === 0) return;
-    this.#ready = [];
-    const { cache, clock, metrics } = this.#deps;
-    const tookMs = clock.monotonicMs() - this.#startedMs;
-    let queries = 0;
-    for (const { line: connection, answer: entry } of ready) {
-      if (entry.isServerQuery) queries++;
-      metrics.sample(entry.metric, tookMs);
-      connection.hasQueuedResponse = false;
-      connection.respond(cache.bytesOf(entry));
-    }
-    if (queries > 0) metrics.count(queryCounter, queries);
-  };
-}
-
-class FastPathConnection implements Waiter {
+class FastPathConnection implements Waiter, BatchedConnection {
   readonly #socket: Socket;
   readonly #parse: (chunk: Buffer) => void;
   readonly #cache: ResponseCache;
@@ -188,7 +170,6 @@ class FastPathConnection implements Waiter {
   #isParserIdle = false;
   #response: ServerResponse | null = null;
   flight: Flight | null = null;
-  /** Whether a cached response is queued but not yet written. */
   hasQueuedResponse = false;
 
   constructor(socket: Socket, parse: (chunk: Buffer) => void, { cache, coalescer: queries }: Deps, batch: WriteBatch) {
@@ -250,8 +231,7 @@ class FastPathConnection implements Waiter {
       }
       if (!this.hasQueuedResponse && this.#coalescer.join(this, key)) return;
     }
-    const text = singleGetText(chunk);
-    this.#parseNext(chunk, text === null ? null : { bytes: chunk, text, waitedMs: 0, wasWaiter: false });
+    this.#parseNext(chunk, singleGetOf(chunk));
   };
 
   /** Returns whether no request is in progress, apart from queued cached responses. */

@@ -14,6 +14,13 @@ import type { RawRequest } from './raw-request.ts';
 import type { RawResponse } from './raw-response.ts';
 import type { CacheableRequest } from './response-cache.ts';
 
+/**
+ * The grace period for a client that half-closes its connection while its request waits for the response to an
+ * identical query, in ms. A request that has waited less than this still runs, because its response may be available
+ * immediately. An older request is dropped, so that thousands of disconnecting clients do not each cause a state read.
+ */
+export const halfCloseGraceMs = 100;
+
 /** A connection whose request can wait for the response to an identical request. */
 export interface Waiter {
   /**

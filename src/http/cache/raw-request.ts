@@ -35,11 +35,11 @@ export function mayBeSingleGet(chunk: Buffer): boolean {
   return chunk[0] === firstByte && chunk.length <= rawRequestBytesMax;
 }
 
-/** Returns the text of a chunk that is exactly one GET, or null. */
-export function singleGetText(chunk: Buffer): string | null {
+/** Returns the request if the chunk is exactly one GET, or null. */
+export function singleGetOf(chunk: Buffer): RawRequest | null {
   if (!mayBeSingleGet(chunk)) return null;
   const text = chunk.toString('latin1');
-  return singleGetPattern.test(text) ? text : null;
+  return singleGetPattern.test(text) ? { bytes: chunk, text, waitedMs: 0, wasWaiter: false } : null;
 }
 
 /** The headers that tracing libraries and proxies add with a different value in each request. The agent ignores them. */

@@ -1,5 +1,5 @@
 /**
- * A response serialized as Node.js would write it on a keep-alive connection, for reuse with identical requests. A test
+ * A response serialized as Node.js would write it, for reuse with identical requests. A test
  * compares the two byte for byte.
  */
 import { STATUS_CODES } from 'node:http';
@@ -21,7 +21,8 @@ export interface RawResponse {
  * reproduce Node's output, so the response is not reused.
  */
 const generatedHeaders: ReadonlySet<string> = new Set(['date', 'connection', 'keep-alive', 'trailer']);
-const lastHeaders = `\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${keepAliveTimeoutMs / 1000}\r\n\r\n`;
+const closeHeader = '\r\nConnection: close\r\n\r\n';
+const keepAliveHeaders = `\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${keepAliveTimeoutMs / 1000}\r\n\r\n`;
 
 /**
  * Serializes a response.
@@ -33,6 +34,7 @@ export function serializeResponse(
   headers: readonly string[],
   body: Uint8Array | null,
   second: number,
+  closesConnection = false,
 ): RawResponse | null {
   let index = 0;
   let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
@@ -45,7 +47,7 @@ export function serializeResponse(
   }
   head += 'Date: ';
   const dateOffset = head.length;
-  head += httpDate(second) + lastHeaders;
+  head += httpDate(second) + (closesConnection ? closeHeader : keepAliveHeaders);
   const bytes = Buffer.allocUnsafe(head.length + (body?.length ?? 0));
   bytes.write(head, 'latin1');
   if (body !== null) bytes.set(body, head.length);

@@ -57,6 +57,8 @@ export interface CacheableRequest {
   readonly generation: Generation;
   /** Whether the response replaces a query of this agent's replicated state, which the `rpc.query` metric counts. */
   readonly isServerQuery: boolean;
+  /** Whether the request has the header `Connection: close`. */
+  readonly closesConnection: boolean;
   readonly settings: HttpOptions;
   /** The `index` of a blocking query, or 0 if the request does not block. */
   readonly index: number;
@@ -64,7 +66,10 @@ export interface CacheableRequest {
   readonly waitMs: number;
 }
 
-export interface CacheEntry extends Pick<CacheableRequest, 'generation' | 'isServerQuery' | 'settings'> {
+export interface CacheEntry extends Pick<
+  CacheableRequest,
+  'generation' | 'isServerQuery' | 'closesConnection' | 'settings'
+> {
   readonly metric: readonly string[];
   bytes: Buffer;
   /** The offset of the `Date` value in `bytes`. */
@@ -94,15 +99,22 @@ export class ResponseCache {
     this.#options = deps.options;
   }
 
+  get isEnabled(): boolean {
+    return this.#generations !== undefined;
+  }
+
   /** Returns whether this agent currently caches responses to requests like this one. */
   mayCache(scope: CacheScope, request: ApiRequest): boolean {
     return (this.#localGeneration(scope, request) ?? this.#viewGeneration(scope, request)) !== undefined;
   }
 
-  /** Returns the valid entry for a request key, if there is one. The caller must serve it. */
-  find(key: string): CacheEntry | undefined {
+  /**
+   * Returns the valid entry for a request key, if there is one. The caller must serve it.
+   * @param canClose whether the caller can close the connection after the response.
+   */
+  find(key: string, canClose = false): CacheEntry | undefined {
     const found = this.#entries.get(key);
-    if (found === undefined || !this.#isValid(found)) return undefined;
+    if (found === undefined || (found.closesConnection && !canClose) || !this.#isValid(found)) return undefined;
     found.generation.onHit?.();
     return found;
   }
@@ -167,14 +179,26 @@ export class ResponseCache {
     const local = this.#localGeneration(scope, request);
     const generation = local ?? this.#viewGeneration(scope, request);
     if (generation === undefined || isBrowser(headers)) return null;
-    const { connection } = headers;
-    if (connection !== undefined && connection.toLowerCase() !== 'keep-alive') return null;
     const { query } = request;
+    const connection = headers.connection?.toLowerCase() ?? 'keep-alive';
+    // A blocking query must keep its connection open, because its response is shared with waiting connections.
+    const closesConnection = connection === 'close' && !query.has('index');
+    if (connection !== 'keep-alive' && !closesConnection) return null;
     const settings = this.#options();
     const { datacenter, defaultQueryTimeMs, maxQueryTimeMs } = settings;
     const key = requestKeyOf(rawRequest.text);
     const isServerQuery = local !== undefined && scope !== 'agent';
-    const noWait = { key, rawRequest, scope, generation, isServerQuery, settings, index: 0, waitMs: 0 };
+    const noWait = {
+      key,
+      rawRequest,
+      scope,
+      generation,
+      isServerQuery,
+      closesConnection,
+      settings,
+      index: 0,
+      waitMs: 0,
+    };
     if (query.isEmpty) return noWait;
     if (!query.names.every((name) => cacheableParameters.has(name))) return null;
     if (query.has('dc') && query.get('dc') !== datacenter) return null;
@@ -195,12 +219,12 @@ export class ResponseCache {
 
   /** Stores a response, unless it is already stale or is the timeout response of a blocking query. */
   store(request: CacheableRequest, answer: RawResponse, metric: readonly string[]): void {
-    const { key, generation, isServerQuery, settings, index } = request;
+    const { key, generation, isServerQuery, closesConnection, settings, index } = request;
     if (!this.shouldStore(request, answer.status, answer.bytes) || (index > 0 && answer.index <= index)) return;
     const { dateOffset, second } = answer;
     const bytes = unpooledCopy(answer.bytes);
     this.#entries.sweep((entry) => !this.#isValid(entry));
-    const entry = { generation, isServerQuery, settings, metric, bytes, dateOffset, second };
+    const entry = { generation, isServerQuery, closesConnection, settings, metric, bytes, dateOffset, second };
     this.#entries.set(key, entry, key.length + bytes.length);
   }
 

@@ -1,7 +1,7 @@
 /** Opens and closes the listeners of the HTTP API: TCP or Unix sockets, each with optional TLS and HTTP/2. */
 import { chmod, unlink } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http';
-import { isIP } from 'node:net';
+import { isIP, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Clock, Logger } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
@@ -92,11 +92,10 @@ export class Listeners {
    * @throws Error from the operating system, which names the address.
    */
   async open(listener: HttpListener): Promise<string> {
-    const { connections } = this.#deps;
     const server = this.#first ?? this.#create().on('clientError', this.onClientError);
     this.#first = null;
     if (listener.tls === true) this.#addTls(server);
-    else server.on('connection', (socket) => connections.admit(socket));
+    else this.#addFastPath(server);
     if (listener.kind === 'unix') await unlink(listener.path).catch(() => undefined);
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -194,13 +193,25 @@ export class Listeners {
     return server;
   }
 
+  /** Lets the fast path read a new connection before the HTTP server does. */
+  #addFastPath(server: Server): void {
+    const { connections, fastPath } = this.#deps;
+    const attachParser = takeConnectionListeners(server);
+    server.on('connection', (socket) => {
+      connections.admit(socket);
+      // An in-memory connection may deliver its chunks synchronously, which the handover to the parser does not support.
+      const needsParser = !(socket instanceof Socket) || connections.isRefused(socket);
+      if (needsParser) attachParser(socket);
+      else if (!socket.destroyed) fastPath.accept(socket, () => attachParser(socket));
+    });
+  }
+
   /** Inserts TLS, so that the HTTP server receives the decrypted connections that did not negotiate HTTP/2. */
   #addTls(server: Server): void {
     const { connections, clock, logger } = this.#deps;
     const options = this.#deps.tls();
     invariant(options !== null, 'an HTTPS listener must have TLS settings');
-    const listeners = server.listeners('connection');
-    server.removeAllListeners('connection');
+    const attachParser = takeConnectionListeners(server);
     const http2Deps = { connections, clock, logger, onRequest: this.#router, quota: this.#streamQuota };
     const acceptor = new TlsAcceptor({
       options,
@@ -208,7 +219,7 @@ export class Listeners {
       logger,
       onSecure: (socket) => {
         if (socket.alpnProtocol === 'h2') serveHttp2(socket, http2Deps);
-        else for (const listener of listeners) Reflect.apply(listener, server, [socket]);
+        else attachParser(socket);
       },
     });
     this.#tlsAcceptors.push(acceptor);
@@ -235,4 +246,13 @@ export class Listeners {
     response.writeHead(429, { 'Content-Type': textType, 'Content-Length': reason.length, Connection: 'close' });
     respondAndClose({ incoming, response, socket }, reason, { clock, onDisconnect: connections.onDisconnect });
   }
+}
+
+/** Removes the listeners with which an HTTP server starts to parse a connection, and returns a function that calls them. */
+function takeConnectionListeners(server: Server): (socket: Duplex) => void {
+  const listeners = server.listeners('connection');
+  server.removeAllListeners('connection');
+  return (socket) => {
+    for (const listener of listeners) Reflect.apply(listener, server, [socket]);
+  };
 }

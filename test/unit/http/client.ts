@@ -55,9 +55,7 @@ export class Client {
     return await this.nextResponse();
   }
 
-  /**
-   * Sends one request, because the response cache's fast path attaches to a connection only after its first request.
-   */
+  /** Sends one request, so that the test does not depend on how the first request of a connection is handled. */
   async warmUp(path = '/v1/kv/warm'): Promise<void> {
     await this.get(path);
   }

@@ -105,11 +105,12 @@ async function blocked(count: number): Promise<readonly Client[]> {
 
 test('identical queries make one RPC and get the same bytes', async () => {
   const requester = await blocked(5);
+  const counted = harness.counts['rpc.query'] ?? 0;
   expect(waiting).toHaveLength(1);
   waiting[0]!.respond(6);
   const responses = await Promise.all(requester.map((client) => client.nextResponse()));
   expect(responses.map(bodyOf)).toEqual(Array.from({ length: 5 }, () => 'of 6'));
-  expect(harness.counts).toEqual({ 'rpc.query': 4 });
+  expect(harness.counts).toEqual({ 'rpc.query': counted + 4 });
   expect(new Set(responses.map((response) => response.replace(/Date: .*/, ''))).size).toBe(1);
   // The connections remain usable.
   expect(await Promise.all(requester.map(async (client) => bodyOf(await client.get('/v1/kv/a?raw'))))).toContain(

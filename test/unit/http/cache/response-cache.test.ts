@@ -29,7 +29,14 @@ afterEach(async () => {
 });
 
 const settings = { ...httpOptionDefaults, datacenter: 'dc1' };
-const nonBlocking = { scope: 'cluster', isServerQuery: true, settings, index: 0, waitMs: 0 } as const;
+const nonBlocking = {
+  scope: 'cluster',
+  isServerQuery: true,
+  closesConnection: false,
+  settings,
+  index: 0,
+  waitMs: 0,
+} as const;
 const meta = { Index: 5, LastContact: 0, KnownLeader: true };
 const entry = { Key: 'a', Flags: 0n, LockIndex: 0, CreateIndex: 5, ModifyIndex: 5 };
 
