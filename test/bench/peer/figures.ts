@@ -10,7 +10,7 @@ export interface Figure {
   /** The table of the benchmark page that shows the figure. */
   readonly table: 'reads' | 'writes' | 'latency' | 'resources';
   /** The row of the README's summary table that reports this figure. */
-  readonly headline?: 'kv' | 'health' | 'dns' | 'writes' | 'wake' | 'start' | 'memory' | undefined;
+  readonly headline?: 'writes' | 'wake' | 'start' | 'memory' | undefined;
   /** The worst expected ratio of Portolan to Consul. A worse ratio is reported as a possible regression. */
   readonly threshold?: number | undefined;
 }

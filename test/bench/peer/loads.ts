@@ -11,24 +11,19 @@ export interface LoadFigure extends Figure {
   readonly memory?: Figure;
 }
 
-interface ReadOptions {
-  readonly thresholds: Readonly<Record<'kv' | 'health' | 'a' | 'srv', number>>;
-  /** Whether the README's summary includes these figures. */
-  readonly inHeadlines: boolean;
-}
+type ReadThresholds = Readonly<Record<'kv' | 'health' | 'a' | 'srv', number>>;
 
 /** Defines the read loads for the given number of concurrent clients. */
 export function readLoads(
   where: string,
   clients: number,
   service: string,
-  { thresholds, inHeadlines }: ReadOptions,
+  thresholds: ReadThresholds,
 ): Readonly<Record<'kv' | 'health' | 'catalog' | 'agent' | 'a' | 'srv', LoadFigure>> {
-  const figure = (name: string, threshold?: number, headline?: Figure['headline']): Figure => ({
+  const figure = (name: string, threshold?: number): Figure => ({
     name: `${where}: ${name}`,
     unit: 'requests/s',
     table: 'reads',
-    headline: inHeadlines ? headline : undefined,
     threshold,
   });
   const get = (path: string, base: Figure): LoadFigure => ({
@@ -36,13 +31,13 @@ export function readLoads(
     load: (subject, seconds) => httpLoad(subject, { path, connections: clients }, seconds),
   });
   const dns = (type: 'A' | 'SRV', threshold: number): LoadFigure => ({
-    ...figure(`DNS ${type} query`, threshold, 'dns'),
+    ...figure(`DNS ${type} query`, threshold),
     load: (subject, seconds) =>
       dnsLoad(subject, { name: `${service}.service.consul`, type, edns: false, inFlight: clients }, seconds),
   });
   return {
-    kv: get('/v1/kv/bench', figure('key/value read', thresholds.kv, 'kv')),
-    health: get(`/v1/health/service/${service}`, figure('health query', thresholds.health, 'health')),
+    kv: get('/v1/kv/bench', figure('key/value read', thresholds.kv)),
+    health: get(`/v1/health/service/${service}`, figure('health query', thresholds.health)),
     catalog: get('/v1/catalog/services', figure('list of catalog services')),
     agent: get('/v1/agent/services', figure('list of local services')),
     a: dns('A', thresholds.a),

@@ -42,12 +42,12 @@ const registratorMb = 7;
 /** The duration of a load that lists the large catalog (s). In a shorter one, Consul may complete no response. */
 const longListS = 3;
 
-const serverReads = { thresholds: { kv: 2.2, health: 7, a: 2.2, srv: 3.5 }, inHeadlines: true };
+const serverReads = { kv: 2.2, health: 7, a: 2.2, srv: 3.5 };
 /**
  * The regression thresholds for reads on client agents. They are lower than for servers, because the Portolan client
  * and the Consul client use the same Consul server.
  */
-const clientReads = { thresholds: { kv: 1, health: 1, a: 1, srv: 1 }, inHeadlines: false };
+const clientReads = { kv: 1, health: 1, a: 1, srv: 1 };
 const idleFigure: Figure = {
   name: 'Development mode: CPU usage when idle',
   unit: '% of a core',

@@ -1,14 +1,11 @@
 /** Writes the comparison with Consul into the benchmark page, its chart and the README. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { barChart, relativeTitle } from '../support/chart.ts';
-import { markdownTable } from '../support/report.ts';
+import { fillPage, markdownTable } from '../support/report.ts';
 import { cellsOf, type Comparison, type Figure } from './figures.ts';
 
 const headlines: Readonly<Record<NonNullable<Figure['headline']>, string>> = {
-  kv: 'Throughput of one repeated key/value read (higher is better)',
-  health: 'Throughput of one repeated health query (higher is better)',
-  dns: 'Throughput of one repeated DNS query (higher is better)',
   writes: 'Throughput of durable writes (higher is better)',
   wake: 'Time to notify 10,000 blocking queries (lower is better)',
   start: 'Startup time (lower is better)',
@@ -46,15 +43,4 @@ function headlineTable(comparisons: readonly Comparison[]): string {
     return { cells: [label, [...range].join(' to ')] };
   });
   return markdownTable({ columns: ['Benchmark', 'Portolan relative to Consul'], rows });
-}
-
-/** Replaces the text between each `<!-- measured: NAME -->` and the next `<!-- end -->`. */
-function fillPage(path: string, parts: Readonly<Record<string, string>>): void {
-  let page = readFileSync(path, 'utf8');
-  for (const [name, text] of Object.entries(parts)) {
-    const marker = `<!-- measured: ${name} -->`;
-    if (!page.includes(marker)) throw new Error(`${path} does not contain the marker ${marker}`);
-    page = page.replace(new RegExp(`${marker}[^]*?<!-- end -->`), () => `${marker}\n\n${text}\n\n<!-- end -->`);
-  }
-  writeFileSync(path, page);
 }

@@ -2,7 +2,7 @@
  * Writes benchmark reports as terminal tables, Markdown and JSON. Progress goes to stderr, so stdout contains only the
  * report.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { barChart, type BarChart } from './chart.ts';
@@ -133,6 +133,17 @@ export function machineText(machine: Machine, command: string): string {
 export function markdownTable({ columns, rows }: Pick<Section, 'columns' | 'rows'>): string {
   const rule = columns.map((_, at) => (at === 0 ? '---' : '---:'));
   return [columns, rule, ...rows.map(({ cells }) => cells)].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
+}
+
+/** Replaces the text between each `<!-- measured: NAME -->` and the next `<!-- end -->`. */
+export function fillPage(path: string, parts: Readonly<Record<string, string>>): void {
+  let page = readFileSync(path, 'utf8');
+  for (const [name, text] of Object.entries(parts)) {
+    const marker = `<!-- measured: ${name} -->`;
+    if (!page.includes(marker)) throw new Error(`${path} does not contain the marker ${marker}`);
+    page = page.replace(new RegExp(`${marker}[^]*?<!-- end -->`), () => `${marker}\n\n${text}\n\n<!-- end -->`);
+  }
+  writeFileSync(path, page);
 }
 
 function widthsOf({ columns, rows }: Section): readonly number[] {

@@ -1,0 +1,134 @@
+/** Fills and changes the catalog of a server, and keeps the history that responses are checked against. */
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { inParallel } from '../peer/seed-data.ts';
+import type { RunningSubject } from '../support/subject.ts';
+import { managementToken } from './agents.ts';
+
+export const serviceCount = 1_000;
+export const instancesPerService = 5;
+export const nodeCount = 200;
+export const changesPerSecond = 30;
+/** The share of the changes that register an instance with a new address. The others change the status of a check. */
+export const registrationShare = 0.2;
+/** The maximum number of operations that Consul accepts in one transaction. */
+const operationsMax = 64;
+
+export const serviceName = (service: number): string => `service-${service}`;
+
+interface Version {
+  /** The addresses of the passing instances. */
+  readonly addresses: readonly string[];
+  /** The time at which the server acknowledged the next version. */
+  replacedAtMs: number;
+}
+
+interface Service {
+  readonly addresses: string[];
+  /** The instance whose check is critical, or -1. */
+  failing: number;
+  isChanging: boolean;
+  readonly versions: Version[];
+}
+
+export class Catalog {
+  readonly #server: RunningSubject;
+  /** Every catalog has the same seed, so that all contestants get the same changes. */
+  readonly #random = new SeededRandom(1);
+  readonly #services: readonly Service[];
+  #addressesUsed = 0;
+
+  constructor(server: RunningSubject) {
+    this.#server = server;
+    this.#services = Array.from({ length: serviceCount }, () => {
+      const addresses = Array.from({ length: instancesPerService }, () => this.#newAddress());
+      const versions = [{ addresses: [...addresses], replacedAtMs: Infinity }];
+      return { addresses, failing: -1, isChanging: false, versions };
+    });
+  }
+
+  async fill(): Promise<void> {
+    const nodes = Array.from({ length: nodeCount }, (_, at) => ({
+      Node: { Verb: 'set', Node: { ...nodeOf(at), Datacenter: 'dc1' } },
+    }));
+    const instances = this.#services.flatMap(({ addresses }, service) =>
+      addresses.flatMap((_, instance) => {
+        const { Node, Service, Check } = this.#registration(service, instance);
+        return [{ Service: { Verb: 'set', Node, Service } }, { Check: { Verb: 'set', Check } }];
+      }),
+    );
+    for (const operations of [nodes, instances]) {
+      await inParallel(Math.ceil(operations.length / operationsMax), (at) =>
+        this.#write('/v1/txn', operations.slice(at * operationsMax, (at + 1) * operationsMax)),
+      );
+    }
+  }
+
+  /** Changes one instance of a random service. */
+  async change(): Promise<void> {
+    let at: number;
+    do at = Math.floor(this.#random.next() * serviceCount);
+    while (this.#services[at]!.isChanging);
+    const service = this.#services[at]!;
+    let instance = Math.floor(this.#random.next() * instancesPerService);
+    const isRegistration = this.#random.next() < registrationShare;
+    if (isRegistration) service.addresses[instance] = this.#newAddress();
+    else if (service.failing === -1) service.failing = instance;
+    else [instance, service.failing] = [service.failing, -1];
+    const previous = service.versions.at(-1)!;
+    const addresses = service.addresses.filter((_, each) => each !== service.failing);
+    service.versions.push({ addresses, replacedAtMs: Infinity });
+    const { Service, ...rest } = this.#registration(at, instance);
+    service.isChanging = true;
+    await this.#write('/v1/catalog/register', isRegistration ? { ...rest, Service } : rest);
+    service.isChanging = false;
+    previous.replacedAtMs = performance.now();
+  }
+
+  /**
+   * Checks that `addresses` were the passing instances of the service at some time since `sinceMs`.
+   * @param limit the number of addresses to which the response may be truncated.
+   * @throws Error if they were not.
+   */
+  verify(service: number, addresses: readonly string[], sinceMs: number, limit = Infinity): void {
+    const versions = this.#services[service]!.versions.filter(({ replacedAtMs }) => replacedAtMs >= sinceMs);
+    const matches = ({ addresses: passing }: Version): boolean =>
+      addresses.length === Math.min(passing.length, limit) && addresses.every((address) => passing.includes(address));
+    if (new Set(addresses).size === addresses.length && versions.some(matches)) return;
+    const expected = versions.map((version) => `[${version.addresses.join()}]`).join(' or ');
+    throw new Error(`${serviceName(service)} has the addresses [${addresses.join()}], expected ${expected}`);
+  }
+
+  #registration(service: number, instance: number) {
+    const { addresses, failing } = this.#services[service]!;
+    const node = nodeOf((service * instancesPerService + instance) % nodeCount);
+    const ID = `${serviceName(service)}-${instance}`;
+    const [Status, Output] = instance === failing ? ['critical', 'connection refused'] : ['passing', '200 OK'];
+    return {
+      ...node,
+      SkipNodeUpdate: true,
+      Service: {
+        ID,
+        Service: serviceName(service),
+        Address: addresses[instance],
+        Port: 8000,
+        Tags: ['v1'],
+        Meta: { version: '1.0.0' },
+      },
+      Check: { Node: node.Node, CheckID: `service:${ID}`, Name: 'alive', ServiceID: ID, Status, Output },
+    };
+  }
+
+  /** Returns an unused address from the range for benchmarks (RFC 2544). Nothing connects to it. */
+  #newAddress(): string {
+    const at = this.#addressesUsed++;
+    return `198.18.${at >> 8}.${at & 255}`;
+  }
+
+  #write(path: string, body: unknown): Promise<unknown> {
+    return this.#server.put(`${path}?token=${managementToken}`, body);
+  }
+}
+
+function nodeOf(at: number): { readonly Node: string; readonly Address: string } {
+  return { Node: `node-${at}`, Address: `198.51.100.${at + 1}` };
+}

@@ -1,0 +1,87 @@
+/** Runs lookups and catalog changes at fixed rates. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Random } from '../../../src/interfaces/index.ts';
+import type { RunningSubject } from '../support/subject.ts';
+import { type Catalog, changesPerSecond } from './catalog.ts';
+import type { Contestant } from './rows.ts';
+
+/** The age up to which the response to a read that allows stale results counts as correct, in ms. */
+export const staleMsMax = 2_000;
+/** The maximum number of concurrent operations. A load takes longer than planned if the machine cannot keep its rate. */
+const concurrencyMax = 32;
+
+/** An agent that receives lookups, with the server that holds its catalog. For a leader, both are the same. */
+export interface Target {
+  readonly contestant: Contestant;
+  readonly agent: RunningSubject;
+  readonly server: RunningSubject;
+  readonly catalog: Catalog;
+  /** The source of the names that are looked up. All targets have the same seed. */
+  readonly random: Random;
+}
+
+export interface LookupClient {
+  /** Looks up a service. It rejects if a response is missing or wrong. */
+  lookUp(service: number): Promise<void>;
+  close(): void;
+}
+
+export interface Workload {
+  readonly requestsPerSecond: number;
+  readonly requestsPerLookup: number;
+  readonly connect: (target: Target) => LookupClient;
+}
+
+/** Returns a function that draws from 0 to `count` - 1, where n has a probability proportional to 1 / (n + 1). */
+function zipf(count: number, random: Random): () => number {
+  let sum = 0;
+  const cumulative = Array.from({ length: count }, (_, at) => (sum += 1 / (at + 1)));
+  return () => {
+    const drawn = random.next() * sum;
+    return cumulative.findIndex((bound) => drawn <= bound);
+  };
+}
+
+/** Starts `count` operations at even intervals and waits for them. It stops at the first failure. */
+async function paced(count: number, durationMs: number, operation: () => Promise<void>): Promise<void> {
+  const startMs = performance.now();
+  const running = new Set<Promise<void>>();
+  const failures: unknown[] = [];
+  for (let at = 0; at < count && failures.length === 0; at++) {
+    const earlyMs = startMs + (at * durationMs) / count - performance.now();
+    if (earlyMs > 0) await pause(earlyMs);
+    if (running.size >= concurrencyMax) await Promise.race(running);
+    const started: Promise<void> = operation()
+      .catch((error: unknown) => void failures.push(error))
+      .finally(() => running.delete(started));
+    running.add(started);
+  }
+  await Promise.all(running);
+  if (failures.length > 0) throw failures[0];
+}
+
+export function runChanges({ catalog }: Target, durationMs: number): Promise<void> {
+  return paced(Math.round((changesPerSecond * durationMs) / 1000), durationMs, () => catalog.change());
+}
+
+/**
+ * Runs lookups of the first `names` services while the catalog changes.
+ * @returns the number of requests.
+ */
+export async function runLoad(
+  target: Target,
+  { requestsPerSecond, requestsPerLookup, connect }: Workload,
+  { durationMs, names, speed = 1 }: { readonly durationMs: number; readonly names: number; readonly speed?: number },
+): Promise<number> {
+  const lookups = Math.round((requestsPerSecond * speed * durationMs) / 1000 / requestsPerLookup);
+  const nextService = zipf(names, target.random);
+  const client = connect(target);
+  try {
+    await Promise.all([paced(lookups, durationMs, () => client.lookUp(nextService())), runChanges(target, durationMs)]);
+  } catch (error) {
+    throw new Error(`${target.contestant} failed under load:\n${target.agent.log}`, { cause: error });
+  } finally {
+    client.close();
+  }
+  return lookups * requestsPerLookup;
+}

@@ -1,0 +1,142 @@
+/** Measures the CPU time of lookups on client agents, their servers and leaders, and the memory of client agents. */
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { progress } from '../support/report.ts';
+import { median } from '../support/stats.ts';
+import { alternating, type RunningSubject } from '../support/subject.ts';
+import { Agents } from './agents.ts';
+import { Catalog, serviceCount } from './catalog.ts';
+import { dnsWorkload } from './dns-workload.ts';
+import { httpWorkload } from './http-workload.ts';
+import { runChanges, runLoad, type Target, type Workload } from './load.ts';
+import { type Contestant, contestants, type Results, type RowName, rows } from './rows.ts';
+import type { Scale, Settings } from './settings.ts';
+
+/** The number of names in the first memory row. A typical host depends on about this many services. */
+const fewNames = 50;
+
+const defaultConsistency = httpWorkload({ isStale: false, keepsConnections: true });
+const clientWorkloads: readonly (readonly [RowName, Workload])[] = [
+  ['dns-search', dnsWorkload('search')],
+  ['dns-cookie', dnsWorkload('cookie')],
+  ['http-stale', httpWorkload({ isStale: true, keepsConnections: true })],
+  ['http-connect', httpWorkload({ isStale: true, keepsConnections: false })],
+  ['http-default', defaultConsistency],
+];
+const leaderWorkloads: readonly (readonly [RowName, Workload])[] = [
+  ['leader-dns', dnsWorkload('cookie')],
+  ['leader-http', defaultConsistency],
+];
+
+/** The CPU time of one round. */
+interface Round {
+  readonly target: Target;
+  readonly requests: number;
+  readonly agentMs: number;
+  readonly serverMs: number;
+}
+
+/** Each client has its own Consul server, so that the cost of its blocking queries is not attributed to another. */
+export async function measureClients({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
+  const dnsRows = ['dns', 'dns-server', 'memory-all'] as const;
+  if (!results.wants('memory', ...dnsRows, ...clientWorkloads.map(([row]) => row))) return;
+  await Agents.use(async (agents) => {
+    progress('starting three client agents and their servers');
+    const targets = await Promise.all(
+      contestants.map(async (contestant) => {
+        const server = await agents.server(consul);
+        const args = contestant === 'Consul with cache' ? ['-hcl=dns_config { use_cache = true }'] : [];
+        const client = await agents.client(contestant === 'Portolan' ? portolan : consul, server, args);
+        return await targetOf(contestant, client, server);
+      }),
+    );
+    // The cost of the changes is measured before the first lookup, while no client has a blocking query open.
+    const changeCosts: number[] = [];
+    if (results.wants('dns-server')) for (const target of targets) changeCosts.push(await costOfChanges(target, scale));
+    const noteMemory = (row: RowName): void => {
+      for (const { contestant, agent } of targets) results.add(row, contestant, agent.residentBytes() / 1e6);
+    };
+    if (results.wants('memory')) {
+      progress(rows.memory.label);
+      const load = { durationMs: scale.warmUpMs, names: fewNames };
+      for (const target of targets) await runLoad(target, dnsWorkload('plain'), load);
+      noteMemory('memory');
+    }
+    if (results.wants(...dnsRows)) {
+      for (const round of await measureRounds('dns', targets, dnsWorkload('plain'), scale)) {
+        const { contestant } = round.target;
+        results.add('dns', contestant, perRequest(round.agentMs, round));
+        results.add('dns-server', contestant, perRequest(round.serverMs - median(changeCosts), round));
+      }
+      noteMemory('memory-all');
+    }
+    for (const [row, workload] of clientWorkloads.filter(([name]) => results.wants(name))) {
+      // A cached response does not have the default consistency, so Consul's cache is no alternative for that row.
+      const compared = targets.filter(({ contestant }) => row !== 'http-default' || contestant !== 'Consul with cache');
+      for (const round of await measureRounds(row, compared, workload, scale)) {
+        results.add(row, round.target.contestant, perRequest(round.agentMs, round));
+      }
+    }
+  });
+}
+
+export async function measureLeaders({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
+  const workloads = leaderWorkloads.filter(([row]) => results.wants(row));
+  if (workloads.length === 0) return;
+  await Agents.use(async (agents) => {
+    progress('starting two leaders');
+    const targets = await Promise.all(
+      (['Portolan', 'Consul'] as const).map(async (contestant) => {
+        const leader = await agents.server(contestant === 'Portolan' ? portolan : consul);
+        return await targetOf(contestant, leader, leader);
+      }),
+    );
+    for (const [row, workload] of workloads) {
+      const rounds = await measureRounds(row, targets, workload, scale);
+      // The cost of the changes is measured after the rounds, when the code that applies them has been optimized.
+      for (const target of targets) {
+        const changesMs = await costOfChanges(target, scale);
+        for (const round of rounds.filter((each) => each.target === target)) {
+          results.add(row, target.contestant, perRequest(round.agentMs - changesMs, round));
+        }
+      }
+    }
+  });
+}
+
+async function targetOf(contestant: Contestant, agent: RunningSubject, server: RunningSubject): Promise<Target> {
+  const catalog = new Catalog(server);
+  await catalog.fill();
+  return { contestant, agent, server, catalog, random: new SeededRandom(2) };
+}
+
+async function measureRounds(
+  row: RowName,
+  targets: readonly Target[],
+  workload: Workload,
+  scale: Scale,
+): Promise<Round[]> {
+  progress(rows[row].label);
+  for (const target of targets) {
+    await runLoad(target, workload, { durationMs: scale.warmUpMs, names: serviceCount, speed: 2 });
+  }
+  const rounds: Round[] = [];
+  for (const target of alternating(targets, scale.rounds)) {
+    const { agent, server } = target;
+    const [agentMs, serverMs] = [agent.exactCpuMs(), server.exactCpuMs()];
+    const requests = await runLoad(target, workload, { durationMs: scale.roundMs, names: serviceCount });
+    rounds.push({ target, requests, agentMs: agent.exactCpuMs() - agentMs, serverMs: server.exactCpuMs() - serverMs });
+  }
+  return rounds;
+}
+
+/** Returns the server's CPU time for a round without lookups, in ms. */
+async function costOfChanges(target: Target, { roundMs }: Scale): Promise<number> {
+  const beforeMs = target.server.exactCpuMs();
+  await runChanges(target, roundMs);
+  return target.server.exactCpuMs() - beforeMs;
+}
+
+/** Converts to µs per request. A difference of two measurements can be slightly negative, and then counts as 0. */
+function perRequest(cpuMs: number, { requests }: Round): number {
+  return (Math.max(0, cpuMs) * 1000) / requests;
+}

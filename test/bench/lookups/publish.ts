@@ -1,0 +1,75 @@
+/** Builds the report of the lookup benchmark, and writes its ratios into the benchmark page and the README. */
+import { join } from 'node:path';
+import { count, fillPage, markdownTable, type Section, show } from '../support/report.ts';
+import { median } from '../support/stats.ts';
+import { changesPerSecond, instancesPerService, nodeCount, registrationShare, serviceCount } from './catalog.ts';
+import { checkCount, checkIntervalS } from './checks.ts';
+import { dnsQueriesPerSecond } from './dns-workload.ts';
+import { httpRequestsPerSecond } from './http-workload.ts';
+import { staleMsMax } from './load.ts';
+import { contestants, type Results, type RowName, rows } from './rows.ts';
+import type { Scale } from './settings.ts';
+
+function methodOf({ rounds, roundMs, warmUpMs }: Scale): string {
+  return [
+    `The catalog has ${count(serviceCount)} services of ${instancesPerService} instances on ${nodeCount} nodes. It changes ` +
+      `${changesPerSecond} times per second: ${registrationShare * 100}% of the changes are registrations, and the others ` +
+      'change the status of a check. ACLs deny by default. The names of the lookups follow a Zipf distribution. An agent ' +
+      `receives ${count(dnsQueriesPerSecond)} DNS queries per second as pairs of A and AAAA, or ${httpRequestsPerSecond} ` +
+      'requests per second for `/v1/health/service/NAME?passing` with gzip and a new `traceparent` header. Every ' +
+      `response is compared with the catalog; where stale results are allowed, it may be ${staleMsMax / 1000} s old.`,
+    'CPU time is the user and system time of all threads, divided by the number of requests. Each figure is the median ' +
+      `of ${rounds} alternating rounds of ${roundMs / 1000} s, after ${warmUpMs / 1000} s at twice the rate. Each client ` +
+      "agent has its own Consul server. A server's figure excludes the CPU time that the changes alone cost. Consul with " +
+      'cache has `dns_config.use_cache` on and receives HTTP requests with `?cached`. For the health checks, both agents ' +
+      `run ${count(checkCount)} checks every ${checkIntervalS} s at the same time, and a round is one interval. Memory is ` +
+      'the resident set size, read once.',
+  ].join('\n\n');
+}
+
+const showRatio = (ratio: number, suffix = ''): string => (Number.isFinite(ratio) ? ratio.toFixed(2) + suffix : '');
+const ratiosOf = (results: Results, row: RowName, suffix = ''): string[] => [
+  showRatio(results.ratio(row, 'Consul'), suffix),
+  showRatio(results.ratio(row, 'Consul with cache'), suffix),
+];
+
+/** Formats the median, followed by the range of the rounds. */
+function showRounds(values: readonly number[]): string {
+  if (values.length <= 1) return values.map((value) => show(value)).join();
+  return `${show(median(values))} (${show(Math.min(...values))} to ${show(Math.max(...values))})`;
+}
+
+export function sectionOf(results: Results, scale: Scale): Section {
+  return {
+    title: 'Lookups while services change',
+    method: methodOf(scale),
+    columns: ['Benchmark', ...contestants, 'Ratio', 'Ratio with cache', 'Target ratio'],
+    rows: results.selected.map((row) => {
+      const { label, unit, target } = rows[row];
+      const values = contestants.map((contestant) => showRounds(results.roundsOf(row, contestant)));
+      const cells = [`${label} (${unit})`, ...values, ...ratiosOf(results, row), showRatio(target ?? Number.NaN)];
+      return target === undefined ? { cells } : { cells, withinThreshold: results.ratio(row, 'Consul') <= target };
+    }),
+    data: results.values,
+  };
+}
+
+/** @param machine the sentences that describe the hardware. */
+export function publishLookups(root: string, results: Results, scale: Scale, machine: string): void {
+  const columns = ['Relative to Consul', 'Relative to Consul with cache'];
+  const table = markdownTable({
+    columns: ['CPU time or memory', ...columns],
+    rows: results.selected.map((row) => ({ cells: [rows[row].label, ...ratiosOf(results, row)] })),
+  });
+  const link = 'The [report](../../test/bench/results/lookups.md) has the absolute values and the range of the rounds.';
+  fillPage(join(root, 'docs/reference/benchmarks.md'), {
+    lookups: [table, `${machine} ${link}`, methodOf(scale)].join('\n\n'),
+  });
+  const headlines = results.selected.flatMap((row) => {
+    const { headline } = rows[row];
+    return headline === undefined ? [] : [{ cells: [headline, ...ratiosOf(results, row, '×')] }];
+  });
+  fillPage(join(root, 'README.md'), {
+    lookups: markdownTable({ columns: ['Client agent (lower is better)', ...columns], rows: headlines }),
+  });
+}

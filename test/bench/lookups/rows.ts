@@ -1,0 +1,84 @@
+/** The rows of the benchmark, their targets and their measurements. */
+import { median } from '../support/stats.ts';
+
+export interface RowSpec {
+  readonly label: string;
+  readonly unit: 'µs' | 'MB';
+  /** The highest expected ratio of Portolan to Consul. A higher ratio is reported as a possible regression. */
+  readonly target?: number;
+  /** The label in the README, if the row appears there. */
+  readonly headline?: string;
+}
+
+const table = {
+  dns: { label: 'Client: DNS query', unit: 'µs', target: 0.35, headline: 'CPU time per DNS query' },
+  'dns-server': {
+    label: 'Its server, per DNS query to the client',
+    unit: 'µs',
+    target: 0.1,
+    headline: 'CPU time of its server per DNS query',
+  },
+  'dns-search': { label: 'Client: DNS query, half of them search-domain misses', unit: 'µs', target: 0.45 },
+  'dns-cookie': { label: 'Client: DNS query with a cookie and mixed case', unit: 'µs', target: 0.45 },
+  'http-stale': {
+    label: 'Client: HTTP query with `?stale`',
+    unit: 'µs',
+    target: 0.4,
+    headline: 'CPU time per HTTP health query with `?stale`',
+  },
+  'http-connect': { label: 'Client: HTTP query with `?stale` on a new connection', unit: 'µs', target: 1 },
+  'http-default': {
+    label: 'Client: HTTP query with default consistency',
+    unit: 'µs',
+    target: 1,
+    headline: 'CPU time per HTTP health query with default consistency',
+  },
+  'leader-dns': { label: 'Leader: DNS query with a cookie and mixed case', unit: 'µs', target: 0.45 },
+  'leader-http': { label: 'Leader: HTTP query with default consistency', unit: 'µs', target: 0.35 },
+  checks: { label: 'Client: HTTP health check', unit: 'µs', target: 1.4, headline: 'CPU time per HTTP health check' },
+  memory: {
+    label: 'Client: memory after DNS queries for 50 names',
+    unit: 'MB',
+    target: 1.7,
+    headline: 'Memory after DNS queries for 50 names',
+  },
+  'memory-all': {
+    label: 'Client: memory after DNS queries for 1,000 names',
+    unit: 'MB',
+    headline: 'Memory after DNS queries for 1,000 names',
+  },
+} satisfies Record<string, RowSpec>;
+
+export type RowName = keyof typeof table;
+export const rows: Readonly<Record<RowName, RowSpec>> = table;
+export const rowNames = Object.keys(table) as RowName[];
+
+export const contestants = ['Portolan', 'Consul', 'Consul with cache'] as const;
+export type Contestant = (typeof contestants)[number];
+
+/** The selected rows and the value of each round. */
+export class Results {
+  readonly selected: readonly RowName[];
+  readonly values: Partial<Record<`${RowName}/${Contestant}`, number[]>> = {};
+
+  constructor(selected: readonly RowName[]) {
+    this.selected = selected;
+  }
+
+  wants(...names: readonly RowName[]): boolean {
+    return names.some((name) => this.selected.includes(name));
+  }
+
+  add(row: RowName, contestant: Contestant, value: number): void {
+    (this.values[`${row}/${contestant}`] ??= []).push(value);
+  }
+
+  roundsOf(row: RowName, contestant: Contestant): readonly number[] {
+    return this.values[`${row}/${contestant}`] ?? [];
+  }
+
+  /** Returns Portolan's median divided by that of `other`, or NaN if `other` was not measured. */
+  ratio(row: RowName, other: Contestant): number {
+    return median(this.roundsOf(row, 'Portolan')) / median(this.roundsOf(row, other));
+  }
+}

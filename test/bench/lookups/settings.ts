@@ -1,0 +1,20 @@
+/** The programs that a run compares, and the duration of its measurements. */
+import type { Subject } from '../support/subject.ts';
+
+export interface Scale {
+  readonly rounds: number;
+  readonly roundMs: number;
+  /** The duration of the load before the first round of a row. It runs at twice the measured rate. */
+  readonly warmUpMs: number;
+  /** The number of check intervals before the first round of health checks. */
+  readonly checkWarmUpIntervals: number;
+}
+
+export const complete: Scale = { rounds: 3, roundMs: 3_500, warmUpMs: 5_000, checkWarmUpIntervals: 2 };
+export const quick: Scale = { rounds: 1, roundMs: 1_500, warmUpMs: 1_500, checkWarmUpIntervals: 1 };
+
+export interface Settings {
+  readonly portolan: Subject;
+  readonly consul: Subject;
+  readonly scale: Scale;
+}
