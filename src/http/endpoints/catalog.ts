@@ -53,7 +53,7 @@ export function catalogEndpoints(api: EndpointContext): readonly Endpoint[] {
     get('/v1/catalog/datacenters', listDatacenters),
     { ...get('/v1/catalog/nodes', listNodes), ...cacheable },
     { ...get('/v1/catalog/services', listServices), ...cacheable },
-    { ...get('/v1/catalog/service/', (api, request) => listServiceNodes(api, request, false)), ...cacheable },
+    { ...get('/v1/catalog/service/', (api, request) => listServiceNodes(api, request, false)), cacheScope: 'service' },
     { ...get('/v1/catalog/connect/', (api, request) => listServiceNodes(api, request, true)), ...cacheable },
     { ...get('/v1/catalog/node/', nodeServices), ...cacheable },
     { ...get('/v1/catalog/node-services/', nodeServiceList), ...cacheable },
