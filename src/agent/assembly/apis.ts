@@ -3,7 +3,6 @@ import { debugConfigSliced } from '../../config/index.ts';
 import { createDnsServer } from '../../dns/index.ts';
 import { createHttpServer } from '../../http/index.ts';
 import { portolanRevision } from '../../lib/index.ts';
-import type { NamedCaller } from '../../model/index.ts';
 import { SystemProcessRunner } from '../../platform/process-runner.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { Agent, type AgentHooks } from '../agent.ts';
@@ -76,10 +75,10 @@ export function assembleApis(
     logger: logger.named('http'),
     metrics,
   });
-  const throughView = (caller: NamedCaller): NamedCaller => role.serviceView?.dnsCaller(caller) ?? caller;
+  const cachedCaller = cache.asCaller(() => settings.config.dns.cacheMaxAgeMs);
   const dns = createDnsServer({
-    caller: throughView(role.caller),
-    cachedCaller: throughView(cache.asCaller(() => settings.config.dns.cacheMaxAgeMs)),
+    caller: role.serviceView?.dnsCaller() ?? role.caller,
+    cachedCaller: role.serviceView?.dnsCaller(cachedCaller) ?? cachedCaller,
     token: () => tokens.dns,
     options: dnsOptions(config),
     cacheGeneration,

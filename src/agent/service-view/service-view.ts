@@ -130,18 +130,19 @@ export class ServiceView implements NamedCaller {
 
   /**
    * Returns the caller for DNS. In addition to services, it keeps the last results of other lookups for an outage.
-   * @param fallback handles the calls that the view does not serve.
+   * @param agentCache handles those other lookups instead, for `dns_config.use_cache`.
    */
-  dnsCaller(fallback: NamedCaller): NamedCaller {
+  dnsCaller(agentCache?: NamedCaller): NamedCaller {
     return {
       call: <M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> => {
-        const { isEnabled, datacenter } = this.#options;
+        const { caller, isEnabled, datacenter } = this.#options;
         const { AllowStale, Datacenter } = request as DCRequest;
-        if (!isEnabled() || AllowStale !== true || Datacenter !== datacenter || !isDnsMethod(method)) {
-          return fallback.call(method, request, signal);
-        }
-        if (method === serviceMethod && this.#isPlainRead(request as ServiceRequest)) return this.call(method, request);
-        return this.#readForDns(fallback, method, request as CallRequest<DnsMethod>) as Promise<CallReply<M>>;
+        const usesView = isEnabled() && AllowStale === true && Datacenter === datacenter;
+        const isServiceRead = method === serviceMethod && this.#isPlainRead(request as ServiceRequest);
+        if (usesView && isServiceRead) return this.call(method, request, signal);
+        if (agentCache !== undefined) return agentCache.call(method, request, signal);
+        if (!usesView || !isDnsMethod(method)) return caller.call(method, request, signal);
+        return this.#readForDns(method, request as CallRequest<DnsMethod>) as Promise<CallReply<M>>;
       },
     };
   }
@@ -207,7 +208,7 @@ export class ServiceView implements NamedCaller {
 
   async #readFromLeader(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
     const sentMs = this.#clock.monotonicMs();
-    const reply = await this.#send(this.#options.caller, serviceMethod, request, signal);
+    const reply = await this.#send(serviceMethod, request, signal);
     const entry = this.#entries.entryFor(request);
     // The reply is not stored if a concurrent request has already delivered newer data.
     if (entry.fetchedMs >= sentMs && reply.Index < entry.reply!.Index) return reply;
@@ -235,12 +236,12 @@ export class ServiceView implements NamedCaller {
 
   /** Waits locally for a change, so that all blocking reads of a service share one query on the servers. */
   async #readBlocking(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
-    const { caller, random, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
+    const { isEnabled, random, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
     const { MinQueryIndex = 0, MaxQueryTime = 0 } = request;
     const waitMs = Math.min(MaxQueryTime > 0 ? MaxQueryTime / 1e6 : defaultQueryTimeMs, maxQueryTimeMs);
     const deadlineMs = this.#clock.monotonicMs() + waitMs * (1 + random.next() * waitJitterFraction);
     if (maxStaleMsOf(request) < maxStaleMsMin || !this.#watches.canWatch(this.#entries.entryFor(request))) {
-      return await this.#send(caller, serviceMethod, request, signal);
+      return await this.#send(serviceMethod, request, signal);
     }
     for (let previousIndex = 0; ;) {
       const entry = this.#entries.entryFor(request);
@@ -250,9 +251,10 @@ export class ServiceView implements NamedCaller {
       // A decreasing index means that the state was replaced, which makes the client's index meaningless.
       if (reply.Index > MinQueryIndex || reply.Index < previousIndex || remainingMs <= 0) return reply;
       previousIndex = reply.Index;
-      if (!reply.KnownLeader || this.#lastKnown.isCorrecting || !this.#watches.start(entry)) {
+      const mayWatch = isEnabled() && reply.KnownLeader && !this.#lastKnown.isCorrecting;
+      if (!mayWatch || !this.#watches.start(entry)) {
         const rest = { ...request, MaxQueryTime: Math.ceil(remainingMs) * 1e6 };
-        return await this.#send(caller, serviceMethod, rest, signal);
+        return await this.#send(serviceMethod, rest, signal);
       }
       if (entry.reply!.Index === reply.Index) await this.#waitForChange(entry, remainingMs, signal);
       signal?.throwIfAborted();
@@ -273,11 +275,11 @@ export class ServiceView implements NamedCaller {
     });
   }
 
-  #readForDns(caller: NamedCaller, method: DnsMethod, request: CallRequest<DnsMethod>): Promise<DnsReply> {
+  #readForDns(method: DnsMethod, request: CallRequest<DnsMethod>): Promise<DnsReply> {
     return this.#outage.read(
       async () => {
         const sentMs = this.#clock.monotonicMs();
-        const reply = await this.#send(caller, method, request, undefined);
+        const reply = await this.#send(method, request);
         this.#dnsResults.store(method, request, reply, sentMs);
         await this.#rights.check(request.Token ?? '');
         return reply;
@@ -355,26 +357,20 @@ export class ServiceView implements NamedCaller {
   }
 
   async #request({ request }: ViewEntry, prefersLeader: boolean): Promise<ServiceReply> {
-    const { caller } = this.#options;
     if (prefersLeader) {
       try {
-        return await this.#send(caller, serviceMethod, { ...request, AllowStale: false }, undefined);
+        return await this.#send(serviceMethod, { ...request, AllowStale: false });
       } catch (error) {
         if (!isServerFault(error)) throw error;
       }
     }
-    return await this.#send(caller, serviceMethod, request, undefined);
+    return await this.#send(serviceMethod, request);
   }
 
   /** Sends a read. If the servers refuse its token, everything that the token has read before is discarded. */
-  async #send<M extends DnsMethod>(
-    caller: NamedCaller,
-    method: M,
-    request: CallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<CallReply<M>> {
+  async #send<M extends DnsMethod>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> {
     try {
-      return await caller.call(method, request, signal);
+      return await this.#options.caller.call(method, request, signal);
     } catch (error) {
       this.#dropIfRefused(request.Token ?? '', error);
       throw error;

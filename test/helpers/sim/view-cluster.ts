@@ -16,7 +16,6 @@ import {
   type CallRequest,
   emptyPolicy,
   emptyToken,
-  type NamedCaller,
   type QueryOptions,
 } from '../../../src/model/index.ts';
 import { createRouter, type Router } from '../../../src/router/index.ts';
@@ -324,8 +323,7 @@ export class ViewClient {
 
   get responder(): Responder {
     const { token = '', dns } = this.#options;
-    const caller: NamedCaller = this.view.dnsCaller(this.view);
-    const dependencies = { caller, token: () => token, cacheGeneration: this.generations };
+    const dependencies = { caller: this.view.dnsCaller(), token: () => token, cacheGeneration: this.generations };
     return (this.#responder ??= this.#cluster.responder(dependencies, dns));
   }
 
