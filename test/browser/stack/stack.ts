@@ -116,6 +116,7 @@ export class Stack {
         acl: { enabled: true, default_policy: 'deny', tokens: { master: stackToken, agent: stackToken } },
         registrator: {
           enabled: true,
+          ip: this.#hasOwnNetwork ? address : '',
           hostname: name,
           loopback: !this.#hasOwnNetwork,
           default_check: 'tcp',
