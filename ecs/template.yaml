@@ -2,14 +2,25 @@
 # cluster consists of two stacks: one with Role=server and Size=3, and one with Role=client. If tagged servers are
 # already running, only the client stack is needed. README.md lists the commands.
 #
-# The user data consists of the settings followed by a copy of user-data.sh. A test checks that the copy is identical.
+# The user data consists of the settings followed by user-data.sh without its comments. After a change to the script,
+# update the copy with: npx vitest run test/unit/ecs.test.ts -u
 AWSTemplateFormatVersion: "2010-09-09"
 Description: ECS container instances that each run a Portolan agent
 
 Parameters:
   Image:
     Type: String
-    Description: The Portolan image, in a registry that the instances can pull from
+    Description: The Portolan image, in ECR or in a registry that needs no login
+  Security:
+    Type: String
+    Default: enabled
+    AllowedValues: [enabled, disabled]
+    Description: Enables gossip encryption, TLS and ACLs, and blocks the instance role for tasks. Use disabled to update a stack that was created without them.
+  SecretPath:
+    Type: String
+    Default: /portolan
+    AllowedPattern: (/[\w.-]+)+
+    Description: The Parameter Store path of the SecureString parameters server.secret and host.secret
   Role:
     Type: String
     Default: client
@@ -24,6 +35,7 @@ Parameters:
     Type: Number
     Default: 3
     MinValue: 1
+    MaxValue: 999
     Description: The number of instances
   TagKey:
     Type: String
@@ -33,31 +45,57 @@ Parameters:
     Type: String
     Default: host
     AllowedValues: [host, bridge]
-    Description: The network mode of the agent's container with Run=user-data. Servers require host.
+    Description: The network mode of the agent's container with Run=user-data. Servers and Security=enabled require host.
+  ServiceNames:
+    Type: String
+    Default: ecs-family
+    AllowedValues: [ecs-family, ecs, image]
+    Description: The source of default service names, which is the task definition's family, the container's name or the image's name
+  Updates:
+    Type: String
+    Default: rolling
+    AllowedValues: [rolling, manual]
+    Description: With rolling, a stack update replaces the instances one at a time. With manual, it affects only instances that are launched later.
   Vpc:
     Type: AWS::EC2::VPC::Id
   Subnets:
     Type: List<AWS::EC2::Subnet::Id>
-    Description: The subnets of the instances. They need outbound access to the EC2 API and the image registry, through a NAT gateway or VPC endpoints.
+    Description: The subnets of the instances. They need outbound access to the AWS APIs and the image registry, through a NAT gateway or VPC endpoints.
   Cidr:
     Type: String
-    Default: 10.0.0.0/8
-    Description: The CIDR range of the cluster members. The security group allows gossip and server RPC from this range.
+    AllowedPattern: (\d{1,3}\.){3}\d{1,3}/\d{1,2}
+    Description: The CIDR range of the cluster members, usually that of the VPC. The security group allows gossip and server RPC from this range.
+  ExtraSecurityGroups:
+    Type: CommaDelimitedList
+    Default: ""
+    Description: The IDs of additional security groups for the instances, for example to admit a load balancer
   InstanceType:
     Type: String
     Default: t3.small
   Ami:
     Type: AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>
     Default: /aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id
-    AllowedValues:
-      - /aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id
-      - /aws/service/ecs/optimized-ami/amazon-linux-2/recommended/image_id
+    Description: The parameter that holds the AMI's ID. For an arm64 InstanceType, use /aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id.
 
 Conditions:
   IsServer:
     Fn::Equals: [{ Ref: Role }, server]
   IsDaemon:
     Fn::Equals: [{ Ref: Run }, daemon]
+  IsClient:
+    Fn::Not: [{ Condition: IsServer }]
+  IsSecure:
+    Fn::Equals: [{ Ref: Security }, enabled]
+  InstanceReadsSecret:
+    Fn::And: [{ Condition: IsSecure }, { Fn::Not: [{ Condition: IsDaemon }] }]
+  IsSecureDaemon:
+    Fn::And: [{ Condition: IsSecure }, { Condition: IsDaemon }]
+  IsSingleInstance:
+    Fn::Equals: [{ Ref: Size }, "1"]
+  IsRolling:
+    Fn::Equals: [{ Ref: Updates }, rolling]
+  HasExtraSecurityGroups:
+    Fn::Not: [{ Fn::Equals: [{ Fn::Join: ["", { Ref: ExtraSecurityGroups }] }, ""] }]
 
 Rules:
   ServersOnTheHost:
@@ -69,6 +107,15 @@ Rules:
             - Fn::Equals: [{ Ref: Network }, host]
             - Fn::Equals: [{ Ref: Run }, user-data]
         AssertDescription: Servers require Network=host and Run=user-data
+  SecureAgentsOnTheHost:
+    RuleCondition:
+      Fn::And:
+        - Fn::Equals: [{ Ref: Security }, enabled]
+        - Fn::Equals: [{ Ref: Run }, user-data]
+    Assertions:
+      - Assert:
+          Fn::Equals: [{ Ref: Network }, host]
+        AssertDescription: Security=enabled requires Network=host, because it blocks the instance role on the bridge network
 
 Resources:
   Cluster:
@@ -93,6 +140,38 @@ Resources:
               - Effect: Allow
                 Action: ec2:DescribeInstances
                 Resource: "*"
+        - PolicyName: signal-stack
+          PolicyDocument:
+            Version: "2012-10-17"
+            Statement:
+              - Effect: Allow
+                Action: cloudformation:SignalResource
+                Resource: { Ref: AWS::StackId }
+        - Fn::If:
+            - InstanceReadsSecret
+            - PolicyName: read-secret
+              PolicyDocument:
+                Version: "2012-10-17"
+                Statement:
+                  - Effect: Allow
+                    Action: ssm:GetParameter
+                    Resource:
+                      Fn::Sub:
+                        - arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter${SecretPath}/${Name}.secret
+                        - Name: { Fn::If: [IsServer, server, host] }
+            - Ref: AWS::NoValue
+        # The denial still applies if someone attaches AmazonSSMManagedInstanceCore, which can read every parameter.
+        - Fn::If:
+            - IsClient
+            - PolicyName: deny-server-secret
+              PolicyDocument:
+                Version: "2012-10-17"
+                Statement:
+                  - Effect: Deny
+                    Action: ssm:GetParameter*
+                    Resource:
+                      Fn::Sub: arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter${SecretPath}/server.secret
+            - Ref: AWS::NoValue
 
   InstanceProfile:
     Type: AWS::IAM::InstanceProfile
@@ -108,6 +187,27 @@ Resources:
         - { IpProtocol: tcp, FromPort: 8300, ToPort: 8302, CidrIp: { Ref: Cidr }, Description: server RPC and gossip }
         - { IpProtocol: udp, FromPort: 8301, ToPort: 8302, CidrIp: { Ref: Cidr }, Description: gossip }
 
+  # A rule that refers to its own group must be a separate resource.
+  TaskPortsTcp:
+    Type: AWS::EC2::SecurityGroupIngress
+    Properties:
+      Description: dynamic host ports of tasks
+      GroupId: { Fn::GetAtt: [Members, GroupId] }
+      SourceSecurityGroupId: { Fn::GetAtt: [Members, GroupId] }
+      IpProtocol: tcp
+      FromPort: 32768
+      ToPort: 65535
+
+  TaskPortsUdp:
+    Type: AWS::EC2::SecurityGroupIngress
+    Properties:
+      Description: dynamic host ports of tasks
+      GroupId: { Fn::GetAtt: [Members, GroupId] }
+      SourceSecurityGroupId: { Fn::GetAtt: [Members, GroupId] }
+      IpProtocol: udp
+      FromPort: 32768
+      ToPort: 65535
+
   LaunchTemplate:
     Type: AWS::EC2::LaunchTemplate
     Properties:
@@ -116,200 +216,383 @@ Resources:
         InstanceType: { Ref: InstanceType }
         IamInstanceProfile:
           Arn: { Fn::GetAtt: [InstanceProfile, Arn] }
-        SecurityGroupIds: [{ Fn::GetAtt: [Members, GroupId] }]
-        # Many accounts default to a hop limit of 1. A limit of 2 lets the token reach containers on a bridge network.
+        SecurityGroupIds:
+          Fn::If:
+            - HasExtraSecurityGroups
+            - Fn::Split:
+                - ","
+                - Fn::Sub:
+                    - ${Members.GroupId},${Extra}
+                    - Extra: { Fn::Join: [",", { Ref: ExtraSecurityGroups }] }
+            - [{ Fn::GetAtt: [Members, GroupId] }]
+        # With a hop limit of 1, the metadata token does not reach containers on a bridge network.
         MetadataOptions:
           HttpTokens: required
-          HttpPutResponseHopLimit: 2
+          HttpPutResponseHopLimit: { Fn::If: [IsSecure, 1, 2] }
         TagSpecifications:
           - ResourceType: instance
             Tags:
               - { Key: { Ref: TagKey }, Value: { Ref: Role } }
               - { Key: Name, Value: { Ref: AWS::StackName } }
+              # This tag changes the launch template, so that switching to Updates=rolling replaces outdated instances.
+              - { Key: PortolanUpdates, Value: { Ref: Updates } }
         UserData:
           Fn::Base64:
-            Fn::If:
-              - IsDaemon
-              - Fn::Sub: |
-                  #!/bin/bash
-                  cat >>/etc/ecs/ecs.config <<END
-                  ECS_CLUSTER=${Cluster}
-                  ECS_ENABLE_CONTAINER_METADATA=true
-                  ECS_ENABLE_TASK_IAM_ROLE=true
-                  ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST=true
-                  ECS_RESERVED_PORTS=[22,2375,2376,51678,51679,8300,8301,8302,8500,8600]
-                  ECS_RESERVED_PORTS_UDP=[8301,8302,8600]
-                  END
-              - Fn::Join:
-                - "\n"
-                - - "#!/bin/bash"
-                  - Fn::Sub: export ECS_CLUSTER='${Cluster}' PORTOLAN_IMAGE='${Image}' PORTOLAN_NETWORK='${Network}'
-                  - Fn::Sub: export PORTOLAN_JOIN='provider=aws tag_key=${TagKey} tag_value=server'
-                  - Fn::If:
-                    - IsServer
-                    - Fn::Sub: export PORTOLAN_ARGS='-server -bootstrap-expect=${Size}'
-                    - export PORTOLAN_ARGS=''
-                  # The rest is a copy of user-data.sh.
-                  - |
-                      #!/bin/bash
-                      # Installs a Portolan agent next to the ECS agent on an ECS container instance. The script targets the ECS-optimised
-                      # Amazon Linux 2 and 2023 images. cloud-init runs it as root at the first boot, after Docker has started and before the
-                      # ECS agent starts. The script is idempotent, and its output is in /var/log/cloud-init-output.log.
-                      #
-                      # Export these variables before the script to configure it (see README.md):
-                      #
-                      #   PORTOLAN_IMAGE       the agent's image, in a registry that this instance can pull from
-                      #   PORTOLAN_JOIN        the members to join, one per line: a query for the servers' tag, or addresses
-                      #   PORTOLAN_NETWORK     host (default) or bridge; bridge uses published ports and is for client agents only
-                      #   PORTOLAN_ARGS        additional agent flags, such as "-datacenter=eu -server -bootstrap-expect=3"
-                      #   PORTOLAN_OPEN_FILES  the open file limit; Docker must have permission to set it
-                      #   ECS_CLUSTER          the ECS cluster that this instance joins
-                      #
-                      # The agent reads any files in /etc/portolan as configuration. Put certificates, keys and tokens there, because every
-                      # process on the instance can read the user data.
-                      set -euo pipefail
+            Fn::Join:
+              - "\n"
+              - - "#!/bin/bash"
+                - Fn::Sub: export ECS_CLUSTER='${Cluster}' PORTOLAN_STACK='${AWS::StackName}' PORTOLAN_RUN='${Run}'
+                - Fn::Sub: export PORTOLAN_NETWORK='${Network}' PORTOLAN_NAME_FROM='${ServiceNames}'
+                - Fn::Sub: export PORTOLAN_JOIN='provider=aws tag_key=${TagKey} tag_value=server'
+                # ECS deploys a new image to a daemon service, so the instances need not be replaced.
+                - Fn::If: [IsDaemon, "", { Fn::Sub: "export PORTOLAN_IMAGE='${Image}'" }]
+                - Fn::If: [IsServer, { Fn::Sub: "export PORTOLAN_ARGS='-server -bootstrap-expect=${Size}'" }, ""]
+                - Fn::If:
+                    - IsSecure
+                    - Fn::Sub:
+                        - export PORTOLAN_SECRET_PARAMETER='${SecretPath}/${Name}.secret'
+                        - Name: { Fn::If: [IsServer, server, host] }
+                    - ""
+                # The rest is a copy of user-data.sh.
+                - |
+                  set -euo pipefail
 
-                      : "${PORTOLAN_IMAGE:=portolan}"
-                      : "${PORTOLAN_JOIN:=provider=aws tag_key=portolan tag_value=server}"
-                      : "${PORTOLAN_NETWORK:=host}"
-                      : "${PORTOLAN_ARGS:=}"
-                      : "${PORTOLAN_OPEN_FILES:=65536}"
-                      : "${ECS_CLUSTER:=default}"
-                      : "${DOCKER_SOCKET:=/var/run/docker.sock}"
+                  : "${PORTOLAN_IMAGE:=portolan}"
+                  : "${PORTOLAN_SECRET_PARAMETER:=}"
+                  : "${PORTOLAN_JOIN:=provider=aws tag_key=portolan tag_value=server}"
+                  : "${PORTOLAN_RUN:=user-data}"
+                  : "${PORTOLAN_NETWORK:=host}"
+                  : "${PORTOLAN_NAME_FROM:=image}"
+                  : "${PORTOLAN_TASK_DNS:=true}"
+                  : "${PORTOLAN_ARGS:=}"
+                  : "${PORTOLAN_OPEN_FILES:=65536}"
+                  : "${PORTOLAN_STACK:=}"
+                  : "${ECS_CLUSTER:=default}"
+                  : "${DOCKER_SOCKET:=/var/run/docker.sock}"
 
-                      readonly container=portolan
-                      readonly metadata=http://169.254.169.254/latest
-                      readonly docker_limit_s=120
-                      readonly agent_limit_s=60
+                  readonly container=portolan agent_uid=8500
+                  readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
+                  readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
+                  readonly docker_timeout_s=120 agent_timeout_s=300 attempts_max=5
+                  readonly reserved_memory_mib=256
 
-                      log() { echo "portolan: $*"; }
-                      die() {
-                        log "$*" >&2
-                        exit 1
-                      }
+                  log() { echo "portolan: $*"; }
+                  die() {
+                    log "$*" >&2
+                    exit 1
+                  }
 
-                      # Waits until a command succeeds. The arguments are the timeout in seconds, a description and the command.
-                      await() {
-                        local limit=$1 what=$2
-                        shift 2
-                        for ((second = 0; second < limit; second++)); do
-                          if "$@" >/dev/null 2>&1; then return; fi
-                          sleep 1
-                        done
-                        log "timed out after $limit s waiting for $what"
+                  await() {
+                    local timeout=$1 what=$2 deadline=$((SECONDS + $1))
+                    shift 2
+                    until "$@" >/dev/null 2>&1; do
+                      if ((SECONDS >= deadline)); then
+                        log "timed out after $timeout s waiting for $what" >&2
                         return 1
-                      }
-
-                      # Sets KEY=VALUE in the ECS agent's configuration and replaces any earlier value.
-                      ecs_setting() {
-                        local key=$1 line="$1=$2" file=/etc/ecs/ecs.config
-                        grep -qxF "$line" "$file" && return
-                        sed -i "/^$key=/d" "$file"
-                        echo "$line" >>"$file"
-                        log "$file: $line"
-                      }
-
-                      # Sends a request to the instance metadata service (IMDSv2). The script runs on the host, so the token arrives even with
-                      # the common hop limit of 1.
-                      imds_request() {
-                        curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused "$@"
-                      }
-                      instance_metadata() {
-                        imds_request -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/$1"
-                      }
-
-                      case "$PORTOLAN_NETWORK $PORTOLAN_ARGS" in
-                        'bridge '*' -server'* | 'bridge -server'*) die 'a server requires PORTOLAN_NETWORK=host' ;;
-                        'host '* | 'bridge '*) ;;
-                        *) die "invalid PORTOLAN_NETWORK=$PORTOLAN_NETWORK: expected host or bridge" ;;
-                      esac
-
-                      # 1. Configure the ECS agent: reserve Portolan's ports, and let tasks read their host's address and use IAM roles.
-                      mkdir -p /etc/ecs
-                      touch /etc/ecs/ecs.config
-                      ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
-                      ecs_setting ECS_ENABLE_CONTAINER_METADATA true
-                      ecs_setting ECS_ENABLE_TASK_IAM_ROLE true
-                      ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
-                      ecs_setting ECS_RESERVED_PORTS '[22,53,2375,2376,51678,51679,8300,8301,8302,8500,8600]'
-                      ecs_setting ECS_RESERVED_PORTS_UDP '[53,8301,8302,8600]'
-
-                      # 2. Look up the instance's address, region and ID, and the gateway of the Docker bridge.
-                      token=$(imds_request -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
-                        die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
-                      address=$(instance_metadata local-ipv4)
-                      region=$(instance_metadata placement/region)
-                      name=$(instance_metadata instance-id)
-                      await "$docker_limit_s" 'the Docker daemon' docker info || exit 1
-                      gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
-                      # Docker versions before 25 do not report the gateway until the first container has run.
-                      [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
-
-                      # 3. Define the container. Its only privilege is the Docker socket's group, which is equivalent to root access.
-                      run=(
-                        --name "$container" --restart unless-stopped --stop-timeout 30
-                        --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
-                        --group-add "$(stat -c %g "$DOCKER_SOCKET")"
-                        # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
-                        -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
-                        -v "$container:/portolan/data"
-                        -e "AWS_REGION=$region"
-                      )
-                      [ ! -d /etc/portolan ] || run+=(-v /etc/portolan:/portolan/config:ro)
-                      agent=(-registrator -node "$name" -advertise "$address")
-                      if [ "$PORTOLAN_NETWORK" = host ]; then
-                        run+=(--network host)
-                        # Containers reach their host at the bridge gateway: HTTP at http://172.17.0.1:8500, and DNS on port 8600.
-                        agent+=(-client "127.0.0.1 $gateway")
-                      else
-                        # Gossip is published on all addresses. HTTP and DNS are reachable only from this instance and its containers.
-                        run+=(
-                          -p 8301:8301 -p 8301:8301/udp
-                          -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
-                          -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp
-                          -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
-                        )
-                        agent+=(-client 0.0.0.0)
                       fi
-                      while IFS= read -r member; do
-                        [ -z "$member" ] || agent+=(-retry-join "$member")
-                      done <<<"$PORTOLAN_JOIN"
-                      read -r -a more <<<"$PORTOLAN_ARGS"
-                      agent+=(${more[@]+"${more[@]}"})
+                      sleep 1
+                    done
+                  }
 
-                      # 4. Start the container. An existing container is recreated only if its settings have changed.
-                      settings=$(printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}" | sha256sum | cut -d ' ' -f 1)
-                      running=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null || true)
-                      if [ "$running" = "$settings" ]; then
+                  retry() {
+                    local what=$1 attempt
+                    shift
+                    for ((attempt = 1; ; attempt++)); do
+                      if "$@"; then return; fi
+                      log "cannot $what (attempt $attempt of $attempts_max)" >&2
+                      ((attempt < attempts_max)) || return 1
+                      sleep $((2 ** attempt))
+                    done
+                  }
+
+                  imds_request() {
+                    curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused \
+                      "http://$metadata_address/latest/$1" "${@:2}"
+                  }
+                  instance_metadata() { imds_request "meta-data/$1" -H "X-aws-ec2-metadata-token: $token"; }
+                  local_api() { curl -sSf --noproxy '*' --max-time 5 "http://127.0.0.1:8500/v1/$1" "${@:2}"; }
+
+                  aws_cli() {
+                    command -v aws >/dev/null || yum install -qy awscli >&2 || return
+                    aws --region "$region" "$@"
+                  }
+
+                  signal_stack() {
+                    local status=SUCCESS action=enable
+                    [ "$1" = 0 ] || status=FAILURE action=disable
+                    systemctl "$action" --now --no-block ecs.service || true
+                    aws_cli cloudformation signal-resource --stack-name "$PORTOLAN_STACK" --logical-resource-id Instances \
+                      --unique-id "$name" --status "$status" ||
+                      log "CloudFormation did not accept the $status signal, which is expected outside a stack creation or update"
+                  }
+
+                  ecs_setting() {
+                    grep -qxF "$1=$2" "$ecs_config" && return
+                    sed -i "/^$1=/d" "$ecs_config"
+                    echo "$1=$2" >>"$ecs_config"
+                    log "$ecs_config: $1=$2"
+                  }
+                  ecs_default() { grep -q "^$1=" "$ecs_config" || ecs_setting "$@"; }
+
+                  expect_choice() { [ "${!1}" = "$2" ] || [ "${!1}" = "$3" ] || die "invalid $1=${!1}: expected $2 or $3"; }
+                  has_flag() { [[ " $PORTOLAN_ARGS " == *" $1"[\ =]* ]]; }
+
+                  validate_settings() {
+                    expect_choice PORTOLAN_RUN user-data daemon
+                    expect_choice PORTOLAN_NETWORK host bridge
+                    expect_choice PORTOLAN_TASK_DNS true false
+                    [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ] || return 0
+                    ! has_flag -server || die 'a server requires PORTOLAN_NETWORK=host'
+                    [ -z "$PORTOLAN_SECRET_PARAMETER" ] ||
+                      die 'PORTOLAN_SECRET_PARAMETER requires PORTOLAN_NETWORK=host, because it blocks the instance role on the bridge'
+                  }
+
+                  configure_ecs() {
+                    local tcp=22,53,2375,2376,51678,51679 udp=53
+                    mkdir -p /etc/ecs
+                    touch "$ecs_config"
+                    ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
+                    ecs_setting ECS_ENABLE_CONTAINER_METADATA true
+                    ecs_setting ECS_ENABLE_TASK_IAM_ROLE true
+                    ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
+                    if [ "$PORTOLAN_RUN" = user-data ]; then
+                      tcp+=,8300,8301,8302,8500,8600 udp+=,8301,8302,8600
+                      ecs_default ECS_RESERVED_MEMORY "$reserved_memory_mib"
+                    fi
+                    ecs_setting ECS_RESERVED_PORTS "[$tcp]"
+                    ecs_setting ECS_RESERVED_PORTS_UDP "[$udp]"
+                    ecs_default ECS_ENABLE_SPOT_INSTANCE_DRAINING true
+                    ecs_default ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES "[\"$gateway/32\"]"
+                    [ -z "$PORTOLAN_SECRET_PARAMETER" ] || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
+                  }
+
+                  add_rule() { iptables -w -t "$1" -C "${@:2}" 2>/dev/null || iptables -w -t "$1" -I "${@:2}"; }
+                  remove_rule() { iptables -w -t "$1" -D "${@:2}" 2>/dev/null || true; }
+
+                  firewall_commands() {
+                    local protocol dns_action=add_rule
+                    echo 'set -e'
+                    declare -f add_rule remove_rule
+                    if [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
+                      dns_action=remove_rule
+                    fi
+                    for protocol in udp tcp; do
+                      echo "$dns_action nat PREROUTING -d $gateway -p $protocol --dport 53 -j DNAT --to-destination $gateway:8600"
+                    done
+                    [ -z "$PORTOLAN_SECRET_PARAMETER" ] || cat <<END
+                  add_rule filter DOCKER-USER -d $metadata_address -j REJECT
+                  systemctl start ecstasks.slice && add_rule filter OUTPUT -d $metadata_address -m cgroup --path ecstasks.slice -j REJECT ||
+                    echo 'portolan: warning: without cgroup v2, tasks on the host network can use the instance role' >&2
+                  END
+                  }
+
+                  configure_firewall() {
+                    firewall_commands >"$firewall"
+                    cat >/etc/systemd/system/portolan-firewall.service <<END
+                  [Unit]
+                  Description=Firewall rules for Portolan and ECS tasks
+                  Wants=docker.service
+                  After=docker.service
+                  Before=ecs.service
+                  [Service]
+                  Type=oneshot
+                  ExecStart=/bin/bash $firewall
+                  [Install]
+                  RequiredBy=ecs.service
+                  END
+                    systemctl enable portolan-firewall.service
+                    bash "$firewall"
+                  }
+
+                  configure_agent() {
+                    local recursors=
+                    if [ "$PORTOLAN_TASK_DNS" = true ]; then
+                      recursors=$(awk '$1 == "nameserver" && $2 ~ /^[0-9.]+$/ && $2 !~ /^127\./ { printf "\"%s\",", $2 }' /etc/resolv.conf)
+                      : "${recursors:=\"$vpc_resolver\"}"
+                    fi
+                    mkdir -p /etc/portolan
+                    cat >/etc/portolan/00-instance.hcl <<END
+                  node_name = "$name"
+                  recursors = [${recursors%,}]
+                  registrator {
+                    name_from          = "$PORTOLAN_NAME_FROM"
+                    deregister_on_stop = true
+                  }
+                  END
+                    chmod 644 /etc/portolan/00-instance.hcl
+                  }
+
+                  fetch_secret() {
+                    install -d -m 700 -o "$agent_uid" "$secret_dir" &&
+                      aws_cli ssm get-parameter --name "$PORTOLAN_SECRET_PARAMETER" --with-decryption --query Parameter.Value \
+                        --output text >"$secret_dir/new" &&
+                      install -m 400 -o "$agent_uid" "$secret_dir/new" "$secret_dir/cluster.secret" && rm "$secret_dir/new"
+                  }
+
+                  pull_image() (
+                    local registry=${PORTOLAN_IMAGE%%/*}
+                    if [[ $registry =~ ^[0-9]{12}\.dkr[.-]ecr(-fips)?\.([a-z0-9-]+)\. ]]; then
+                      DOCKER_CONFIG=$(mktemp -d) || exit
+                      export DOCKER_CONFIG
+                      trap 'rm -rf "$DOCKER_CONFIG"' EXIT
+                      region=${BASH_REMATCH[2]} aws_cli ecr get-login-password |
+                        docker login --username AWS --password-stdin "$registry" >/dev/null || exit
+                    fi
+                    docker pull --quiet "$PORTOLAN_IMAGE"
+                  )
+
+                  list_stack_instances() {
+                    aws_cli ec2 describe-instances --query 'Reservations[].Instances[].InstanceId' --output text --filters \
+                      "Name=tag:aws:cloudformation:stack-name,Values=$PORTOLAN_STACK" Name=instance-state-name,Values=running
+                  }
+
+                  define_container() {
+                    local member instances more
+                    run=(
+                      --name "$container" --restart unless-stopped --stop-timeout 30
+                      --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
+                      --group-add "$(stat -c %g "$DOCKER_SOCKET")"
+                      -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
+                      -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
+                    )
+                    agent=(-registrator -node "$name" -advertise "$address")
+                    if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
+                      run+=(-v "$secret_dir:/portolan/secret:ro")
+                      agent+=(-cluster-secret-file /portolan/secret/cluster.secret)
+                    fi
+                    if [ "$PORTOLAN_NETWORK" = host ]; then
+                      run+=(--network host)
+                      agent+=(-client "127.0.0.1 $gateway")
+                    else
+                      run+=(
+                        -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
+                        -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
+                      )
+                      agent+=(-client 0.0.0.0)
+                    fi
+                    while IFS= read -r member; do
+                      [ -z "$member" ] || agent+=(-retry-join "$member")
+                    done <<<"$PORTOLAN_JOIN"
+                    read -r -a more <<<"$PORTOLAN_ARGS"
+                    agent+=(${more[@]+"${more[@]}"})
+                    if [ -n "$PORTOLAN_STACK" ] && has_flag -bootstrap-expect=1; then
+                      instances=$(retry "list the stack's instances" list_stack_instances)
+                      [[ ${instances/$name/} != *i-* ]] || agent+=(-bootstrap-expect=0)
+                    fi
+                  }
+
+                  start_container() {
+                    local settings current
+                    settings=$({
+                      printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}"
+                      cat /etc/portolan/00-instance.hcl ${PORTOLAN_SECRET_PARAMETER:+"$secret_dir/cluster.secret"}
+                    } | sha256sum | cut -d ' ' -f 1)
+                    if current=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null); then
+                      if [ "$current" = "$settings" ]; then
                         log 'the settings are unchanged; keeping the existing container'
                         docker start "$container" >/dev/null
-                      else
-                        if docker container inspect "$container" >/dev/null 2>&1; then
-                          log 'the settings have changed; recreating the container'
-                          docker stop "$container" >/dev/null
-                          docker rm "$container" >/dev/null
-                        fi
-                        docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
+                        return
                       fi
-                      is_healthy() { docker exec "$container" portolan health; }
-                      # Succeeds if the agent responds, or if it has restarted so often that further waiting is pointless.
-                      is_healthy_or_crashing() { is_healthy || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
-                      if ! await "$agent_limit_s" 'the agent' is_healthy_or_crashing || ! is_healthy >/dev/null; then
-                        docker logs --tail 50 "$container" >&2
-                        exit 1
-                      fi
-                      log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
+                      log 'the settings have changed; recreating the container'
+                      docker stop "$container" >/dev/null
+                      docker rm "$container" >/dev/null
+                    fi
+                    docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
+                  }
+
+                  token_header() {
+                    [ -z "$PORTOLAN_SECRET_PARAMETER" ] ||
+                      cut -d . -f 2 "$secret_dir/cluster.secret" | tr _- /+ | { base64 -d 2>/dev/null || true; } |
+                      sed -n 's/.*"admin":{[^}]*"secret":"\([^"]*\)".*/X-Consul-Token: \1/p'
+                  }
+
+                  is_ready() {
+                    if [ -z "$PORTOLAN_STACK" ]; then
+                      docker exec "$container" portolan health
+                    elif has_flag -server; then
+                      token_header | local_api operator/raft/configuration -H @- | grep "\"Address\":\"$address:[^}]*\"Voter\":true"
+                    else
+                      [[ $(local_api status/leader) == *:* ]]
+                    fi
+                  }
+                  is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
+                  is_ready_or_crashing() { is_ready || is_crashing; }
+
+                  token=$(imds_request api/token -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300') ||
+                    die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
+                  address=$(instance_metadata local-ipv4)
+                  region=$(instance_metadata placement/region)
+                  name=$(instance_metadata instance-id)
+                  [ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
+                  validate_settings
+
+                  await "$docker_timeout_s" 'the Docker daemon' docker info
+                  gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
+                  [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
+
+                  configure_ecs
+                  configure_firewall
+                  configure_agent
+                  if [ "$PORTOLAN_RUN" = daemon ]; then
+                    log "prepared instance $name for the daemon service"
+                    exit
+                  fi
+
+                  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
+                  docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
+                  define_container
+                  start_container
+                  if ! await "$agent_timeout_s" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
+                    docker logs --tail 50 "$container" >&2
+                    die 'the agent did not become ready; its last log lines are above'
+                  fi
+                  log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
 
   Instances:
     Type: AWS::AutoScaling::AutoScalingGroup
+    CreationPolicy:
+      ResourceSignal: { Count: { Ref: Size }, Timeout: PT15M }
+    # An update adds an instance and waits for its signal before it terminates an old one. A server signals only after it
+    # has become a voter, and a terminated server leaves the Raft configuration, so the quorum is preserved.
+    UpdatePolicy:
+      AutoScalingRollingUpdate:
+        Fn::If:
+          - IsRolling
+          - MaxBatchSize: 1
+            MinInstancesInService: { Ref: Size }
+            WaitOnResourceSignals: true
+            PauseTime: PT15M
+            SuspendProcesses: [HealthCheck, ReplaceUnhealthy, AZRebalance, AlarmNotification, ScheduledActions]
+          - Ref: AWS::NoValue
     Properties:
       VPCZoneIdentifier: { Ref: Subnets }
       MinSize: { Ref: Size }
-      MaxSize: { Ref: Size }
+      DesiredCapacity: { Ref: Size }
+      # A rolling update needs room for one more instance, and templates have no arithmetic. No policy scales the group.
+      MaxSize: "1000"
       LaunchTemplate:
         LaunchTemplateId: { Ref: LaunchTemplate }
         Version: { Fn::GetAtt: [LaunchTemplate, LatestVersionNumber] }
-    # Terminating an instance stops its containers, and the agent then leaves the cluster.
+
+  # With managed draining, ECS moves the tasks of services to other instances before an instance is terminated.
+  CapacityProvider:
+    Type: AWS::ECS::CapacityProvider
+    Condition: IsClient
+    Properties:
+      AutoScalingGroupProvider:
+        AutoScalingGroupArn: { Ref: Instances }
+        ManagedDraining: ENABLED
+        ManagedScaling: { Status: DISABLED }
+        ManagedTerminationProtection: DISABLED
+
+  # There is no default strategy, so services without a launch type keep using EC2, as daemon services must.
+  CapacityProviderAssociation:
+    Type: AWS::ECS::ClusterCapacityProviderAssociations
+    Condition: IsClient
+    Properties:
+      Cluster: { Ref: Cluster }
+      CapacityProviders: [{ Ref: CapacityProvider }]
+      DefaultCapacityProviderStrategy: []
 
   TaskRole:
     Type: AWS::IAM::Role
@@ -330,6 +613,29 @@ Resources:
                 Action: ec2:DescribeInstances
                 Resource: "*"
 
+  # ECS uses this role to pull the daemon task's image and to pass the secret to it.
+  ExecutionRole:
+    Type: AWS::IAM::Role
+    Condition: IsSecureDaemon
+    Properties:
+      AssumeRolePolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          - Effect: Allow
+            Principal: { Service: ecs-tasks.amazonaws.com }
+            Action: sts:AssumeRole
+      ManagedPolicyArns:
+        - Fn::Sub: arn:${AWS::Partition}:iam::aws:policy/service-role/AmazonECSTaskExecutionRolePolicy
+      Policies:
+        - PolicyName: read-secret
+          PolicyDocument:
+            Version: "2012-10-17"
+            Statement:
+              - Effect: Allow
+                Action: ssm:GetParameters
+                Resource:
+                  Fn::Sub: arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter${SecretPath}/host.secret
+
   # This is task-definition-host.json with the parameters filled in. A test checks that the two match.
   TaskDefinition:
     Type: AWS::ECS::TaskDefinition
@@ -337,6 +643,7 @@ Resources:
     Properties:
       Family: { Ref: AWS::StackName }
       TaskRoleArn: { Fn::GetAtt: [TaskRole, Arn] }
+      ExecutionRoleArn: { Fn::If: [IsSecureDaemon, { Fn::GetAtt: [ExecutionRole, Arn] }, { Ref: AWS::NoValue }] }
       NetworkMode: host
       RequiresCompatibilities: [EC2]
       ContainerDefinitions:
@@ -367,12 +674,19 @@ Resources:
             Retries: 5
             StartPeriod: 60
           Environment: [{ Name: DOCKER_HOST, Value: "unix:///host/run/docker.sock" }]
+          Secrets:
+            Fn::If:
+              - IsSecure
+              - [{ Name: PORTOLAN_CLUSTER_SECRET, ValueFrom: { Fn::Sub: "${SecretPath}/host.secret" } }]
+              - Ref: AWS::NoValue
           MountPoints:
             - { SourceVolume: socket, ContainerPath: /host/run, ReadOnly: true }
             - { SourceVolume: data, ContainerPath: /portolan/data }
+            - { SourceVolume: config, ContainerPath: /portolan/config, ReadOnly: true }
       Volumes:
         - { Name: socket, Host: { SourcePath: /var/run } }
         - { Name: data, Host: { SourcePath: /var/lib/portolan } }
+        - { Name: config, Host: { SourcePath: /etc/portolan } }
 
   Service:
     Type: AWS::ECS::Service
@@ -382,10 +696,19 @@ Resources:
       Cluster: { Ref: Cluster }
       TaskDefinition: { Ref: TaskDefinition }
       SchedulingStrategy: DAEMON
-      # Each instance runs one agent, and the old agent must release its ports before the new agent starts.
-      DeploymentConfiguration: { MinimumHealthyPercent: 0, MaximumPercent: 100 }
+      # Each instance runs one agent, and the old agent must release its ports before the new agent starts. Half of
+      # the agents keep running during a deployment, so that services stay discoverable.
+      DeploymentConfiguration:
+        MinimumHealthyPercent: { Fn::If: [IsSingleInstance, 0, 50] }
+        MaximumPercent: 100
 
 Outputs:
+  Cluster:
+    Description: The name of the ECS cluster
+    Value: { Ref: Cluster }
+  SecurityGroup:
+    Description: The security group of the instances. Its members can connect to the dynamic host ports of tasks.
+    Value: { Fn::GetAtt: [Members, GroupId] }
   Join:
     Description: The retry_join value that discovers the servers
     Value:

@@ -1,33 +1,28 @@
 #!/bin/bash
-# Installs a Portolan agent next to the ECS agent on an ECS container instance. The script targets the ECS-optimised
-# Amazon Linux 2 and 2023 images. cloud-init runs it as root at the first boot, after Docker has started and before the
-# ECS agent starts. The script is idempotent, and its output is in /var/log/cloud-init-output.log.
-#
-# Export these variables before the script to configure it (see README.md):
-#
-#   PORTOLAN_IMAGE       the agent's image, in a registry that this instance can pull from
-#   PORTOLAN_JOIN        the members to join, one per line: a query for the servers' tag, or addresses
-#   PORTOLAN_NETWORK     host (default) or bridge; bridge uses published ports and is for client agents only
-#   PORTOLAN_ARGS        additional agent flags, such as "-datacenter=eu -server -bootstrap-expect=3"
-#   PORTOLAN_OPEN_FILES  the open file limit; Docker must have permission to set it
-#   ECS_CLUSTER          the ECS cluster that this instance joins
-#
-# The agent reads any files in /etc/portolan as configuration. Put certificates, keys and tokens there, because every
-# process on the instance can read the user data.
+# Installs a Portolan agent on an ECS container instance (ECS-optimized Amazon Linux 2023). cloud-init runs the script
+# as root at the first boot, before the ECS agent starts, and writes its output to /var/log/cloud-init-output.log. The
+# script is idempotent. Export its settings before it; docs/reference/environment.md describes them.
 set -euo pipefail
 
 : "${PORTOLAN_IMAGE:=portolan}"
+: "${PORTOLAN_SECRET_PARAMETER:=}"
 : "${PORTOLAN_JOIN:=provider=aws tag_key=portolan tag_value=server}"
+: "${PORTOLAN_RUN:=user-data}"
 : "${PORTOLAN_NETWORK:=host}"
+: "${PORTOLAN_NAME_FROM:=image}"
+: "${PORTOLAN_TASK_DNS:=true}"
 : "${PORTOLAN_ARGS:=}"
 : "${PORTOLAN_OPEN_FILES:=65536}"
+: "${PORTOLAN_STACK:=}"
 : "${ECS_CLUSTER:=default}"
 : "${DOCKER_SOCKET:=/var/run/docker.sock}"
 
-readonly container=portolan
-readonly metadata=http://169.254.169.254/latest
-readonly docker_limit_s=120
-readonly agent_limit_s=60
+readonly container=portolan agent_uid=8500
+readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
+readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
+readonly docker_timeout_s=120 agent_timeout_s=300 attempts_max=5
+# ECS does not know the agent's container, so this much memory is withheld from tasks.
+readonly reserved_memory_mib=256
 
 log() { echo "portolan: $*"; }
 die() {
@@ -37,112 +32,291 @@ die() {
 
 # Waits until a command succeeds. The arguments are the timeout in seconds, a description and the command.
 await() {
-  local limit=$1 what=$2
+  local timeout=$1 what=$2 deadline=$((SECONDS + $1))
   shift 2
-  for ((second = 0; second < limit; second++)); do
-    if "$@" >/dev/null 2>&1; then return; fi
+  until "$@" >/dev/null 2>&1; do
+    if ((SECONDS >= deadline)); then
+      log "timed out after $timeout s waiting for $what" >&2
+      return 1
+    fi
     sleep 1
   done
-  log "timed out after $limit s waiting for $what"
-  return 1
+}
+
+# Runs a command with exponential backoff. The arguments are a description and the command.
+retry() {
+  local what=$1 attempt
+  shift
+  for ((attempt = 1; ; attempt++)); do
+    if "$@"; then return; fi
+    log "cannot $what (attempt $attempt of $attempts_max)" >&2
+    ((attempt < attempts_max)) || return 1
+    sleep $((2 ** attempt))
+  done
+}
+
+# The script runs on the host, so the IMDSv2 token arrives even with a hop limit of 1.
+imds_request() {
+  curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused \
+    "http://$metadata_address/latest/$1" "${@:2}"
+}
+instance_metadata() { imds_request "meta-data/$1" -H "X-aws-ec2-metadata-token: $token"; }
+local_api() { curl -sSf --noproxy '*' --max-time 5 "http://127.0.0.1:8500/v1/$1" "${@:2}"; }
+
+# The Amazon Linux 2 image does not include the AWS CLI.
+aws_cli() {
+  command -v aws >/dev/null || yum install -qy awscli >&2 || return
+  aws --region "$region" "$@"
+}
+
+# Reports the script's result to CloudFormation. After a failure, the ECS agent stays off, so no task is placed here.
+signal_stack() {
+  local status=SUCCESS action=enable
+  [ "$1" = 0 ] || status=FAILURE action=disable
+  systemctl "$action" --now --no-block ecs.service || true
+  aws_cli cloudformation signal-resource --stack-name "$PORTOLAN_STACK" --logical-resource-id Instances \
+    --unique-id "$name" --status "$status" ||
+    log "CloudFormation did not accept the $status signal, which is expected outside a stack creation or update"
 }
 
 # Sets KEY=VALUE in the ECS agent's configuration and replaces any earlier value.
 ecs_setting() {
-  local key=$1 line="$1=$2" file=/etc/ecs/ecs.config
-  grep -qxF "$line" "$file" && return
-  sed -i "/^$key=/d" "$file"
-  echo "$line" >>"$file"
-  log "$file: $line"
+  grep -qxF "$1=$2" "$ecs_config" && return
+  sed -i "/^$1=/d" "$ecs_config"
+  echo "$1=$2" >>"$ecs_config"
+  log "$ecs_config: $1=$2"
+}
+ecs_default() { grep -q "^$1=" "$ecs_config" || ecs_setting "$@"; }
+
+expect_choice() { [ "${!1}" = "$2" ] || [ "${!1}" = "$3" ] || die "invalid $1=${!1}: expected $2 or $3"; }
+has_flag() { [[ " $PORTOLAN_ARGS " == *" $1"[\ =]* ]]; }
+
+validate_settings() {
+  expect_choice PORTOLAN_RUN user-data daemon
+  expect_choice PORTOLAN_NETWORK host bridge
+  expect_choice PORTOLAN_TASK_DNS true false
+  [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ] || return 0
+  ! has_flag -server || die 'a server requires PORTOLAN_NETWORK=host'
+  [ -z "$PORTOLAN_SECRET_PARAMETER" ] ||
+    die 'PORTOLAN_SECRET_PARAMETER requires PORTOLAN_NETWORK=host, because it blocks the instance role on the bridge'
 }
 
-# Sends a request to the instance metadata service (IMDSv2). The script runs on the host, so the token arrives even with
-# the common hop limit of 1.
-imds_request() {
-  curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused "$@"
+configure_ecs() {
+  local tcp=22,53,2375,2376,51678,51679 udp=53
+  mkdir -p /etc/ecs
+  touch "$ecs_config"
+  ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
+  ecs_setting ECS_ENABLE_CONTAINER_METADATA true
+  ecs_setting ECS_ENABLE_TASK_IAM_ROLE true
+  ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
+  # ECS accounts for the ports and memory of a daemon task itself.
+  if [ "$PORTOLAN_RUN" = user-data ]; then
+    tcp+=,8300,8301,8302,8500,8600 udp+=,8301,8302,8600
+    ecs_default ECS_RESERVED_MEMORY "$reserved_memory_mib"
+  fi
+  ecs_setting ECS_RESERVED_PORTS "[$tcp]"
+  ecs_setting ECS_RESERVED_PORTS_UDP "[$udp]"
+  ecs_default ECS_ENABLE_SPOT_INSTANCE_DRAINING true
+  ecs_default ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES "[\"$gateway/32\"]"
+  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
 }
-instance_metadata() {
-  imds_request -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/$1"
+
+# These functions are idempotent. Their arguments are the table, the chain and the rule.
+add_rule() { iptables -w -t "$1" -C "${@:2}" 2>/dev/null || iptables -w -t "$1" -I "${@:2}"; }
+remove_rule() { iptables -w -t "$1" -D "${@:2}" 2>/dev/null || true; }
+
+# Prints the commands that set the firewall rules.
+firewall_commands() {
+  local protocol dns_action=add_rule
+  echo 'set -e'
+  declare -f add_rule remove_rule
+  # Resolvers only use port 53. For an agent on the bridge network, Docker publishes that port.
+  if [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
+    dns_action=remove_rule
+  fi
+  for protocol in udp tcp; do
+    echo "$dns_action nat PREROUTING -d $gateway -p $protocol --dport 53 -j DNAT --to-destination $gateway:8600"
+  done
+  # The instance role can read the secret, so tasks must not get its credentials. Tasks on the host network are
+  # recognized by the cgroup that ECS puts them in.
+  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || cat <<END
+add_rule filter DOCKER-USER -d $metadata_address -j REJECT
+systemctl start ecstasks.slice && add_rule filter OUTPUT -d $metadata_address -m cgroup --path ecstasks.slice -j REJECT ||
+  echo 'portolan: warning: without cgroup v2, tasks on the host network can use the instance role' >&2
+END
 }
 
-case "$PORTOLAN_NETWORK $PORTOLAN_ARGS" in
-  'bridge '*' -server'* | 'bridge -server'*) die 'a server requires PORTOLAN_NETWORK=host' ;;
-  'host '* | 'bridge '*) ;;
-  *) die "invalid PORTOLAN_NETWORK=$PORTOLAN_NETWORK: expected host or bridge" ;;
-esac
+# A reboot clears the rules, so a unit sets them again before the ECS agent starts tasks.
+configure_firewall() {
+  firewall_commands >"$firewall"
+  cat >/etc/systemd/system/portolan-firewall.service <<END
+[Unit]
+Description=Firewall rules for Portolan and ECS tasks
+Wants=docker.service
+After=docker.service
+Before=ecs.service
+[Service]
+Type=oneshot
+ExecStart=/bin/bash $firewall
+[Install]
+RequiredBy=ecs.service
+END
+  systemctl enable portolan-firewall.service
+  bash "$firewall"
+}
 
-# 1. Configure the ECS agent: reserve Portolan's ports, and let tasks read their host's address and use IAM roles.
-mkdir -p /etc/ecs
-touch /etc/ecs/ecs.config
-ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
-ecs_setting ECS_ENABLE_CONTAINER_METADATA true
-ecs_setting ECS_ENABLE_TASK_IAM_ROLE true
-ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
-ecs_setting ECS_RESERVED_PORTS '[22,53,2375,2376,51678,51679,8300,8301,8302,8500,8600]'
-ecs_setting ECS_RESERVED_PORTS_UDP '[53,8301,8302,8600]'
+# Writes the settings that depend on the instance. Other files in the directory are read later and take precedence.
+configure_agent() {
+  local recursors=
+  if [ "$PORTOLAN_TASK_DNS" = true ]; then
+    recursors=$(awk '$1 == "nameserver" && $2 ~ /^[0-9.]+$/ && $2 !~ /^127\./ { printf "\"%s\",", $2 }' /etc/resolv.conf)
+    : "${recursors:=\"$vpc_resolver\"}"
+  fi
+  mkdir -p /etc/portolan
+  cat >/etc/portolan/00-instance.hcl <<END
+node_name = "$name"
+recursors = [${recursors%,}]
+registrator {
+  name_from          = "$PORTOLAN_NAME_FROM"
+  deregister_on_stop = true
+}
+END
+  chmod 644 /etc/portolan/00-instance.hcl
+}
 
-# 2. Look up the instance's address, region and ID, and the gateway of the Docker bridge.
-token=$(imds_request -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
-  die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
-address=$(instance_metadata local-ipv4)
-region=$(instance_metadata placement/region)
-name=$(instance_metadata instance-id)
-await "$docker_limit_s" 'the Docker daemon' docker info || exit 1
-gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
-# Docker versions before 25 do not report the gateway until the first container has run.
-[ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
+# The secret goes directly into a file, so it appears in no variable, command line or log.
+fetch_secret() {
+  install -d -m 700 -o "$agent_uid" "$secret_dir" &&
+    aws_cli ssm get-parameter --name "$PORTOLAN_SECRET_PARAMETER" --with-decryption --query Parameter.Value \
+      --output text >"$secret_dir/new" &&
+    install -m 400 -o "$agent_uid" "$secret_dir/new" "$secret_dir/cluster.secret" && rm "$secret_dir/new"
+}
 
-# 3. Define the container. Its only privilege is the Docker socket's group, which is equivalent to root access.
-run=(
-  --name "$container" --restart unless-stopped --stop-timeout 30
-  --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
-  --group-add "$(stat -c %g "$DOCKER_SOCKET")"
-  # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
-  -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
-  -v "$container:/portolan/data"
-  -e "AWS_REGION=$region"
+# An ECR host name starts with the account, the service and the region. The login is discarded after the pull.
+pull_image() (
+  local registry=${PORTOLAN_IMAGE%%/*}
+  if [[ $registry =~ ^[0-9]{12}\.dkr[.-]ecr(-fips)?\.([a-z0-9-]+)\. ]]; then
+    DOCKER_CONFIG=$(mktemp -d) || exit
+    export DOCKER_CONFIG
+    trap 'rm -rf "$DOCKER_CONFIG"' EXIT
+    region=${BASH_REMATCH[2]} aws_cli ecr get-login-password |
+      docker login --username AWS --password-stdin "$registry" >/dev/null || exit
+  fi
+  docker pull --quiet "$PORTOLAN_IMAGE"
 )
-[ ! -d /etc/portolan ] || run+=(-v /etc/portolan:/portolan/config:ro)
-agent=(-registrator -node "$name" -advertise "$address")
-if [ "$PORTOLAN_NETWORK" = host ]; then
-  run+=(--network host)
-  # Containers reach their host at the bridge gateway: HTTP at http://172.17.0.1:8500, and DNS on port 8600.
-  agent+=(-client "127.0.0.1 $gateway")
-else
-  # Gossip is published on all addresses. HTTP and DNS are reachable only from this instance and its containers.
-  run+=(
-    -p 8301:8301 -p 8301:8301/udp
-    -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
-    -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp
-    -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
-  )
-  agent+=(-client 0.0.0.0)
-fi
-while IFS= read -r member; do
-  [ -z "$member" ] || agent+=(-retry-join "$member")
-done <<<"$PORTOLAN_JOIN"
-read -r -a more <<<"$PORTOLAN_ARGS"
-agent+=(${more[@]+"${more[@]}"})
 
-# 4. Start the container. An existing container is recreated only if its settings have changed.
-settings=$(printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}" | sha256sum | cut -d ' ' -f 1)
-running=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null || true)
-if [ "$running" = "$settings" ]; then
-  log 'the settings are unchanged; keeping the existing container'
-  docker start "$container" >/dev/null
-else
-  if docker container inspect "$container" >/dev/null 2>&1; then
+list_stack_instances() {
+  aws_cli ec2 describe-instances --query 'Reservations[].Instances[].InstanceId' --output text --filters \
+    "Name=tag:aws:cloudformation:stack-name,Values=$PORTOLAN_STACK" Name=instance-state-name,Values=running
+}
+
+# Sets `run` to Docker's options and `agent` to the agent's flags.
+define_container() {
+  local member instances more
+  run=(
+    --name "$container" --restart unless-stopped --stop-timeout 30
+    --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
+    --group-add "$(stat -c %g "$DOCKER_SOCKET")"
+    # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
+    -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
+    -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
+  )
+  agent=(-registrator -node "$name" -advertise "$address")
+  if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
+    run+=(-v "$secret_dir:/portolan/secret:ro")
+    agent+=(-cluster-secret-file /portolan/secret/cluster.secret)
+  fi
+  if [ "$PORTOLAN_NETWORK" = host ]; then
+    run+=(--network host)
+    agent+=(-client "127.0.0.1 $gateway")
+  else
+    # Gossip is published on all addresses. HTTP and DNS are reachable only from this instance and its containers.
+    run+=(
+      -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
+      -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
+    )
+    agent+=(-client 0.0.0.0)
+  fi
+  while IFS= read -r member; do
+    [ -z "$member" ] || agent+=(-retry-join "$member")
+  done <<<"$PORTOLAN_JOIN"
+  read -r -a more <<<"$PORTOLAN_ARGS"
+  agent+=(${more[@]+"${more[@]}"})
+  # The replacement for a single server must join it. Otherwise it would bootstrap an empty cluster.
+  if [ -n "$PORTOLAN_STACK" ] && has_flag -bootstrap-expect=1; then
+    instances=$(retry "list the stack's instances" list_stack_instances)
+    [[ ${instances/$name/} != *i-* ]] || agent+=(-bootstrap-expect=0)
+  fi
+}
+
+# Starts the container. An existing container is recreated only if its settings have changed.
+start_container() {
+  local settings current
+  settings=$({
+    printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}"
+    cat /etc/portolan/00-instance.hcl ${PORTOLAN_SECRET_PARAMETER:+"$secret_dir/cluster.secret"}
+  } | sha256sum | cut -d ' ' -f 1)
+  if current=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null); then
+    if [ "$current" = "$settings" ]; then
+      log 'the settings are unchanged; keeping the existing container'
+      docker start "$container" >/dev/null
+      return
+    fi
     log 'the settings have changed; recreating the container'
     docker stop "$container" >/dev/null
     docker rm "$container" >/dev/null
   fi
   docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
+}
+
+# Prints a header with the management token, which is in the JSON payload of a server's secret.
+token_header() {
+  [ -z "$PORTOLAN_SECRET_PARAMETER" ] ||
+    cut -d . -f 2 "$secret_dir/cluster.secret" | tr _- /+ | { base64 -d 2>/dev/null || true; } |
+    sed -n 's/.*"admin":{[^}]*"secret":"\([^"]*\)".*/X-Consul-Token: \1/p'
+}
+
+# In a stack, the success signal lets a rolling update terminate the next instance. The agent must therefore know the
+# leader, and a server must be a voter.
+is_ready() {
+  if [ -z "$PORTOLAN_STACK" ]; then
+    docker exec "$container" portolan health
+  elif has_flag -server; then
+    token_header | local_api operator/raft/configuration -H @- | grep "\"Address\":\"$address:[^}]*\"Voter\":true"
+  else
+    [[ $(local_api status/leader) == *:* ]]
+  fi
+}
+is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
+is_ready_or_crashing() { is_ready || is_crashing; }
+
+token=$(imds_request api/token -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300') ||
+  die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
+address=$(instance_metadata local-ipv4)
+region=$(instance_metadata placement/region)
+name=$(instance_metadata instance-id)
+[ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
+validate_settings
+
+await "$docker_timeout_s" 'the Docker daemon' docker info
+gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
+# Docker versions before 25 do not report the gateway until the first container has run.
+[ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
+
+configure_ecs
+configure_firewall
+configure_agent
+if [ "$PORTOLAN_RUN" = daemon ]; then
+  log "prepared instance $name for the daemon service"
+  exit
 fi
-is_healthy() { docker exec "$container" portolan health; }
-# Succeeds if the agent responds, or if it has restarted so often that further waiting is pointless.
-is_healthy_or_crashing() { is_healthy || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
-if ! await "$agent_limit_s" 'the agent' is_healthy_or_crashing || ! is_healthy >/dev/null; then
+
+[ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
+docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
+define_container
+start_container
+if ! await "$agent_timeout_s" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
   docker logs --tail 50 "$container" >&2
-  exit 1
+  die 'the agent did not become ready; its last log lines are above'
 fi
 log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"

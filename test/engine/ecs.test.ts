@@ -5,6 +5,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
+import { InstanceSystem } from './ecs/support/instance-system.ts';
 import { BuildEngine, buildSkipReason } from './support/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import {
@@ -26,19 +27,22 @@ const retrySoon = '-retry-interval=1s';
 const limitMs = 240_000;
 
 describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, () => {
+  let system: InstanceSystem;
   let build: BuildEngine;
   let instance: EcsInstance;
 
   beforeAll(async () => {
     if ('reason' in consul) throw new Error(consul.reason);
-    build = await BuildEngine.start();
+    system = await InstanceSystem.start();
+    build = await BuildEngine.start({ mountNamespace: system.mountNamespace });
     await build.cli(['build', '-t', 'portolan', '.'], { env: { DOCKER_BUILDKIT: '0' } });
-    instance = await EcsInstance.start(build, consul.binary);
+    instance = await EcsInstance.start(build, system, consul.binary);
   }, limitMs);
 
   afterAll(async () => {
     await instance?.close();
     await build?.engine.close();
+    system?.close();
   });
 
   afterEach(async () => {
@@ -88,12 +92,22 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     });
   }
 
+  /** Verifies that the container `web` can resolve its service on port 53 of the bridge gateway. */
+  async function expectDnsAtGateway(): Promise<void> {
+    const format = '{{.NetworkSettings.Networks.bridge.Gateway}}';
+    const gateway = await build.engine.docker('inspect', '--format', format, 'web');
+    const lookup = ['exec', 'web', 'nslookup', '-type=a', 'one.service.consul', gateway];
+    await waitUntil('the DNS response', async () =>
+      (await build.engine.docker(...lookup).catch(() => '')).includes(`Address: ${instanceAddress}`),
+    );
+  }
+
   test('the test network is isolated', async () => {
     // The first address is the former veth peer of the engine's namespace, and the second is arbitrary.
     for (const address of [build.engine.hostAddress.replace(/\.2$/, '.1'), '192.0.2.1']) {
-      await expect(instance.inside('ping', '-c', '1', '-W', '1', address)).rejects.toThrow();
+      await expect(instance.inside('busybox', 'ping', '-c', '1', '-W', '1', address)).rejects.toThrow();
     }
-    await instance.inside('ping', '-c', '1', '-W', '5', serverAddress);
+    await instance.inside('busybox', 'ping', '-c', '1', '-W', '5', serverAddress);
     expect(await instance.inside('curl', '-sS', '-m', '5', 'http://127.0.0.1:51678/v1/metadata')).toContain('staging');
   });
 
@@ -124,6 +138,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
           ...['exec', 'web', 'wget', '-q', '-O', '-', `http://${gateway}:8500/v1/status/leader`],
         );
         expect(leader).toBe(`"${serverAddress}:8300"`);
+        await expectDnsAtGateway();
       },
     );
 
@@ -146,11 +161,14 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await waitForJoin(instanceName);
       const [config, first] = [await instance.file('/etc/ecs/ecs.config'), await id()];
       expect(config.split('\n').sort()).toEqual([
+        expect.stringMatching(/^ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES=\["10\.214\.\d+\.1\/32"\]$/),
         'ECS_CLUSTER=staging',
         'ECS_ENABLE_CONTAINER_METADATA=true',
+        'ECS_ENABLE_SPOT_INSTANCE_DRAINING=true',
         'ECS_ENABLE_TASK_IAM_ROLE=true',
         'ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST=true',
         'ECS_LOGLEVEL=warn',
+        'ECS_RESERVED_MEMORY=256',
         'ECS_RESERVED_PORTS=[22,53,2375,2376,51678,51679,8300,8301,8302,8500,8600]',
         'ECS_RESERVED_PORTS_UDP=[53,8301,8302,8600]',
       ]);
@@ -201,6 +219,10 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         { PORTOLAN_NETWORK: 'bridge', PORTOLAN_ARGS: '-server -bootstrap-expect=3' },
         'a server requires PORTOLAN_NETWORK=host',
       ],
+      [
+        { PORTOLAN_NETWORK: 'bridge', PORTOLAN_SECRET_PARAMETER: '/portolan/host.secret' },
+        'PORTOLAN_SECRET_PARAMETER requires PORTOLAN_NETWORK=host',
+      ],
     ])('the user data script rejects %o', async (settings, reason) => {
       await expect(instance.userData(settings)).rejects.toThrow(reason);
     });
@@ -240,6 +262,8 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       AWS_EXECUTION_ENV: 'AWS_ECS_EC2',
       ECS_CONTAINER_METADATA_URI_V4: 'http://169.254.170.2/v4/c0ffee',
     };
+
+    beforeAll(() => instance.userData({ PORTOLAN_RUN: 'daemon' }), limitMs);
 
     async function startTask(file: string, options: { readonly metadataFile: boolean }): Promise<void> {
       await mkdir(join(instance.folder, 'metadata'), { recursive: true });
@@ -294,19 +318,20 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-bridge.json', { metadataFile: true });
-      await waitForJoin('staging-1');
+      await waitForJoin(instanceName);
       expect(await log()).toMatch(/10\.0\.1\.10 \(from ECS metadata file/);
       const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
       expect(requests).toContain('task /v2/credentials/7e6d');
       expect(requests.filter((each) => each.startsWith('metadata '))).toEqual([]);
       await expectRegistration();
+      await expectDnsAtGateway();
     });
 
     test('a host network task uses the interface address and the task credentials', async () => {
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-host.json', { metadataFile: true });
-      await waitForJoin('staging-1');
+      await waitForJoin(instanceName);
       expect(await log()).toMatch(/10\.0\.1\.10 \(from interface ens5/);
       const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
       expect(requests).toContain('task /v2/credentials/7e6d');
@@ -315,7 +340,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
 
     test('a bridge task without the metadata file gets its address from the metadata service', async () => {
       await startTask('task-definition-bridge.json', { metadataFile: false });
-      await waitForJoin('staging-1');
+      await waitForJoin(instanceName);
       expect(await log()).toMatch(/10\.0\.1\.10 \(from cloud metadata, EC2 instance metadata v2/);
     });
 

@@ -1,53 +1,102 @@
-// Checks that the CloudFormation template in ecs/ matches the standalone files next to it.
+// Checks the stacks that the CloudFormation template in ecs/ creates, and that it matches the files next to it.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { parse } from 'yaml';
+import { parameterArn, Stack } from '../helpers/cloudformation.ts';
 
 const folder = join(import.meta.dirname, '../../ecs');
 const text = (name: string): string => readFileSync(join(folder, name), 'utf8');
 const json = (name: string): unknown => JSON.parse(text(name));
 
-interface Template {
-  readonly Resources: Readonly<Record<string, { readonly Properties: Readonly<Record<string, unknown>> }>>;
-}
-const { Resources } = parse(text('template.yaml')) as Template;
-const properties = (resource: string): Readonly<Record<string, unknown>> => Resources[resource]!.Properties;
+const stack = (parameters: Readonly<Record<string, string>> = {}): Stack =>
+  new Stack('main', { Image: 'portolan', Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: '10.0.0.0/16', ...parameters });
 
 const without = (record: Readonly<Record<string, unknown>>, ...names: readonly string[]): unknown =>
   Object.fromEntries(Object.entries(record).filter(([name]) => !names.includes(name)));
 
-test("the template's user data ends with user-data.sh", () => {
-  const { LaunchTemplateData } = properties('LaunchTemplate') as {
-    readonly LaunchTemplateData: { readonly UserData: unknown };
-  };
-  const { UserData } = LaunchTemplateData as {
-    readonly UserData: {
-      readonly 'Fn::Base64': {
-        readonly 'Fn::If': readonly [string, unknown, { readonly 'Fn::Join': readonly [string, readonly unknown[]] }];
-      };
-    };
-  };
-  const [separator, parts] = UserData['Fn::Base64']['Fn::If'][2]['Fn::Join'];
-  expect(separator).toBe('\n');
-  expect(parts[0]).toBe('#!/bin/bash');
-  expect(parts.at(-1)).toBe(text('user-data.sh'));
+test("the template's user data ends with user-data.sh without its comments", async () => {
+  const script = text('user-data.sh').replaceAll(/^ *#.*\n/gm, '');
+  const updated = text('template.yaml').replace(
+    /(?<=# The rest is a copy of user-data\.sh\.\n( +)- \|\n)[^]*?(?=\n {2}Instances:)/,
+    (_, indent: string) => script.replaceAll(/^(?=.)/gm, `${indent}  `),
+  );
+  await expect(updated).toMatchFileSnapshot(join(folder, 'template.yaml'));
 });
 
 test("the user data fits EC2's 16 KB limit with room for the settings", () => {
-  expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(12_000);
+  expect(Buffer.byteLength(stack({ Role: 'server' }).launchTemplate.UserData)).toBeLessThan(14_000);
+  expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(14_000);
+});
+
+test('the template can be deployed without an S3 bucket', () => {
+  expect(Buffer.byteLength(text('template.yaml'))).toBeLessThan(51_200);
+});
+
+test('the instance role of a client stack grants the permissions in iam-policy.json', () => {
+  const { Statement } = json('iam-policy.json') as {
+    readonly Statement: readonly { readonly Action: string; readonly Resource: string }[];
+  };
+  for (const { Action, Resource } of Statement) {
+    const resource = Resource.replace('arn:*:ssm:*:*:parameter', parameterArn(''));
+    expect(stack().decide('InstanceRole', Action, resource)).toBe('Allow');
+  }
+  expect(stack({ Run: 'daemon' }).decide('TaskRole', 'ec2:DescribeInstances', '*')).toBe('Allow');
 });
 
 test.each([
-  ['InstanceRole', 'the instance'],
-  ['TaskRole', 'the task'],
-])('%s has the permissions in iam-policy.json', (resource) => {
-  const [{ PolicyDocument }] = properties(resource)['Policies'] as [{ readonly PolicyDocument: unknown }];
-  const { Statement } = json('iam-policy.json') as { readonly Statement: readonly Readonly<Record<string, unknown>>[] };
-  expect(PolicyDocument).toEqual({
-    Version: '2012-10-17',
-    Statement: Statement.map((statement) => without(statement, 'Sid')),
+  [{ Role: 'server' }, 'InstanceRole', ['Allow', undefined]],
+  [{}, 'InstanceRole', ['Deny', 'Allow']],
+  [{ Security: 'disabled' }, 'InstanceRole', ['Deny', undefined]],
+  [{ Run: 'daemon' }, 'InstanceRole', ['Deny', undefined]],
+  [{ Run: 'daemon' }, 'TaskRole', [undefined, undefined]],
+  [{ Run: 'daemon' }, 'ExecutionRole', [undefined, 'Allow']],
+])('with %o, %s can read only the secret that it needs', (parameters, role, expected) => {
+  const action = role === 'ExecutionRole' ? 'ssm:GetParameters' : 'ssm:GetParameter';
+  const decide = (name: string): unknown =>
+    stack({ ...parameters, SecretPath: '/prod/eu' }).decide(role, action, parameterArn(`/prod/eu/${name}.secret`));
+  expect(['server', 'host'].map(decide)).toEqual(expected);
+});
+
+test('an unsecured stack can adopt the template without replacing instances or renaming services', () => {
+  const released = { Role: 'client', Run: 'user-data', Size: '2', TagKey: 'tag', Network: 'bridge', Ami: 'ami-1' };
+  const { launchTemplate, resources } = stack({
+    ...released,
+    Security: 'disabled',
+    ServiceNames: 'image',
+    Updates: 'manual',
   });
+  expect(resources['Instances']?.UpdatePolicy).toEqual({});
+  expect(resources['CapacityProvider']?.Properties).toMatchObject({
+    AutoScalingGroupProvider: { ManagedDraining: 'ENABLED' },
+  });
+  expect(launchTemplate.MetadataOptions.HttpPutResponseHopLimit).toBe(2);
+  expect(launchTemplate.UserData).toContain("PORTOLAN_NAME_FROM='image'");
+  expect(launchTemplate.UserData).not.toContain('export PORTOLAN_SECRET_PARAMETER');
+  // CloudFormation starts a rolling update only if the launch template changes.
+  expect(stack({ Updates: 'manual' }).launchTemplate).not.toEqual(stack().launchTemplate);
+});
+
+test('a rolling update keeps all servers in service and waits for the signal of each new one', () => {
+  const group = stack({ Role: 'server', Size: '5' }).resources['Instances'];
+  expect(group).toMatchObject({
+    CreationPolicy: { ResourceSignal: { Count: '5' } },
+    UpdatePolicy: {
+      AutoScalingRollingUpdate: { MaxBatchSize: 1, MinInstancesInService: '5', WaitOnResourceSignals: true },
+    },
+  });
+  expect(Number(group?.Properties?.['MaxSize'])).toBeGreaterThan(5);
+});
+
+test('extra security groups are attached in addition to the group of the stack', () => {
+  expect(stack().launchTemplate.SecurityGroupIds).toEqual(['main-Members']);
+  expect(stack({ ExtraSecurityGroups: 'a,b' }).launchTemplate.SecurityGroupIds).toEqual(['main-Members', 'a', 'b']);
+});
+
+test.each([
+  [{ Role: 'server', Run: 'daemon' }, 'Servers require Network=host and Run=user-data'],
+  [{ Network: 'bridge' }, 'Security=enabled requires Network=host'],
+])('the template rejects %o', (parameters, message) => {
+  expect(() => stack(parameters)).toThrow(message);
 });
 
 /** Lowercases the first letter of every key, which converts CloudFormation names to task definition names. */
@@ -61,13 +110,8 @@ function asJson(value: unknown): unknown {
 
 test("the template's task definition matches task-definition-host.json", () => {
   const file = json('task-definition-host.json') as Readonly<Record<string, unknown>>;
-  const filled = JSON.stringify(asJson(without(properties('TaskDefinition'), 'Family', 'TaskRoleArn')))
-    .replace('{"ref":"Image"}', '"portolan"')
-    .replace(
-      '{"fn::Sub":"provider=aws tag_key=${TagKey} tag_value=server"}',
-      '"provider=aws tag_key=portolan tag_value=server"',
-    );
-  expect(JSON.parse(filled)).toEqual(without(file, 'family'));
+  const { Properties = {} } = stack({ Run: 'daemon' }).resources['TaskDefinition']!;
+  expect(asJson(without(Properties, 'Family', 'TaskRoleArn', 'ExecutionRoleArn'))).toEqual(without(file, 'family'));
 });
 
 test('the two task definitions differ only in networking', () => {

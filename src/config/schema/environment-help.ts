@@ -86,6 +86,15 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
   },
   'ECS user data script': {
     PORTOLAN_IMAGE: "The agent's image. The default is `portolan`.",
+    PORTOLAN_SECRET_PARAMETER:
+      'The name of the Parameter Store parameter that holds the cluster secret. Setting it also blocks the instance role for tasks. By default, the agent is not secured.',
+    PORTOLAN_RUN:
+      'With `user-data` (default), the script starts the agent. With `daemon`, it only prepares the instance for a daemon service.',
+    PORTOLAN_NAME_FROM: 'The value of `registrator.name_from`, such as `ecs-family`. The default is `image`.',
+    PORTOLAN_TASK_DNS:
+      "With `true` (default), tasks can use port 53 of the bridge gateway, and the agent forwards other names to the instance's resolvers. Set `false` if you configure DNS yourself.",
+    PORTOLAN_STACK:
+      'The CloudFormation stack whose resource `Instances` receives the result of the script. The template sets it.',
     PORTOLAN_JOIN:
       'The addresses or cloud auto-join queries to join, one per line. The default is `provider=aws tag_key=portolan tag_value=server`.',
     PORTOLAN_NETWORK: "The network mode of the agent's container: `host` (default) or, for client agents, `bridge`.",

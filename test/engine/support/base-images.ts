@@ -56,7 +56,7 @@ export class BuildEngine {
   }
 
   static async start(
-    options: { readonly kind?: EngineKind; readonly liveRestore?: boolean } = {},
+    options: { readonly kind?: EngineKind; readonly liveRestore?: boolean; readonly mountNamespace?: string } = {},
   ): Promise<BuildEngine> {
     const build = new BuildEngine(await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`] }));
     try {

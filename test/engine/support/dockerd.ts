@@ -60,6 +60,8 @@ interface EngineOptions {
   readonly liveRestore?: boolean;
   /** Additional arguments for dockerd. */
   readonly args?: readonly string[];
+  /** The mount namespace file in which a dedicated daemon runs. It determines the host paths of bind mounts. */
+  readonly mountNamespace?: string;
 }
 
 function isExternal({ own, kind }: EngineOptions): boolean {
@@ -203,6 +205,7 @@ class DedicatedEngine extends ExternalEngine {
   readonly #dir: string;
   readonly #slot: number;
   readonly #args: readonly string[];
+  #mountNamespace: string | undefined;
   #pid = 0;
   #exited: Promise<void> = Promise.resolve();
 
@@ -216,6 +219,7 @@ class DedicatedEngine extends ExternalEngine {
       ...(options.liveRestore ? ['--live-restore'] : []),
       ...(options.args ?? []),
     ]);
+    engine.#mountNamespace = options.mountNamespace;
     try {
       await engine.startDaemon();
     } catch (error) {
@@ -275,8 +279,9 @@ class DedicatedEngine extends ExternalEngine {
   override async startDaemon(): Promise<void> {
     const log = await open(join(this.#dir, 'dockerd.log'), 'a');
     const { argv, env } = await this.#daemonCommand();
+    const mount = this.#mountNamespace === undefined ? [] : [`--mount=${this.#mountNamespace}`];
     // `ip netns exec` is not used, because it mounts a new /sys that hides the cgroups.
-    const child = spawn('nsenter', [`--net=${this.netns}`, ...argv], {
+    const child = spawn('nsenter', [`--net=${this.netns}`, ...mount, ...argv], {
       env,
       stdio: ['ignore', log.fd, log.fd],
       detached: true,

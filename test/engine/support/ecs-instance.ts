@@ -5,13 +5,13 @@
  * uses the real kernel.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
+import { type InstanceSystem, openFilesMax } from '../ecs/support/instance-system.ts';
 import { type BuildEngine, repository } from './base-images.ts';
-import { importPrograms } from './program-image.ts';
 
 const run = promisify(execFile);
 
@@ -21,8 +21,6 @@ export const instanceName = 'i-0a1b2c3d4e5f60718';
 export const serverAddress = '10.0.1.11';
 /** The auto-join string. It sets the endpoint because the simulated API has no DNS name. */
 export const joinString = 'provider=aws tag_key=portolan tag_value=server endpoint=http://10.0.1.2';
-/** An image with the tools that the shipped script expects on Amazon Linux: bash, curl and the Docker CLI. */
-const hostImage = 'stand-in/container-instance';
 const stopMsMax = 10_000;
 
 /** A request that the simulated AWS received. */
@@ -41,17 +39,19 @@ export interface Member {
 
 export class EcsInstance {
   readonly build: BuildEngine;
+  readonly #system: InstanceSystem;
   readonly #consul: string;
   readonly #dir: string;
   readonly #children: ChildProcess[] = [];
   readonly #region: string;
   #output = '';
 
-  static async start(build: BuildEngine, consul: string): Promise<EcsInstance> {
-    const instance = new EcsInstance(build, consul, await mkdtemp(join(tmpdir(), 'portolan-ecs-')));
+  /** @param system The system in whose mount namespace the engine runs. */
+  static async start(build: BuildEngine, system: InstanceSystem, consul: string): Promise<EcsInstance> {
+    const instance = new EcsInstance(build, system, consul, await mkdtemp(join(tmpdir(), 'portolan-ecs-')));
     try {
       await instance.#wire();
-      await instance.#makeHostImage();
+      await writeFile(system.path('/etc/ecs/ecs.config'), 'ECS_CLUSTER=other\nECS_LOGLEVEL=warn\n');
       await Promise.all([
         instance.#simulate('region', instance.#region),
         instance.#simulate('host', basename(build.engine.netns)),
@@ -64,8 +64,9 @@ export class EcsInstance {
     return instance;
   }
 
-  private constructor(build: BuildEngine, consul: string, dir: string) {
+  private constructor(build: BuildEngine, system: InstanceSystem, consul: string, dir: string) {
     this.build = build;
+    this.#system = system;
     this.#consul = consul;
     this.#dir = dir;
     this.#region = `${basename(build.engine.netns)}-region`;
@@ -109,37 +110,14 @@ export class EcsInstance {
     ]);
   }
 
-  async #makeHostImage(): Promise<void> {
-    await importPrograms(this.build.engine, hostImage, {
-      programs: ['bash', 'curl', 'docker'],
-      files: { '/etc/ecs/ecs.config': 'ECS_CLUSTER=other\nECS_LOGLEVEL=warn\n' },
-    });
-    await this.build.engine.docker(
-      ...['run', '-d', '--name', 'instance', '--network', 'host'],
-      ...['-v', `${this.build.socket}:${this.build.socket}`, hostImage, 'sleep', '1000000'],
-    );
-    await run('docker', [
-      '-H',
-      this.build.engine.host,
-      'cp',
-      join(repository, 'ecs/user-data.sh'),
-      'instance:/user-data.sh',
-    ]);
-  }
-
   /**
    * Runs the shipped script with the given settings, as cloud-init does, and returns its output. Rejects if the script
    * fails.
    */
   async userData(settings: Readonly<Record<string, string>>): Promise<string> {
-    const all = {
-      ...settings,
-      DOCKER_SOCKET: this.build.socket,
-      DOCKER_HOST: this.build.engine.host,
-      PORTOLAN_OPEN_FILES: String(await openFilesMax()),
-    };
-    const exports = Object.entries(all).flatMap(([name, value]) => ['-e', `${name}=${value}`]);
-    return this.build.cli(['exec', ...exports, 'instance', 'bash', '/user-data.sh']);
+    const { engine, socket } = this.build;
+    const script = await readFile(join(repository, 'ecs/user-data.sh'), 'utf8');
+    return this.#system.runUserData(engine, script, { ...settings, DOCKER_SOCKET: socket, DOCKER_HOST: engine.host });
   }
 
   /** A local folder that represents the instance's root for container mounts. */
@@ -149,12 +127,12 @@ export class EcsInstance {
 
   /** Reads a file on the instance. */
   file(path: string): Promise<string> {
-    return this.build.engine.docker('exec', 'instance', 'cat', path);
+    return this.inside('cat', path);
   }
 
   /** Runs a command on the instance, in its host network. */
   inside(...command: readonly string[]): Promise<string> {
-    return this.build.engine.docker('exec', 'instance', ...command);
+    return this.#system.exec(this.build.engine, command);
   }
 
   async #simulate(part: 'region' | 'host', netns: string): Promise<void> {
@@ -243,12 +221,10 @@ export class EcsInstance {
   }
 }
 
-/** Returns this process's hard limit on open files. The engine may not be able to grant more. */
-async function openFilesMax(): Promise<number> {
-  return Number(/^Max open files +\d+ +(\d+)/m.exec(await readFile('/proc/self/limits', 'utf8'))?.[1] ?? 1024);
-}
-
-/** Converts a shipped task definition to `docker run` arguments, as the ECS agent would. */
+/**
+ * Converts a shipped task definition to `docker run` arguments, as the ECS agent would. Its `secrets` are omitted,
+ * because the Consul server is not secured.
+ */
 export async function taskArguments(
   file: string,
   instance: {
@@ -284,7 +260,9 @@ export async function taskArguments(
     ]),
     ...container.mountPoints.flatMap(({ sourceVolume, containerPath, readOnly }) => {
       const source = volumes.get(sourceVolume)!;
-      const here = source === '/var/run' ? dirname(instance.socket) : join(instance.folder, source);
+      // The instance has its own /etc, but it shares /var/lib with the machine.
+      const inFolder = source.startsWith('/etc/') ? source : join(instance.folder, source);
+      const here = source === '/var/run' ? dirname(instance.socket) : inFolder;
       return ['-v', `${here}:${containerPath}${readOnly === true ? ':ro' : ''}`];
     }),
     ...container.environment.flatMap(({ name, value }) => ['-e', `${name}=${value}`]),

@@ -1,0 +1,258 @@
+// Runs the CloudFormation template as a server stack and as an ECS cluster of two instances. The Docker engines, the
+// agents, routing and packet filtering are real. AWS, the ECS agent and systemd are mocks. The tests build on each other.
+import { execFile } from 'node:child_process';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Stack } from '../../helpers/cloudformation.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+import { BuildEngine, buildSkipReason, repository } from '../support/base-images.ts';
+import { engineSkipReason } from '../support/dockerd.ts';
+import { ContainerInstance } from './support/container-instance.ts';
+import type { Task, TaskDefinition } from './support/ecs-agent-mock.ts';
+import { registryHost, registryPassword } from './support/registry-mock.ts';
+import { externalAddress, servicesAddress, Vpc, vpcCidr } from './support/vpc.ts';
+
+const run = promisify(execFile);
+const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+
+/** The timeout of each test and of the setup on a busy machine, in ms. */
+const testTimeoutMs = 900_000;
+const waitTimeoutMs = 120_000;
+
+const image = `${registryHost}/portolan:latest`;
+const stackOf = (name: string, parameters: Readonly<Record<string, string>>): Stack =>
+  new Stack(name, { Image: image, Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: vpcCidr, ...parameters });
+const serverStack = stackOf('servers', { Role: 'server', Size: '1' });
+const clientStack = stackOf('clients', { Size: '2' });
+
+/** Reads a shipped task definition and replaces the placeholders for its images. */
+async function taskDefinition(name: string): Promise<TaskDefinition> {
+  const text = await readFile(join(repository, `ecs/task-definition-${name}.json`), 'utf8');
+  return JSON.parse(
+    text.replaceAll('"image": "portolan"', `"image": "${image}"`).replace('"image": "shop"', '"image": "acme/one"'),
+  ) as TaskDefinition;
+}
+
+/** Builds the agent's image, pointed at the simulated EC2 API, and unpacks it into a directory. */
+async function buildImage(dir: string): Promise<void> {
+  const build = await BuildEngine.start({ kind: 'docker-28' });
+  try {
+    const options = { env: { DOCKER_BUILDKIT: '0' } };
+    await build.cli(['build', '-t', 'portolan', '.'], options);
+    await writeFile(join(dir, 'Dockerfile'), `FROM portolan\nENV AWS_ENDPOINT_URL_EC2=http://${servicesAddress}\n`);
+    await build.cli(['build', '-t', 'in-vpc', dir], options);
+    await build.cli(['save', '-o', join(dir, 'image.tar'), 'in-vpc']);
+    await run('tar', ['-C', dir, '-xf', join(dir, 'image.tar')]);
+  } finally {
+    await build.engine.close();
+  }
+}
+
+describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { timeout: testTimeoutMs }, () => {
+  const vpc = new Vpc();
+  const launched: ContainerInstance[] = [];
+  const userDataOutput = new Map<ContainerInstance, string>();
+  let dir: string;
+  let adminToken: string;
+  let server: ContainerInstance;
+  let first: ContainerInstance;
+  let second: ContainerInstance;
+  let broken: ContainerInstance;
+  let brokenOutput: Promise<string>;
+  let shop: TaskDefinition;
+  let shopTasks: readonly (readonly [ContainerInstance, Task])[];
+
+  async function launch(stack: Stack): Promise<ContainerInstance> {
+    const instance = await ContainerInstance.launch(vpc, stack);
+    launched.push(instance);
+    return instance;
+  }
+
+  async function boot(stack: Stack): Promise<ContainerInstance> {
+    const instance = await launch(stack);
+    userDataOutput.set(instance, await instance.runUserData());
+    return instance;
+  }
+
+  beforeAll(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'portolan-ecs-'));
+    await buildImage(dir);
+    await vpc.start(dir);
+    const secrets = join(dir, 'secrets');
+    await run(process.execPath, [join(repository, 'dist/portolan.js'), 'cluster', 'init', '-servers', '1', secrets]);
+    const read = async (name: string): Promise<string> => (await readFile(join(secrets, name), 'utf8')).trim();
+    for (const name of ['server.secret', 'host.secret']) vpc.aws.parameters.set(`/portolan/${name}`, await read(name));
+    adminToken = await read('admin.token');
+    shop = await taskDefinition('example');
+    // This instance spends half a minute in backoff, so it runs in the background.
+    broken = await launch(stackOf('broken', { Image: `${registryHost}/portolan:missing` }));
+    brokenOutput = broken.runUserData().catch(String);
+    server = await boot(serverStack);
+    first = await boot(clientStack);
+    second = await boot(clientStack);
+  }, testTimeoutMs);
+
+  afterAll(async () => {
+    await brokenOutput;
+    await Promise.all(launched.map((instance) => instance.terminate()));
+    await vpc.close();
+    // Docker leaves the tasks' empty parent cgroup behind, in one hierarchy or in several.
+    await run('find', ['/sys/fs/cgroup', '-maxdepth', '2', '-name', 'ecstasks.slice', '-delete']).catch(
+      () => undefined,
+    );
+    await rm(dir, { recursive: true, force: true });
+  }, testTimeoutMs);
+
+  const asAdmin = (): readonly string[] => ['-H', `X-Consul-Token: ${adminToken}`];
+
+  /** Runs a shell command in a new task, and returns its output. */
+  async function inTask(instance: ContainerInstance, script: string, networkMode = 'bridge'): Promise<string> {
+    const dnsServers = networkMode === 'bridge' ? shop.containerDefinitions[0]!.dnsServers! : [];
+    const { containers } = await instance.ecs.runTask({
+      family: 'command',
+      networkMode,
+      containerDefinitions: [
+        { name: 'sh', image: 'acme/plain', dnsServers, command: ['sh', '-c', `exec 2>&1; ${script}`] },
+      ],
+    });
+    await instance.engine.docker('wait', containers.get('sh')!);
+    return instance.engine.docker('logs', containers.get('sh')!);
+  }
+
+  /** Returns the address and the dynamic host port of a task of the example service. */
+  async function endpointOf([instance, task]: readonly [ContainerInstance, Task]): Promise<string> {
+    const binding = await instance.engine.docker('port', task.containers.get('web')!, '80');
+    return `${instance.address}:${/\d+$/.exec(binding)![0]}`;
+  }
+
+  const runShopTasks = (): Promise<typeof shopTasks> =>
+    Promise.all([first, second].map(async (instance) => [instance, await instance.ecs.runTask(shop)] as const));
+
+  async function waitForAddress(instance: ContainerInstance, name: string, address: string): Promise<void> {
+    let output = '';
+    await waitUntil(
+      () => `${name} to resolve to ${address}\n${output}`,
+      async () => (output = await inTask(instance, `nslookup -type=a ${name}`)).includes(`Address: ${address}`),
+      waitTimeoutMs,
+    );
+  }
+
+  async function expectInstanceRoleBlocked(instance: ContainerInstance): Promise<void> {
+    for (const networkMode of ['bridge', 'host']) {
+      const output = await inTask(instance, 'wget -O- http://169.254.169.254/latest/meta-data/', networkMode);
+      expect(output).toContain('Connection refused');
+    }
+  }
+
+  test('each instance pulls the private image, joins under its instance ID and signals success', async () => {
+    for (const { id } of [server, first, second]) expect(vpc.aws.signals.get(id)).toBe('SUCCESS');
+    const members = JSON.parse(await server.api('agent/members', ...asAdmin())) as readonly { readonly Name: string }[];
+    expect(members.map(({ Name }) => Name).toSorted()).toEqual([server.id, first.id, second.id]);
+    expect((await first.exec('cat', '/etc/ecs/ecs.config')).split('\n')).toEqual(
+      expect.arrayContaining(['ECS_CLUSTER=clients-Cluster', 'ECS_AWSVPC_BLOCK_IMDS=true', 'ECS_RESERVED_MEMORY=256']),
+    );
+  });
+
+  test('the cluster is secure by default, and its secrets appear in no log or container setting', async () => {
+    expect(await first.api('kv/key', '-X', 'PUT', '-d', 'value')).toContain('Permission denied');
+    expect(JSON.parse(await first.api('agent/self', ...asAdmin()))).toMatchObject({
+      DebugConfig: { VerifyOutgoing: true },
+      Stats: { serf_lan: { encrypted: 'true' } },
+    });
+    for (const instance of [server, first]) {
+      const visible = [
+        userDataOutput.get(instance),
+        await instance.exec('docker', 'inspect', 'portolan'),
+        await instance.exec('docker', 'logs', 'portolan'),
+      ].join('\n');
+      for (const secret of [...vpc.aws.parameters.values(), registryPassword]) expect(visible).not.toContain(secret);
+      expect(await instance.exec('sh', '-c', 'stat -c "%n %a %u" /etc/portolan-secret/*')).toBe(
+        '/etc/portolan-secret/cluster.secret 400 8500',
+      );
+    }
+  });
+
+  test('tasks on the bridge and on the host network cannot reach the instance role', async () => {
+    await expectInstanceRoleBlocked(first);
+  });
+
+  test('a task resolves a task on the other instance by its family and connects through the security group', async () => {
+    shopTasks = await runShopTasks();
+    await waitForAddress(first, 'shop.service.consul', second.address);
+    const url = `http://${await endpointOf(shopTasks[1]!)}/health`;
+    expect(await inTask(first, `wget -qO- ${url}`)).toBe('well');
+    // The server is in another security group, so the same port is closed to it.
+    await expect(server.exec('curl', '-sS', '-m', '2', url)).rejects.toThrow(/timed out|timeout/i);
+  });
+
+  test("names outside the consul domain are forwarded to the VPC's resolver", async () => {
+    await waitForAddress(first, 'www.example.test', externalAddress);
+  });
+
+  test('replacing the tasks of a service under load fails no request', async () => {
+    const program = await readFile(join(import.meta.dirname, 'support/load-client.mjs'), 'utf8');
+    const { dnsServers = [] } = shop.containerDefinitions[0]!;
+    const client = await first.engine.run(
+      ...[...dnsServers.map((address) => `--dns=${address}`), '--no-healthcheck', '--label=SERVICE_IGNORE=true'],
+      ...['--entrypoint=node', image, '--input-type=module', '-e', program],
+    );
+    const results = async (): Promise<string[]> => (await first.engine.docker('logs', client)).split('\n');
+    async function waitForRequests(tasks: typeof shopTasks, skipped = 0): Promise<void> {
+      const endpoints = await Promise.all(tasks.map(endpointOf));
+      const hasAll = (lines: readonly string[]): boolean => endpoints.every((each) => lines.includes(`ok ${each}`));
+      await waitUntil(
+        `requests to ${endpoints.join()}`,
+        async () => hasAll((await results()).slice(skipped)),
+        waitTimeoutMs,
+      );
+    }
+
+    await waitForRequests(shopTasks);
+    const replacements = await runShopTasks();
+    await waitForRequests(replacements);
+    await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
+    await waitForRequests(replacements, (await results()).length);
+    await first.engine.docker('kill', client);
+    expect((await results()).filter((line) => !line.startsWith('ok '))).toEqual([]);
+  });
+
+  test('DNS and the block of the instance role work again after a reboot', async () => {
+    await first.reboot();
+    await waitForAddress(first, 'shop.service.consul', second.address);
+    await expectInstanceRoleBlocked(first);
+  });
+
+  test('a replacement server signals success only as a voter, so a rolling update keeps the data', async () => {
+    expect(await server.api('kv/kept', ...asAdmin(), '-X', 'PUT', '-d', 'value')).toBe('true');
+    const replacement = await boot(serverStack);
+    expect(vpc.aws.signals.get(replacement.id)).toBe('SUCCESS');
+    expect(JSON.parse(await server.api('operator/raft/configuration', ...asAdmin()))).toMatchObject({
+      Servers: [server, replacement].map(({ id }) => ({ Node: id, Voter: true })),
+    });
+    await server.terminate();
+    const readKey = (): Promise<string> => second.api('kv/kept?raw&consistent', ...asAdmin()).catch(String);
+    await waitUntil('the key on the new server', async () => (await readKey()) === 'value', waitTimeoutMs);
+    expect(JSON.parse(await replacement.api('status/peers'))).toEqual([`${replacement.address}:8300`]);
+  });
+
+  test('with Run=daemon, the agent gets its secret from ECS and serves DNS to tasks', async () => {
+    const instance = await boot(stackOf('daemon', { Run: 'daemon' }));
+    expect(vpc.aws.signals.get(instance.id)).toBe('SUCCESS');
+    // Docker would create the task's data directory on the machine, so the test keeps it in the instance's /run.
+    const definition = JSON.stringify(await taskDefinition('host')).replace('/var/lib/portolan', '/run/portolan');
+    await instance.exec('sh', '-c', `echo ${registryPassword} | docker login -u AWS --password-stdin ${registryHost}`);
+    await instance.exec('docker', 'pull', image);
+    await instance.ecs.runTask(JSON.parse(definition) as TaskDefinition);
+    await waitForAddress(instance, `${instance.id}.node.consul`, instance.address);
+  });
+
+  test('a failed pull is retried and then signalled, and the instance accepts no tasks', async () => {
+    const output = await brokenOutput;
+    expect(output.match(/cannot pull \S+:missing \(attempt \d of 5\)/g)).toHaveLength(5);
+    expect(vpc.aws.signals.get(broken.id)).toBe('FAILURE');
+    expect(await broken.exec('cat', '/run/systemctl.log')).toContain('disable --now --no-block ecs.service');
+  });
+});
