@@ -221,14 +221,16 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
       const { searchParams } = new URL(page.url());
       return Number(searchParams.get('to')) - Number(searchParams.get('from'));
     };
-    await keyboard.activate(button('Zoom out'));
-    const wide = span();
+    await keyboard.activate(link('Last hour'));
+    await inMain('(1 h)').waitFor();
+    await keyboard.activate(button('Zoom in'));
+    await inMain('(30 min)').waitFor();
     const axis = (await page.locator('.track.axis').boundingBox())!;
     await page.mouse.move(axis.x + axis.width * 0.7, axis.y + 5);
     await page.mouse.down();
     await page.mouse.move(axis.x + axis.width * 0.95, axis.y + 5);
     await page.mouse.up();
-    expect(span() / wide).toBeCloseTo(0.25, 1);
+    await expect.poll(() => span() / 60_000, slowly).toBeCloseTo(7.5, 0);
     expect(new Set(await counts()).size).toBe(1);
   });
 

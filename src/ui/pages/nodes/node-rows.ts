@@ -106,7 +106,7 @@ function liveStatus(checks: readonly HealthCheck[], role: NodeRow['role']): Disp
 }
 
 function serviceHealthOf(instances: number, failures: readonly FailingInstance[], isDown: boolean): DisplayedHealth {
-  if (instances === 0) return { state: 'unchecked', label: 'none', line: '' };
+  if (instances === 0) return { state: 'unchecked', label: 'no services', line: '' };
   if (isDown) return { state: 'stopping', label: `${instances} unavailable`, line: '' };
   const [worst] = [...failures].sort((a, b) => bySeverity(a.state, b.state));
   if (worst === undefined)
