@@ -123,6 +123,13 @@ export function* buildConfigSliced({
   if (c.auto_encrypt?.tls === true && c.server) {
     throw new ConfigError('auto_encrypt.tls can only be used on a client.', 'auto_encrypt.tls');
   }
+  const advertiseReconnectTimeoutMs = ms('advertise_reconnect_timeout', c.advertise_reconnect_timeout);
+  if (advertiseReconnectTimeoutMs > 0 && c.server) {
+    warn(
+      'advertise_reconnect_timeout has no effect on a server. Set it only on client agents',
+      'advertise_reconnect_timeout',
+    );
+  }
   warnAboutRisks(c, nodeName, warn);
   yield* warnAboutKindsSliced(c.services ?? [], warn);
 
@@ -178,6 +185,7 @@ export function* buildConfigSliced({
     skipLeaveOnInterrupt: c.skip_leave_on_interrupt ?? c.server,
     reconnectTimeoutMs: ms('reconnect_timeout', c.reconnect_timeout),
     reconnectTimeoutWanMs: ms('reconnect_timeout_wan', c.reconnect_timeout_wan),
+    advertiseReconnectTimeoutMs,
     server: {
       enabled: c.server,
       // `bootstrap_expect = 1` is equivalent to `bootstrap = true`.

@@ -91,6 +91,8 @@ export interface Config {
   readonly skipLeaveOnInterrupt: boolean;
   readonly reconnectTimeoutMs: number;
   readonly reconnectTimeoutWanMs: number;
+  /** The time for which other agents keep this client agent after it has failed or left. 0 leaves that to them. */
+  readonly advertiseReconnectTimeoutMs: number;
 
   readonly server: {
     readonly enabled: boolean;

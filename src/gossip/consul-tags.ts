@@ -2,7 +2,9 @@
  * Builds and parses the Serf tags of Consul members. The tags hold everything that other agents need in order to call a
  * node. A member counts as a server only if all of its server tags are valid.
  */
+import { formatGoDurationMs } from '../codec/index.ts';
 import type { Member, MemberStatus } from '../model/index.ts';
+import { reconnectTimeoutTag } from './serf/reconnect-timeout.ts';
 
 /** The Consul protocol versions that agents of the 1.8 era support. */
 const consulProtocol = { current: 2, min: 2, max: 3 } as const;
@@ -49,8 +51,10 @@ export const portolanRevision = 'portolan';
 /** The number of revision characters in the `build` tag. */
 const revisionLength = 8;
 
-export function consulClientTags(options: ClientTagOptions): Tags {
-  return { role: clientRole, ...commonTags(options) };
+/** @param reconnectTimeoutMs The time for which other agents keep this one after it has failed or left. 0 sets none. */
+export function consulClientTags(options: ClientTagOptions, reconnectTimeoutMs = 0): Tags {
+  const timeout = reconnectTimeoutMs > 0 ? { [reconnectTimeoutTag]: formatGoDurationMs(reconnectTimeoutMs) } : {};
+  return { role: clientRole, ...commonTags(options), ...timeout };
 }
 
 /**

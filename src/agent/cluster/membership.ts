@@ -129,7 +129,7 @@ export class Membership {
             },
             pool,
           )
-        : consulClientTags(commonTags);
+        : consulClientTags(commonTags, config.advertiseReconnectTimeoutMs);
     const localNode = { nodeName, nodeId, datacenter, segment: '' };
     const logger = deps.logger;
     const { nodeIdGuard } = hooks;

@@ -29,6 +29,7 @@ export const defaults = {
   rejoin_after_leave: false,
   reconnect_timeout: '72h',
   reconnect_timeout_wan: '72h',
+  advertise_reconnect_timeout: '0s',
   primary_gateways_interval: '30s',
   server: false,
   bootstrap: false,

@@ -57,6 +57,8 @@ export const agentKeyHelp: KeyHelp = {
     leave_on_terminate: 'Leaves the cluster gracefully on SIGTERM. Default: true for client agents.',
     skip_leave_on_interrupt: 'Exits on SIGINT without leaving the cluster. Default: true for servers.',
     reconnect_timeout: 'The time after which a failed member is removed from the member list.',
+    advertise_reconnect_timeout:
+      'The time after which other agents remove this client agent from the member list and the catalog once it has failed or left. `0s` leaves that to their own settings. Consul 1.8 ignores it.',
     reconnect_timeout_wan: 'Like `reconnect_timeout`, for gossip between datacenters.',
   },
   Servers: {

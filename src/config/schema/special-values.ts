@@ -56,6 +56,7 @@ const rules: Readonly<Record<string, Rule>> = {
   retry_interval_wan: nonPositive(immediateRetry),
   reconnect_timeout: { zero: 'default' },
   reconnect_timeout_wan: { zero: 'default' },
+  advertise_reconnect_timeout: { negative: 'ignored' },
   raft_snapshot_threshold: { zero: 'default', ...unsigned('the server never takes a snapshot') },
   raft_snapshot_interval: { zero: 'default', negative: 'ignored' },
   raft_trailing_logs: { zero: 'default', ...unsigned('the server never deletes log entries') },

@@ -122,7 +122,6 @@ const reasons: Readonly<Record<string, Reason>> = {
   'tls.https.verify_server_hostname': unless(off),
   'tls.grpc.verify_outgoing': unless(off),
   'tls.grpc.verify_server_hostname': unless(off),
-  advertise_reconnect_timeout: 'set reconnect_timeout on the other agents',
   auto_reload_config: unless(off, 'run "portolan reload" or send SIGHUP'),
   cloud: '',
   disable_kv_key_validation: unless((value) => value === true, 'KV keys are never validated'),

@@ -10,6 +10,7 @@ import { type Member, type MemberStatus, memberStatus } from '../../model/index.
 import type { MemberlistMember } from '../memberlist/index.ts';
 import type { MemberEventType } from './events.ts';
 import { decodeTags } from './tags.ts';
+import { advertisedReconnectTimeoutMs } from './reconnect-timeout.ts';
 
 /** How long an intent for an unknown node is buffered, in ms. */
 const intentTtlMs = 5 * 60_000;
@@ -186,11 +187,10 @@ export class MemberTable {
     for (const entry of [...this.#entries.values()]) {
       const departedForMs = nowMs - entry.departedAtMs;
       const { Status } = entry.member;
-      if (
-        (Status === memberStatus.failed && departedForMs > this.#reconnectTimeoutMs) ||
-        (Status === memberStatus.left && departedForMs > this.#tombstoneTimeoutMs)
-      ) {
-        this.#erase(entry);
+      if (Status === memberStatus.failed || Status === memberStatus.left) {
+        // As in Serf, the member's own timeout replaces both defaults.
+        const defaultMs = Status === memberStatus.failed ? this.#reconnectTimeoutMs : this.#tombstoneTimeoutMs;
+        if (departedForMs > (advertisedReconnectTimeoutMs(entry.member) ?? defaultMs)) this.#erase(entry);
       } else if (Status === memberStatus.leaving && departedForMs > leavingMsMax && !this.#isSelf(entry)) {
         this.#setStatus(entry, memberStatus.alive);
       }

@@ -65,6 +65,8 @@ const table: Readonly<Record<string, Row>> = {
   retry_max_wan: literal('join.retryMaxWan'),
   reconnect_timeout: ['reconnectTimeoutMs', 72 * hourMs, 'same', 'same'],
   reconnect_timeout_wan: ['reconnectTimeoutWanMs', 72 * hourMs, 'same', 'same'],
+  // The test loads the configuration of a server, on which every positive value causes a warning.
+  advertise_reconnect_timeout: ['advertiseReconnectTimeoutMs', 'same', { warns: 0 }, { warns: 2_000_000 * hourMs }],
   bootstrap_expect: ['server.bootstrapExpect', 'same', 'error', { warns: 1e18 }],
   raft_snapshot_threshold: ['raft.snapshotThreshold', 16_384, { warns: countMax }, countMax],
   raft_snapshot_interval: ['raft.snapshotIntervalMs', 30_000, { warns: 30_000 }, 'same'],

@@ -164,6 +164,25 @@ describe('this node', () => {
 });
 
 describe('reaping', () => {
+  test.each([
+    ['failed', '5m0s', 300_000],
+    ['left', '5m0s', 300_000],
+    ['failed', '100h', 100 * hourMs],
+    ['failed', 'soon', 72 * hourMs],
+    ['left', '-1s', 24 * hourMs],
+  ])('a member that has %s with the tag rc_tm=%s is removed after %i ms', (how, tag, timeoutMs) => {
+    const { clock, table } = setUp();
+    table.handleUpdate(node('a', { rc_tm: tag }));
+    if (how === 'left') table.intent(leave(5));
+    table.handleLeave(node('a', { rc_tm: tag }));
+    clock.advanceSync(timeoutMs);
+    table.reap();
+    expect(table.member('a')).toBeDefined();
+    clock.advanceSync(1);
+    table.reap();
+    expect(table.member('a')).toBeUndefined();
+  });
+
   test('reaping removes a failed member after the reconnect timeout', () => {
     const { clock, events, table } = setUp();
     table.handleLeave(node('a'));
