@@ -2,11 +2,12 @@
  * The agent's composition root. It loads the configuration, assembles the components (see assembly/) and passes them to
  * the lifecycle.
  */
-import { agentFlags, ConfigError, type LoadedConfig, parseFlags } from '../config/index.ts';
+import { agentFlags, ConfigError, type EcsTaskNode, type LoadedConfig, parseFlags } from '../config/index.ts';
 import { sourceWarnings } from '../environment/index.ts';
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { compatibleVersion, portolanVersion } from '../lib/index.ts';
 import { containedClock } from '../platform/contained-clock.ts';
+import { createProbeDeps } from '../platform/environment-probes.ts';
 import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';
 import { readConfig, readConfigSliced } from '../platform/fs/config-sources.ts';
 import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
@@ -27,6 +28,7 @@ import { setHealthGauges } from './problems/health-metrics.ts';
 import { SignalHandler, installSignalHandlers } from './signals.ts';
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
+import { findEcsTaskNode } from './startup/ecs-task-node.ts';
 import { startupErrorHint } from './startup/error-hints.ts';
 import { warnOfExposedApi } from './startup/exposed-api-warning.ts';
 
@@ -54,6 +56,7 @@ type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
  */
 export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: OnStarted): Promise<number> {
   let loaded: StartupConfig;
+  let ecsTask: EcsTaskNode | undefined;
   const parsed = parseFlags(agentFlags, argv);
   if (parsed.args.length > 0) {
     io.stderr.write(`==> Unexpected extra arguments: [${parsed.args.join(' ')}]\n`);
@@ -65,6 +68,10 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
   const readSecret = clusterSecretReader(parsed.values['cluster-secret-file'], io.env);
   try {
     loaded = readAtStart(parsed.values, paths, readSecret());
+    // The configuration decides whether the agent is a task sidecar, and a sidecar's defaults depend on its task.
+    const probes = createProbeDeps(new SystemClock(), null);
+    ecsTask = await findEcsTaskNode(loaded.config, probes, (line) => io.stderr.write(`${line}\n`));
+    if (ecsTask !== undefined) loaded = readAtStart(parsed.values, paths, readSecret(), ecsTask);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     io.stderr.write(`==> ${error.message}\n`);
@@ -75,7 +82,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     return 1;
   }
   try {
-    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths, readSecret());
+    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths, readSecret(), ecsTask);
     // The data directory is locked before the logger is created, because the log file can be in that directory.
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };

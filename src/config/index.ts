@@ -6,6 +6,7 @@ export {
   encodeClusterSecret,
 } from './cluster-secret/format.ts';
 export { filesOfSecret, portableSettingsOf } from './cluster-secret/settings.ts';
+export { type EcsTaskNode, isEcsTaskSidecar } from './sources/ecs-task.ts';
 export { type Config, logLevelProblem } from './config.ts';
 export { debugConfigSliced } from './debug-config.ts';
 export type { WatchDefinition, WatchHandler } from './service-definitions.ts';

@@ -13,6 +13,7 @@ import { defaults, devDefaults } from './schema/defaults.ts';
 import { agentKeys, type RawConfig } from './schema/keys.ts';
 import { ConfigError, merge } from './schema/schema.ts';
 import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
+import { ecsTaskDefaults, type EcsTaskNode } from './sources/ecs-task.ts';
 import { type ConfigFile, type ConfigFormat, parseConfigFileSliced } from './sources/files.ts';
 import { redactValues } from './sources/secret-text.ts';
 import { Origins } from './sources/source-locations.ts';
@@ -25,6 +26,8 @@ export interface ConfigInput {
   /** The contents of the variables that `-hcl-env` names. */
   readonly environmentFragments?: readonly ConfigFile[];
   readonly secret?: ClusterSecret | undefined;
+  /** Set if the agent is the sidecar of an ECS task, which has other defaults. */
+  readonly ecsTask?: EcsTaskNode | undefined;
   readonly host: ConfigHost;
 }
 
@@ -50,6 +53,7 @@ export function* loadConfigSliced({
   files,
   environmentFragments = [],
   secret,
+  ecsTask,
   host,
 }: ConfigInput): Generator<void, LoadedConfig> {
   const devMode = flags.dev ?? false;
@@ -75,7 +79,12 @@ export function* loadConfigSliced({
   const layers = [...fromSecret, lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment];
   const given = merge(agentKeys, layers, origins);
   yield;
-  const merged = merge(agentKeys, [defaults, ...(devMode ? [devDefaults] : []), given], origins);
+  const presets = [defaults, ...(devMode ? [devDefaults] : [])];
+  const merged = merge(
+    agentKeys,
+    [...presets, ...(ecsTask ? [ecsTaskDefaults(ecsTask, given.server ?? devMode, given)] : []), given],
+    origins,
+  );
   const locationOf = (key: string): string => origins.at(given, key);
   try {
     if (secret !== undefined) requireMatchingSettings(secret, given, devMode);

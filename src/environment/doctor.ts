@@ -36,6 +36,8 @@ export interface DoctorReport {
   readonly advertise: AdvertiseDecision;
   /** The address of the host's published ports. */
   readonly hostAddress: HostAddressDecision;
+  /** Whether containers are read from the metadata of an ECS task. Such a task has no published ports. */
+  readonly isTaskSidecar: boolean;
   readonly pool: NonNullable<DoctorSettings['pool']> | null;
   /**
    * The results of the published port checks. It is null if the agent is not behind NAT or the published ports are
@@ -68,6 +70,7 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
   const advertise = decideAdvertise(facts, settings.advertise);
   const { advertiseAddr, bindAddr, ports: bound } = settings.advertise;
   const hostAddress = decideHostAddress(facts, { advertiseAddr, bindAddr, gossipPort: bound.serfLan });
+  const isTaskSidecar = deps.docker?.ecsTask !== undefined;
   const members = settings.pool?.members ?? [];
   const reach = poolReachWarning(members, facts, advertise, hostAddress);
   const dns = parseResolvConf(resolvConf ?? '');
@@ -78,6 +81,7 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
     network,
     advertise,
     hostAddress,
+    isTaskSidecar,
     pool: settings.pool ?? null,
     ports: published === null ? null : checkPublishedPorts(published, settings.advertise.ports),
     cgroup,
@@ -89,10 +93,10 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
         ? advertise.warnings.filter((each) => !each.forOthers)
         : advertise.warnings),
       ...(advertise.error === null ? [] : [{ text: advertise.error, fix: 'set -advertise, or -bind to one address' }]),
-      ...missingWarnings(hostAddress),
+      ...(isTaskSidecar ? await taskWarnings(deps) : missingWarnings(hostAddress)),
       ...engineWarnings(facts),
       ...dnsWarnings(dns.nameservers, network),
-      ...descriptorWarnings(fileDescriptors.soft),
+      ...descriptorWarnings(fileDescriptors.soft, facts),
     ],
   };
 }
@@ -155,6 +159,16 @@ function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
     : [{ text: 'the Docker daemon is unavailable', fix: docker.why }];
 }
 
+/** Returns a warning if the task metadata is unavailable or describes a task that a sidecar does not support. */
+async function taskWarnings({ docker }: ProbeDeps): Promise<EnvironmentWarning[]> {
+  try {
+    await docker?.ecsTask?.();
+    return [];
+  } catch (error) {
+    return [{ text: 'the containers of this ECS task cannot be registered', fix: (error as Error).message }];
+  }
+}
+
 function dnsWarnings(nameservers: readonly string[], { mode }: NetworkModeVerdict): EnvironmentWarning[] {
   if (nameservers.includes('127.0.0.53') && mode === 'host') {
     return [
@@ -167,12 +181,15 @@ function dnsWarnings(nameservers: readonly string[], { mode }: NetworkModeVerdic
   return [];
 }
 
-function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
+function descriptorWarnings(soft: number | null, { ecsTask }: EnvironmentFacts): EnvironmentWarning[] {
   if (soft === null || soft >= recommendedFileDescriptors) return [];
   return [
     {
       text: `the open file limit is ${soft}: connections may be refused under load`,
-      fix: 'raise the limit: LimitNOFILE=65536 in the unit, --ulimit nofile=65536 in docker run',
+      fix:
+        ecsTask.state === 'found'
+          ? 'raise nofile in the ulimits of the task definition'
+          : 'raise the limit: LimitNOFILE=65536 in the unit, --ulimit nofile=65536 in docker run',
     },
   ];
 }
@@ -250,7 +267,7 @@ export function formatDoctor(
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
   // The address of published ports gets its own section only if it differs from the advertise address. Outside a
   // container, or with -advertise, they are the same.
-  if (published !== advertise.address) {
+  if (published !== advertise.address && !report.isTaskSidecar) {
     const inside = hostAddress.reach === 'this-host' ? ' (reachable only from this host and its containers)' : '';
     blocks.push([
       title(`Address of published ports: ${published}${inside}`),

@@ -11,6 +11,8 @@ export {
   sourceWarnings,
 } from './address/advertise.ts';
 export { type ContainerFiles, identifyContainer } from './container-identity.ts';
+export { ecsTaskSelection, waitForEcsTask } from './ecs/task-detection.ts';
+export { EcsTaskEngine } from './ecs/task-engine.ts';
 export { EcsIntrospection } from './ecs/introspection.ts';
 export type * from './environment-facts.ts';
 export {

@@ -224,6 +224,7 @@ async function probeDocker(
 ): Promise<Finding<DockerFacts>> {
   const { docker, clock } = deps;
   if (docker === null) return skipped('no Docker daemon is configured');
+  if (docker.ecsTask !== undefined) return skipped("containers are read from the ECS task's metadata");
   try {
     return await withProbeTimeout(clock, limitMs, signal, async (signal) => {
       const [version, info] = await Promise.all([docker.version(signal), docker.info(signal)]);

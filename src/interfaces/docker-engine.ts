@@ -1,3 +1,5 @@
+import type { EcsTaskIdentity } from './ecs-agent.ts';
+
 /**
  * The subset of the Docker Engine API that Portolan uses. The types keep the API's field names and list only the fields
  * that are read. Fields are optional, because Podman or a proxy may omit any of them.
@@ -7,6 +9,8 @@ export interface DockerEngine {
   readonly endpoint: string;
   /** Returns the IP address of a TCP endpoint on another machine, or undefined if the endpoint is local. */
   remoteAddress?(): Promise<string | undefined>;
+  /** Present only if the containers come from the metadata of the ECS task that this process runs in. */
+  ecsTask?(signal?: AbortSignal): Promise<EcsTaskIdentity>;
   version(signal?: AbortSignal): Promise<EngineVersion>;
   info(signal?: AbortSignal): Promise<EngineInfo>;
   /** Lists all containers if `all` is set, and otherwise only the running, paused and restarting ones. */
@@ -127,6 +131,8 @@ export interface ContainerInspect {
   /** Image id, `sha256:…`. */
   readonly Image?: string;
   readonly RestartCount?: number;
+  /** Whether ECS has decided to stop the container. Only ECS task metadata reports this; Docker has no such field. */
+  readonly IsStopRequested?: boolean;
   readonly State?: {
     readonly Status?: string;
     readonly Running?: boolean;

@@ -1,8 +1,20 @@
-/** The interface to the ECS agent of a container instance, which knows facts about tasks that Docker does not. */
+/** Defines the facts about ECS tasks that only the ECS agent knows, and the interface to that agent. */
 
 export interface TaskAddress {
   readonly ipv4?: string;
   readonly ipv6?: string;
+}
+
+/** The Docker host that selects the metadata of the process's own ECS task as the source of containers. */
+export const ecsTaskEndpoint = 'ecs-task';
+
+/** The ECS task that this process runs in. */
+export interface EcsTaskIdentity {
+  readonly arn: string;
+  /** The last part of the ARN. */
+  readonly id: string;
+  readonly ownContainerId: string;
+  readonly address: TaskAddress;
 }
 
 export interface EcsAgent {

@@ -26,4 +26,4 @@ export {
   filterSliced,
   forEachSliced,
 } from './time-slice.ts';
-export type { EcsAgent, TaskAddress } from './ecs-agent.ts';
+export { type EcsAgent, ecsTaskEndpoint, type EcsTaskIdentity, type TaskAddress } from './ecs-agent.ts';

@@ -36,6 +36,8 @@ export interface ProblemReport {
    * the empty string.
    */
   readonly subject?: string;
+  /** Replaces the default title of the code. */
+  readonly title?: string;
   /** Why the problem exists, in full sentences. Operators see it, so it must not contain a secret. */
   readonly cause: string;
   /** What the operator should do, in full sentences. */

@@ -5,15 +5,7 @@
  */
 import { type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
 import type { RegisteredService } from './backend.ts';
-import {
-  composeLabels,
-  containerName,
-  ecsLabels,
-  isRunning,
-  labelsOf,
-  shortId,
-  shortIdLength,
-} from './engine/container-facts.ts';
+import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { mapContainer, type Mapping } from './mapping/map-container.ts';
@@ -100,7 +92,7 @@ export async function explain(
 
 /** Returns whether `ref` is the container's name or a prefix of its ID, as the engine accepts them. */
 export function matchesContainerRef(ref: string, id: string, name: string): boolean {
-  return ref.replace(/^\//, '') === name || (ref.length >= shortIdLength && id.startsWith(ref));
+  return ref.replace(/^\//, '') === name || (ref.length >= shortId(id).length && id.startsWith(ref));
 }
 
 /** Returns whether a container is relevant to users: it has services, or a port was skipped unintentionally. */
@@ -144,7 +136,7 @@ export function explainMapping(
       containerPort: port,
       decisions,
     })),
-    skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode)],
+    skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))],
     notes,
   };
 }
@@ -170,7 +162,7 @@ function explainStopped(summary: ContainerSummary): ContainerExplanation | undef
     ...composeOf(summary.Labels ?? {}),
     ...ecsOf(summary.Labels ?? {}),
     services: [],
-    skipped: [notRunning(name, state, exitCode === undefined ? undefined : Number(exitCode))],
+    skipped: [notRunning(name, state, exitCode === undefined ? undefined : Number(exitCode), summary.Labels ?? {})],
     notes: [],
   };
 }
@@ -185,7 +177,18 @@ function ecsOf(labels: Readonly<Record<string, string>>): Pick<ContainerExplanat
   return arn === undefined ? {} : { ecs: { task: arn.slice(arn.lastIndexOf('/') + 1), family } };
 }
 
-function notRunning(name: string, state: string, exitCode: number | undefined): Skipped {
+function notRunning(
+  name: string,
+  state: string,
+  exitCode: number | undefined,
+  labels: Readonly<Record<string, string>>,
+): Skipped {
+  const skipped = notRunningInDocker(name, state, exitCode);
+  if (!(ecsLabels.task in labels)) return skipped;
+  return { ...skipped, hint: 'ECS starts and stops this container; see the status of its task in ECS' };
+}
+
+function notRunningInDocker(name: string, state: string, exitCode: number | undefined): Skipped {
   const skipped = { port: '', set: [], meant: true };
   if (state === 'running')
     return { ...skipped, reason: 'the container is stopping', hint: 'start it again after it has stopped' };

@@ -69,13 +69,14 @@ export function withQualifiedIds(settings: Settings, endpoint: string): Settings
 }
 
 /**
- * Returns the option overrides for an engine on another host, where the agent's own address and loopback interface do
- * not apply.
+ * Returns the option overrides for an engine that determines the address of its services. An ECS task has its own
+ * address. On another host, the agent's own address and loopback interface do not apply.
  */
-function remoteHostOptions(
+function engineHostOptions(
   options: RegistratorOptions,
-  { remoteAddress }: EngineIdentity,
+  { remoteAddress, taskAddress }: EngineIdentity,
 ): Partial<RegistratorOptions> {
+  if (taskAddress !== undefined) return { hostAddress: () => ({ ...taskAddress, source: 'ECS task metadata' }) };
   if (remoteAddress === undefined) return {};
   const family = remoteAddress.includes(':') ? 'ipv6' : 'ipv4';
   const address = { [family]: remoteAddress, source: 'endpoint of the Docker daemon' };
@@ -92,7 +93,7 @@ export function settingsOf(options: RegistratorOptions, engine: Settings['engine
   const sample = sampleDocument(options);
   return {
     ...options,
-    ...remoteHostOptions(options, engine),
+    ...engineHostOptions(options, engine),
     engine,
     idPrefix: options.hostname,
     selector: options.labelSelector.flatMap((term) => parseSelectorTerm(term) ?? []),

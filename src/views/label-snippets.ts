@@ -1,6 +1,6 @@
 /**
- * Builds snippets that apply a setting. They use Compose file syntax for Compose containers and `docker run` options
- * for others.
+ * Builds snippets that apply a setting. They use the syntax of a task definition for ECS containers, of a Compose file
+ * for Compose containers, and `docker run` options for others.
  */
 import type { ContainerExplanation, Setting } from '../registrator/index.ts';
 
@@ -23,10 +23,26 @@ function configuration(key: string, value: string): string {
   return name === undefined ? line : `${block} {\n  ${line}\n}`;
 }
 
+/** Returns whether the setting belongs in the container's entry in an ECS task definition. */
+export function isTaskDefinitionSetting({ what }: Setting, { ecs }: ContainerExplanation): boolean {
+  return ecs !== undefined && (what === 'label' || what === 'port');
+}
+
+function taskDefinitionSnippet({ what, name, value = 'VALUE' }: Setting): string {
+  if (what === 'label') return `"dockerLabels": { ${JSON.stringify(name)}: ${JSON.stringify(value)} }`;
+  const [port = '', protocol = 'tcp'] = name.split('/');
+  const ports = port.includes('-') ? `"containerPortRange": "${port}"` : `"containerPort": ${port}`;
+  return `"portMappings": [{ ${ports}, "protocol": "${protocol}" }]`;
+}
+
+/** The labels that register a container through a task sidecar, as an example for a task without services. */
+export const taskLabelsExample = '"dockerLabels": { "SERVICE_PORT": "8080" }';
+
 export function snippetOf(setting: Setting, container: ContainerExplanation): string {
   const { what, name, value = 'VALUE', key } = setting;
   if (what === 'flag') return key === undefined ? `${name} ${shellQuote(value)}` : configuration(key, value);
   const port = name.replace(/\/tcp$/, '');
+  if (isTaskDefinitionSetting(setting, container)) return taskDefinitionSnippet(setting);
   if (container.compose === undefined || setting.container !== undefined) {
     if (what === 'label') return `--label ${shellQuote(`${name}=${value}`)}`;
     return what === 'port' ? `--publish ${value}:${port}` : `--network ${shellQuote(name)}`;

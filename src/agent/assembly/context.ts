@@ -1,10 +1,10 @@
 /** Creates what the cluster, local and API components share: telemetry, the data directory and the node's identity. */
-import type { Config } from '../../config/index.ts';
-import type { ProbeDeps } from '../../environment/index.ts';
+import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
+import { EcsTaskEngine, type ProbeDeps } from '../../environment/index.ts';
 import type { Clock, DockerEngine, FileStore, Logger, Metrics, Random } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint.ts';
-import { createProbeDeps } from '../../platform/environment-probes.ts';
+import { createProbeDeps, requestOverHttp } from '../../platform/environment-probes.ts';
 import { openDataDirectory } from '../../platform/fs/data-directory.ts';
 import { readHostId } from '../../platform/host-id.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
@@ -69,6 +69,7 @@ function createEngines(
   { settings, env, clock, random, logger }: ProcessContext,
   metrics: Metrics,
 ): readonly DockerEngine[] {
+  if (isEcsTaskSidecar(settings.config)) return [new EcsTaskEngine({ clock, http: requestOverHttp, variables: env })];
   const { enabled, dockerHosts } = settings.config.registrator;
   // At least one engine client is created, because Docker checks need it even if the registrator is disabled.
   const urls = dockerHosts.length > 0 && enabled !== false ? dockerHosts : [dockerHosts[0]];

@@ -1,5 +1,5 @@
 /** Reports the connection state of one Docker daemon to the list of problems. */
-import type { ProblemReporter } from '../../interfaces/index.ts';
+import { ecsTaskEndpoint, type ProblemReporter } from '../../interfaces/index.ts';
 
 /** The delay before an unreachable daemon is reported, in ms. A daemon usually restarts within this time. */
 const graceMs = 5_000;
@@ -29,10 +29,25 @@ export class DockerProblem {
     this.#problems.raise({
       code: 'docker_unreachable',
       subject: this.#endpoint,
-      cause: `Container changes are not registered, and Docker checks keep their last status: ${error.message}.`,
-      remedy:
-        'Check that the Docker daemon is running and that the agent can access it. The agent reconnects automatically.',
+      ...(this.#endpoint === ecsTaskEndpoint ? taskMetadataTexts(error) : daemonTexts(error)),
       graceMs,
     });
   }
+}
+
+function daemonTexts({ message }: Error): { cause: string; remedy: string } {
+  return {
+    cause: `Container changes are not registered, and Docker checks keep their last status: ${message}.`,
+    remedy:
+      'Check that the Docker daemon is running and that the agent can access it. The agent reconnects automatically.',
+  };
+}
+
+function taskMetadataTexts({ message }: Error): { title: string; cause: string; remedy: string } {
+  return {
+    title: 'ECS task metadata is unavailable',
+    cause: `Changes of the task's containers and their health are not registered: ${message}.`,
+    remedy:
+      "Check whether another container exceeds the rate limit of the task's metadata endpoint. The agent retries automatically.",
+  };
 }

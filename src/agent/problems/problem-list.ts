@@ -39,9 +39,9 @@ export class ProblemList implements ProblemReporter {
   }
 
   /** Adds or updates a problem. A new problem is ignored if the list already holds the maximum number with its code. */
-  raise({ code, subject = '', cause, remedy, graceMs = 0 }: ProblemReport): void {
+  raise({ code, subject = '', title, cause, remedy, graceMs = 0 }: ProblemReport): void {
     const bySubject = this.#entries.get(code)!;
-    const texts = { cause: truncate(cause), remedy: truncate(remedy) };
+    const texts = { ...(title === undefined ? {} : { title }), cause: truncate(cause), remedy: truncate(remedy) };
     const existing = bySubject.get(subject);
     if (existing !== undefined) {
       existing.problem = { ...existing.problem, ...texts };

@@ -2,7 +2,7 @@
  * Determines the agent's two addresses. The node address appears in gossip, the catalog and DNS. The host address is
  * where published ports are reachable, and services are registered with it. Outside a container the two are equal.
  */
-import type { Config } from '../../config/index.ts';
+import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
 import {
   type AdvertiseDecision,
   type AgentPorts,
@@ -78,18 +78,21 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
 }
 
 /** Whether any service needs the host address. With `internal`, containers in the host network still need it. */
-export function usesHostAddress({ registrator }: Config): boolean {
-  return registrator.enabled !== false && (registrator.ip === '' || registrator.internal);
+export function usesHostAddress(config: Config): boolean {
+  const { registrator } = config;
+  return !isEcsTaskSidecar(config) && registrator.enabled !== false && (registrator.ip === '' || registrator.internal);
 }
 
 /** Whether published ports are registered with the host's address. */
-export function registersPorts({ registrator }: Config): boolean {
-  return registrator.enabled !== false && registrator.ip === '' && !registrator.internal;
+export function registersPorts(config: Config): boolean {
+  return usesHostAddress(config) && !config.registrator.internal;
 }
 
 /** Describes the address of container services for the banner. Returns undefined if the registrator is disabled. */
-export function describeServiceAddress({ registrator }: Config, hostAddress: HostAddressDecision): string | undefined {
+export function describeServiceAddress(config: Config, hostAddress: HostAddressDecision): string | undefined {
+  const { registrator } = config;
   if (registrator.enabled === false) return undefined;
+  if (isEcsTaskSidecar(config) && registrator.ip === '') return "the task's address (ECS task metadata)";
   if (registrator.internal) return "each container's address (registrator: internal)";
   return registrator.ip === '' ? describeHostAddress(hostAddress) : `${registrator.ip} (registrator: ip)`;
 }

@@ -43,17 +43,17 @@ export async function resolveNodeId(
     }
     return stored;
   }
-  const id = hostId === undefined ? random.uuid() : hashHostId(hostId);
+  const id = hostId === undefined ? random.uuid() : hashedNodeId(hostId);
   await files?.write(fileName, id, { sync: true });
   return id;
 }
 
 /**
- * Derives a node ID from the machine UUID. As in Consul, the UUID is hashed, because machines from one production batch
- * have very similar UUIDs.
+ * Derives a node ID from the machine UUID or a task ARN. As in Consul, the value is hashed, because machines from one
+ * production batch have very similar UUIDs.
  */
-function hashHostId(hostId: string): string {
-  const digits = createHash('sha512').update(hostId).digest('hex');
+export function hashedNodeId(identifier: string): string {
+  const digits = createHash('sha512').update(identifier).digest('hex');
   return [
     digits.slice(0, 8),
     digits.slice(8, 12),

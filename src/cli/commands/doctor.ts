@@ -1,17 +1,16 @@
 import type { AgentClient } from '../../api-client/index.ts';
 import { collectDoctorReport, type DoctorSettings, formatDoctor } from '../../environment/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
-import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
-import { engineEndpoint } from '../../platform/docker/endpoint.ts';
 import { createProbeDeps } from '../../platform/environment-probes.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
 import { problemHeading } from '../../views/index.ts';
-import { command, expectNoArgs, orCliError } from '../command.ts';
+import { command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../flags.ts';
 import { printable } from '../host-view/index.ts';
 import { fetchAgentProblems } from '../shared/agent-problems.ts';
+import { createContainerEngine } from '../shared/container-engine.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
 /** The agent's default ports. */
@@ -56,8 +55,12 @@ export const doctor = command({
     const format = wantsJson(values.format) ? 'json' : 'table';
     const clock = new SystemClock();
     const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
-    const endpoint = orCliError(() => engineEndpoint(io.env));
-    const engine = new DockerodeEngine({ endpoint, clock, random: new SystemRandom(), logger, metrics: noMetrics });
+    const engine = await createContainerEngine(io.env, undefined, {
+      clock,
+      random: new SystemRandom(),
+      logger,
+      metrics: noMetrics,
+    });
     const [pool, { problems, error }] = await Promise.all([fetchPool(client), fetchAgentProblems(client)]);
     const report = await collectDoctorReport(createProbeDeps(clock, engine), {
       advertise: {

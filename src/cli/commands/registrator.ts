@@ -135,7 +135,7 @@ export const registrator = command({
           shutdown.abort(error);
         },
       });
-      const isNeeded = context.options.ip === '' && !context.options.internal;
+      const isNeeded = context.engine.ecsTask === undefined && context.options.ip === '' && !context.options.internal;
       await context.hostAddress.start(() => service.reconcile(), { isNeeded });
       service.start();
       const statusFile = values['status-file'];

@@ -1,5 +1,6 @@
 /** Fetches the state of an agent's host and combines it for display in the terminal. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
+import { ecsTaskEndpoint } from '../../interfaces/index.ts';
 import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
 import type { AgentProblem, HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
 import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
@@ -23,6 +24,8 @@ export interface Host {
   readonly ended: readonly { readonly name: string; readonly reason: string }[];
   readonly events: readonly TimelineEvent[];
   readonly isRegistering: boolean;
+  /** Whether the agent reads its containers from the metadata of its ECS task. */
+  readonly isTaskSidecar: boolean;
   readonly problems: readonly AgentProblem[];
   /** One error message for each engine whose containers cannot be listed. */
   readonly engineErrors: readonly string[];
@@ -71,6 +74,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
       .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'the container is not running' })),
     events,
     isRegistering: engines.length > 0,
+    isTaskSidecar: engines.some(({ status }) => status.engine.name === ecsTaskEndpoint),
     problems: responses.problems?.problems ?? [],
     engineErrors: engines.flatMap(({ status, error }) =>
       status.engine.state === 'up' && error === undefined
@@ -83,7 +87,9 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
 
 /** Adds the daemon's address to an error message, unless the message already contains it. */
 function describeEngineError(address: string, message: string): string {
-  return message.includes(address) ? capitalize(message) : `Cannot reach the Docker daemon at ${address}: ${message}`;
+  return message.includes(address) || address === ecsTaskEndpoint
+    ? capitalize(message)
+    : `Cannot reach the Docker daemon at ${address}: ${message}`;
 }
 
 /**

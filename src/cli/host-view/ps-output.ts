@@ -1,7 +1,7 @@
 /**
  * Renders the output of `ps`, which is either all containers of the host or the details of one. The functions are pure.
  */
-import { curlCommand, digCommand, type HostRow, isHealthy, shellQuote } from '../../views/index.ts';
+import { curlCommand, digCommand, type HostRow, isHealthy, shellQuote, taskLabelsExample } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { healthSummary, nameOf } from './host-row.ts';
 import { drawHostTable, isWide } from './host-table.ts';
@@ -29,8 +29,11 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const [first] = view.rows;
   if (first === undefined) {
     if (engineErrors.length > 0) return [summary, ...engines];
+    const [advice, example] = host.isTaskSidecar
+      ? [" Set the container's port in the task definition:", taskLabelsExample]
+      : [' Start a container:', 'docker run -d --name hello -p 8080:80 nginx'];
     const start = isRegistering
-      ? [[...summary, styled(' Start a container:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
+      ? [[...summary, styled(advice)], [], [styled(`  ${example}`)]]
       : [
           summary,
           ...paragraph(
@@ -92,7 +95,9 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
     const [excluded, ended] = [host.view.excluded.find(hasName), host.ended.find(hasName)];
     if (excluded !== undefined) return paragraph(`${target} is ignored: ${excluded.reason}.`, renderOptions.width);
     if (ended === undefined) return undefined;
-    const last = `View its logs: docker logs --tail 20 ${shellQuote(ended.name)}`;
+    const last = host.isTaskSidecar
+      ? 'View the status of its task in ECS.'
+      : `View its logs: docker logs --tail 20 ${shellQuote(ended.name)}`;
     return [...paragraph(`${target} is not registered: ${ended.reason}.`, renderOptions.width), [styled(last)]];
   }
   const width = Math.min(renderOptions.width, textWidthMax);

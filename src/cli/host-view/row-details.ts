@@ -7,6 +7,7 @@ import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
 import type { Setting } from '../../registrator/index.ts';
 import {
   composeUpCommand,
+  isTaskDefinitionSetting,
   type QueryTarget,
   asSentence,
   formatTime,
@@ -128,7 +129,9 @@ function notRegistered(line: HostRow, set: readonly Setting[], width: number): S
     ? `In the Compose file, this setting ${effect}:`
     : best.what === 'flag'
       ? `In the agent's configuration, this setting ${effect}:`
-      : `Recreate ${best.container ?? container.name} with this docker run option, which ${effect}:`;
+      : isTaskDefinitionSetting(best, container)
+        ? `In the container's entry in the task definition, this setting ${effect}:`
+        : `Recreate ${best.container ?? container.name} with this docker run option, which ${effect}:`;
   const alternatives = others.flatMap((setting) =>
     paragraph(`Alternatively, ${assignment(setting)} ${setting.effect ?? 'also changes that'}.`, width),
   );

@@ -14,9 +14,7 @@ import {
   HostAddressWatch,
   isHostAddressConfigured,
 } from '../../environment/index.ts';
-import type { EcsAgent, Logger, Metrics } from '../../interfaces/index.ts';
-import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
-import { engineEndpoint } from '../../platform/docker/endpoint.ts';
+import type { DockerEngine, EcsAgent, Logger, Metrics } from '../../interfaces/index.ts';
 import { createProbeDeps } from '../../platform/environment-probes.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
@@ -34,6 +32,7 @@ import {
 } from '../../registrator/index.ts';
 import { CliError, type FlagSpecs, orCliError, type ValuesOf } from '../command.ts';
 import { oneOf } from '../flags.ts';
+import { createContainerEngine } from './container-engine.ts';
 
 /** The path at which users of the gliderlabs/registrator image mount the Docker socket. */
 const gliderlabsSocketPath = '/tmp/docker.sock';
@@ -82,7 +81,7 @@ export const mappingFlags = {
   'docker-host': {
     kind: 'string',
     value: 'URL',
-    help: 'Address of the Docker daemon. Default: DOCKER_HOST or the standard sockets.',
+    help: 'Address of the Docker daemon, or ecs-task for the containers of this ECS task. Default: DOCKER_HOST or the standard sockets.',
   },
   network: {
     kind: 'list',
@@ -136,7 +135,7 @@ export const mappingFlags = {
 } as const satisfies FlagSpecs;
 
 export interface RegistratorContext {
-  readonly engine: DockerodeEngine;
+  readonly engine: DockerEngine;
   readonly options: RegistratorOptions;
   /** The caller must start the watch. The address may be unknown at first if the engine is slow to respond. */
   readonly hostAddress: HostAddressWatch;
@@ -159,16 +158,17 @@ export async function createRegistratorContext(
 ): Promise<RegistratorContext> {
   const clock = new SystemClock();
   const random = new SystemRandom();
-  const engine = new DockerodeEngine({
-    endpoint: orCliError(() => engineEndpoint(env, values['docker-host'] ?? engineUrl(env))),
-    clock,
-    random,
-    logger,
-    metrics: noMetrics,
-  });
+  const dockerHost = values['docker-host'] ?? engineUrl(env);
+  const engine = await createContainerEngine(env, dockerHost, { clock, random, logger, metrics: noMetrics });
+  const isTask = engine.ecsTask !== undefined;
   const settings = { advertiseAddr: values.advertise ?? null, bindAddr: '0.0.0.0', gossipPort };
   const probes = createProbeDeps(clock, engine);
-  const probeOptions = { decided: true, metadata: 'auto', gossipPort, hostAddress: settings } as const;
+  const probeOptions = {
+    decided: true,
+    metadata: isTask ? 'never' : 'auto',
+    gossipPort,
+    hostAddress: settings,
+  } as const;
   const facts = await collectStartupFacts(probes, probeOptions, logger);
   const hostAddress = new HostAddressWatch({
     first: decideHostAddress(facts, settings),
@@ -184,6 +184,7 @@ export async function createRegistratorContext(
       ownEnvironment: env,
       usesRemoteAddress: !isHostAddressConfigured(decideHostAddress(facts, settings)),
       scriptChecks: values['script-checks'] ?? false,
+      ...(isTask ? { nameFrom: ['ecs-family'], onStop: 'deregister' } : {}),
       ...optional('ip', values.ip),
       ...optional('internal', values.internal),
       ...optional('explicit', values.explicit),
@@ -249,7 +250,7 @@ export async function withAgentScriptChecks(
  * Returns whether the Docker socket is mounted at /tmp/docker.sock, as for gliderlabs/registrator, and has since been
  * deleted on the host. Only a restart of the container mounts the new socket.
  */
-export function hasStaleSocketMount({ endpoint }: DockerodeEngine): boolean {
+export function hasStaleSocketMount({ endpoint }: DockerEngine): boolean {
   if (endpoint !== `unix://${gliderlabsSocketPath}`) return false;
   return statSync(gliderlabsSocketPath, { throwIfNoEntry: false })?.nlink === 0;
 }

@@ -307,7 +307,8 @@ export const agentKeyHelp: KeyHelp = {
 export const registratorKeyHelp: Readonly<Record<string, string>> = {
   enabled:
     'Watches containers and registers them as services. With `-dev`, it is enabled if a Docker engine is reachable.',
-  docker_hosts: 'The Docker engines to watch. Default: `DOCKER_HOST`, or else the standard socket paths.',
+  docker_hosts:
+    'The Docker engines to watch. Default: `DOCKER_HOST`, or else the standard socket paths. `ecs-task` selects the containers of the agent’s own ECS task.',
   ip: 'The address to register for every service. Default: the detected address of this host.',
   internal: "Registers the container's own address and port instead of the published ones.",
   explicit: 'Registers only ports that a label such as `SERVICE_NAME` or `SERVICE_80_NAME` applies to.',

@@ -9,6 +9,7 @@ import {
   type ClusterSecret,
   ConfigError,
   configFormatOf,
+  type EcsTaskNode,
   type LoadedConfig,
   loadConfigSliced,
 } from '../../config/index.ts';
@@ -22,8 +23,13 @@ import { readConfigFilesSliced } from './config-files.ts';
  * @param paths files and directories, in merge order.
  * @throws ConfigError
  */
-export function readConfig(flags: AgentFlags, paths: readonly string[], secret?: ClusterSecret): LoadedConfig {
-  return runSync(readConfigSliced(flags, paths, secret));
+export function readConfig(
+  flags: AgentFlags,
+  paths: readonly string[],
+  secret?: ClusterSecret,
+  ecsTask?: EcsTaskNode,
+): LoadedConfig {
+  return runSync(readConfigSliced(flags, paths, secret, ecsTask));
 }
 
 /** The time-sliced variant of {@link readConfig}, for a running agent. */
@@ -31,6 +37,7 @@ export function* readConfigSliced(
   flags: AgentFlags,
   paths: readonly string[],
   secret?: ClusterSecret,
+  ecsTask?: EcsTaskNode,
 ): Generator<void, LoadedConfig> {
   const format = flags['config-format'];
   const known = format === undefined || format === '' ? undefined : configFormatOf(`x.${format}`);
@@ -42,6 +49,7 @@ export function* readConfigSliced(
     flags,
     files,
     secret,
+    ecsTask,
     environmentFragments: (flags['hcl-env'] ?? []).map(readEnvironmentFragment),
     host: {
       hostname: hostname(),

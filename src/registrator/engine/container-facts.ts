@@ -65,8 +65,9 @@ export const ecsLabels = {
 /** The length of a container ID as the Docker CLI displays it. */
 export const shortIdLength = 12;
 
+/** An ID on Fargate has the form `TASK-NUMBER`. It is not shortened, because all IDs in a task have the same prefix. */
 export function shortId(id: string): string {
-  return id.slice(0, shortIdLength);
+  return id.includes('-') ? id : id.slice(0, shortIdLength);
 }
 
 /** Returns the name without the engine's leading slash, or the short ID if the container has no name. */

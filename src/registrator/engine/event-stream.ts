@@ -15,6 +15,8 @@ import {
 /** The initial and maximum reconnect delays, in ms. */
 const reconnectFirstMs = 100;
 const reconnectMaxMs = 30_000;
+/** The maximum reconnect delay for ECS task metadata, in ms. It is short, because a stopping task has only 30 s. */
+const taskReconnectMaxMs = 2_000;
 /**
  * The backoff is reset after a stream has stayed open this long, in ms. Streams that keep closing immediately continue
  * to back off.
@@ -66,7 +68,11 @@ export class EngineEventStream {
   constructor(engine: DockerEngine, clock: Clock, random: Random) {
     this.#engine = engine;
     this.#clock = clock;
-    this.#backoff = new Backoff(random, reconnectFirstMs, reconnectMaxMs);
+    this.#backoff = new Backoff(
+      random,
+      reconnectFirstMs,
+      engine.ecsTask === undefined ? reconnectMaxMs : taskReconnectMaxMs,
+    );
   }
 
   /** Runs until `signal` aborts. */

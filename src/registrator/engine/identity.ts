@@ -1,6 +1,6 @@
 /** Determines the identity of an engine and its relation to the agent. */
 import { createHash } from 'node:crypto';
-import type { ContainerInspect, ContainerSummary, EngineInfo } from '../../interfaces/index.ts';
+import type { ContainerInspect, ContainerSummary, EngineInfo, TaskAddress } from '../../interfaces/index.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { containerName } from './container-facts.ts';
 
@@ -14,6 +14,8 @@ export interface EngineIdentity {
   readonly ownContainerId?: string | undefined;
   /** The address of the engine's host, if that is not the agent's host. */
   readonly remoteAddress?: string | undefined;
+  /** The address of the agent's ECS task. It is set only if the containers come from that task's metadata. */
+  readonly taskAddress?: TaskAddress;
 }
 
 export interface ContainerReader {

@@ -76,6 +76,11 @@ export class EngineInspector {
 
   /** Returns the engine's identity. If `/info` is blocked, the endpoint identifies the engine. */
   async identify(signal: AbortSignal = this.#stopping): Promise<EngineIdentity> {
+    const task = await this.#engine.ecsTask?.(signal);
+    if (task !== undefined) {
+      const { arn, id, ownContainerId, address } = task;
+      return { id: this.#options.engineId || arn, name: id, podman: false, ownContainerId, taskAddress: address };
+    }
     const [info, version] = await Promise.all([
       unlessDenied(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
       unlessDenied(this.#request('version', (requestSignal) => this.#engine.version(requestSignal), signal)),

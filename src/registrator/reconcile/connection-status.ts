@@ -31,6 +31,13 @@ export const engineMessages: ConnectionMessages = {
   logsEachError: true,
 };
 
+export const taskMetadataMessages: ConnectionMessages = {
+  ...engineMessages,
+  up: 'reading the containers of this ECS task from its metadata',
+  missing: 'cannot read the ECS task metadata; retrying',
+  down: 'cannot read the ECS task metadata; keeping the registered services and retrying',
+};
+
 export const backendMessages: ConnectionMessages = {
   key: 'backend',
   up: 'connected to the registry backend',

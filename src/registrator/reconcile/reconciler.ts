@@ -19,7 +19,7 @@ import type { RegistratorOptions } from '../options.ts';
 import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '../registrator.ts';
 import { type Settings, settingsOf, withQualifiedIds } from '../settings.ts';
 import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
-import { backendMessages, engineMessages, ConnectionTracker } from './connection-status.ts';
+import { backendMessages, engineMessages, ConnectionTracker, taskMetadataMessages } from './connection-status.ts';
 import { type ContainerRecord, createRecord } from './container-record.ts';
 import { ContainerServices } from './container-services.ts';
 import { ContainerStep, type EngineSettings, type StepResult } from './container-step.ts';
@@ -91,7 +91,8 @@ class Reconciler implements Registrator {
     setMaxListeners(0, this.#stopping.signal);
     this.#eventStream = new EngineEventStream(deps.engine, deps.clock, deps.random);
     this.#backendBackoff = new Backoff(deps.random, backendRetryFirstMs, backendRetryMaxMs);
-    this.#engineConnection = new ConnectionTracker(deps.engine.endpoint, engineMessages, deps, () =>
+    const messages = deps.engine.ecsTask === undefined ? engineMessages : taskMetadataMessages;
+    this.#engineConnection = new ConnectionTracker(deps.engine.endpoint, messages, deps, () =>
       this.#changes.increment(),
     );
     this.#backendConnection = new ConnectionTracker(deps.backend.name, backendMessages, deps, () =>

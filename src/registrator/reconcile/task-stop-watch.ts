@@ -39,6 +39,8 @@ export class TaskStopWatch {
    * so that a restarted agent does not register a stopping task as healthy.
    */
   async observe(id: string, inspect: ContainerInspect | undefined): Promise<boolean> {
+    // Task metadata includes the decision, so a task sidecar does not poll the ECS agent.
+    if (inspect?.IsStopRequested !== undefined) return inspect.IsStopRequested;
     const { ecsAgent } = this.#deps;
     const isRunningTask = inspect !== undefined && isRunning(inspect) && ecsLabels.task in labelsOf(inspect);
     if (ecsAgent === undefined || !isRunningTask) {

@@ -75,6 +75,8 @@ type Kind = (typeof kinds)[number];
 const tcpKinds: ReadonlySet<Kind> = new Set(['http', 'https', 'tcp', 'grpc']);
 /** Kinds that use UDP. They apply to other ports only if the variable is scoped to that port. */
 const udpKinds: ReadonlySet<Kind> = new Set(['udp']);
+/** Kinds that need the Docker daemon to run their command. */
+const containerCommandKinds: ReadonlySet<Kind> = new Set(['cmd', 'docker', 'exec']);
 
 /** The valid suffixes of `SERVICE_CHECK_` and `SERVICE_CHECK_<n>_`. `HEADER_<NAME>` is also valid. */
 export const checkWords: readonly string[] = [
@@ -301,6 +303,11 @@ function buildCheck(
     intervalMs: durationOf(option('interval')) ?? parseGoDurationMs(intervalTextDefault),
     ...optional('timeoutMs', limitOf(option('timeout'))),
   };
+  if (settings.engine.taskAddress !== undefined && containerCommandKinds.has(kind)) {
+    return {
+      withheld: `${variable.source}: the check does not run because an ECS task sidecar cannot run commands in containers; use healthCheck in the task definition, or an HTTP, TCP or gRPC check`,
+    };
+  }
   switch (kind) {
     case 'http':
     case 'https': {

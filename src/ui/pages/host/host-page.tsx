@@ -20,9 +20,10 @@ import {
 import { useHeldRows } from '../catalog/held-rows.ts';
 import { ContainerDetails, MissingContainer } from './container-details.tsx';
 import { EmptyHost } from './empty-host.tsx';
+import { EmptyTask } from './empty-task.tsx';
 import { flappingServices, groupKey, type HostItem, hostItems, serviceNameOf, tagsOf } from './host-items.ts';
 import { HostTable } from './host-table.tsx';
-import { HostTitle } from './host-title.tsx';
+import { HostTitle, isTaskSidecar } from './host-title.tsx';
 
 /** The interval at which flapping labels expire without a new event, in ms. */
 const flapRecheckMs = 30_000;
@@ -113,6 +114,7 @@ function Containers(props: { readonly node: string; readonly selected: string; r
   const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
   const title = <HostTitle node={node} registrator={registrator} view={{ ...view, rows: items }} items={items} />;
   if (items.length === 0 && selected === '') {
+    if (isTaskSidecar(registrator)) return <EmptyTask title={title} />;
     const { ipv4, ipv6 } = registrator.hostAddress;
     return <EmptyHost title={title} address={ipv4 ?? ipv6 ?? 'ADDRESS'} />;
   }

@@ -2,9 +2,15 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { RegistratorView } from '../../../http/index.ts';
+import { ecsTaskEndpoint } from '../../../interfaces/index.ts';
 import { count, countStates, type HostView, summarizeHost } from '../../../views/index.ts';
 import { announceThrottled } from '../../components/live-region.tsx';
 import type { HostItem } from './host-items.ts';
+
+/** Returns whether the agent reads its containers from the metadata of its ECS task. */
+export function isTaskSidecar({ engines }: RegistratorView): boolean {
+  return engines.some(({ status }) => status.engine.name === ecsTaskEndpoint);
+}
 
 export function HostTitle(props: {
   readonly node: string;
@@ -16,7 +22,9 @@ export function HostTitle(props: {
   const { hostAddress, engines } = registrator;
   const summary = summarize(view, items, engines.length > 0);
   useEffect(() => announceThrottled(summary), [summary]);
-  const address = hostAddress.ipv4 ?? hostAddress.ipv6;
+  const isTask = isTaskSidecar(registrator);
+  const address = isTask ? undefined : (hostAddress.ipv4 ?? hostAddress.ipv6);
+  const source = isTask ? 'ECS task metadata' : 'Docker';
   return (
     <div class="title">
       <h1>{node}</h1>
@@ -33,8 +41,8 @@ export function HostTitle(props: {
         {engines.map(({ status: { engine }, error }) => (
           <span key={engine.name} title={engine.name}>
             {engine.state === 'up' && error === undefined
-              ? `Connected to Docker${engines.length > 1 ? ` at ${engine.name}` : ''}`
-              : `Not connected to Docker: ${error ?? engine.lastError ?? 'connecting'}`}
+              ? `Connected to ${source}${engines.length > 1 ? ` at ${engine.name}` : ''}`
+              : `Not connected to ${source}: ${error ?? engine.lastError ?? 'connecting'}`}
           </span>
         ))}
         {engines.length === 0 && (

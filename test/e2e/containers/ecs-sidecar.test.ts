@@ -1,0 +1,270 @@
+// Tests the built agent as the sidecar of an ECS task, with mock task metadata and a real server.
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import type { ServerResponse } from 'node:http';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type HealthCheck, type Member, memberStatus, type NodeService } from '../../../src/model/index.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
+import { MockTaskMetadata, taskAddress, type TaskContainer } from '../../helpers/mock-task-metadata.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+/** The timeout of a test on a busy machine, in ms. Members are reaped only every 15 s. */
+const timeoutMs = 180_000;
+const { containerDefinitions } = JSON.parse(
+  readFileSync(new URL('../../../ecs/task-definition-fargate.json', import.meta.url), 'utf8'),
+) as { containerDefinitions: { command: string[] }[] };
+/** The flags of the shipped task definition. The test servers are not found through the AWS API. */
+const shippedArgs = containerDefinitions[0]!.command.slice(1, containerDefinitions[0]!.command.indexOf('-retry-join'));
+
+let server: TestAgent;
+const resources: { close(): Promise<void> }[] = [];
+
+beforeAll(async () => {
+  server = await TestAgent.start();
+}, timeoutMs);
+afterAll(async () => {
+  for (const resource of resources.reverse()) await resource.close();
+  await server?.close();
+});
+
+async function createTask(options: TestAgentOptions = {}): Promise<{ task: MockTaskMetadata; agent: TestAgent }> {
+  const task = await MockTaskMetadata.start();
+  const agent = await TestAgent.create({
+    mode: 'client',
+    args: shippedArgs,
+    ...options,
+    config: { node_name: undefined, retry_join: [`127.0.0.1:${server.ports.serf_lan}`], ...options.config },
+    env: { ...task.env, DOCKER_HOST: '', ...options.env },
+  });
+  resources.push(task, agent);
+  return { task, agent };
+}
+
+interface Instance {
+  readonly Node: { readonly Node: string; readonly ID: string };
+  readonly Service: NodeService;
+  readonly Checks: readonly HealthCheck[];
+}
+
+async function instances(service: string): Promise<readonly Instance[]> {
+  return (await server.get(`/v1/health/service/${service}`)).json as Instance[];
+}
+
+/** Waits until the server has the service with this overall status. */
+function waitForStatus(service: string, expected: 'passing' | 'warning' | 'critical' | 'absent'): Promise<unknown> {
+  return waitUntil(
+    `${service} to be ${expected}`,
+    async () => {
+      const statuses = (await instances(service)).flatMap(({ Checks }) => Checks.map(({ Status }): string => Status));
+      return (['critical', 'warning', 'passing'].find((each) => statuses.includes(each)) ?? 'absent') === expected;
+    },
+    timeoutMs,
+  );
+}
+
+async function memberOf({ id }: MockTaskMetadata): Promise<Member | undefined> {
+  return ((await server.get('/v1/agent/members')).json as Member[]).find(({ Name }) => Name === `ecs-${id}`);
+}
+
+const nodeOf = async ({ id }: MockTaskMetadata): Promise<unknown> =>
+  (await server.get(`/v1/catalog/node/ecs-${id}`)).json;
+
+function waitForRequests(task: MockTaskMetadata, count: number): Promise<unknown> {
+  const target = task.requests + count;
+  return waitUntil(`${count} requests`, () => task.requests >= target, timeoutMs);
+}
+
+const throttle = (response: ServerResponse): void => void response.writeHead(429).end('You have reached the limit');
+
+describe('the life cycle of a task', { timeout: timeoutMs }, () => {
+  let task: MockTaskMetadata;
+  let agent: TestAgent;
+  let web: TaskContainer;
+
+  function cli(...args: string[]): Promise<string> {
+    const address = `127.0.0.1:${agent.ports.http}`;
+    const env = { ...process.env, ...task.env, DOCKER_HOST: 'ecs-task', PORTOLAN_HTTP_ADDR: address };
+    return new Promise((resolve) => {
+      execFile(process.execPath, [bundle, ...args], { env }, (_, stdout, stderr) => resolve(stdout + stderr));
+    });
+  }
+
+  test('the sidecar waits for throttled metadata and joins under the name of its task', async () => {
+    ({ task, agent } = await createTask());
+    web = task.add('web', { KnownStatus: 'PULLED', Labels: { SERVICE_PORT: '8080' }, Health: {} });
+    task.add('logs');
+    task.add('~internal~ecs~pause', { Type: 'CNI_PAUSE', Labels: { SERVICE_PORT: '1' } });
+    task.fault = throttle;
+    agent.launch();
+    await waitForRequests(task, 2);
+    task.fault = undefined;
+    expect((await waitUntil('the member', () => memberOf(task), timeoutMs)).Tags['rc_tm']).toBe('5m0s');
+    expect(agent.log).toContain('HTTP 429');
+    await waitUntil('the first scan', () => agent.log.includes('View services'), timeoutMs);
+    expect(await cli('ps')).toContain('"dockerLabels": { "SERVICE_PORT": "8080" }');
+  });
+
+  test('a container is registered when it starts, and its health is mirrored', async () => {
+    web['KnownStatus'] = 'RUNNING';
+    await waitForStatus('shop', 'critical');
+    web['Health'] = { status: 'HEALTHY' };
+    await waitForStatus('shop', 'passing');
+    expect(await instances('shop')).toMatchObject([
+      {
+        Node: { Node: `ecs-${task.id}` },
+        Service: { ID: `ecs-${task.id}:web:8080`, Address: taskAddress, Port: 8080 },
+      },
+    ]);
+    expect(Object.keys((await agent.get('/v1/agent/services')).json as object)).toHaveLength(1);
+
+    web['Health'] = { status: 'UNHEALTHY', exitCode: 1, output: 'the database is down' };
+    await waitForStatus('shop', 'critical');
+    await waitUntil('the output', async () => JSON.stringify(await instances('shop')).includes('the database is down'));
+    web['Health'] = { status: 'HEALTHY' };
+    await waitForStatus('shop', 'passing');
+  });
+
+  test('a container that restarts within its task is deregistered and registered again', async () => {
+    Object.assign(web, { KnownStatus: 'STOPPED', ExitCode: 1 });
+    await waitForStatus('shop', 'absent');
+    Object.assign(web, { KnownStatus: 'RUNNING', RestartCount: 1, StartedAt: new Date().toISOString() });
+    await waitForStatus('shop', 'passing');
+  });
+
+  test('network checks run, and checks that need a command in a container explain that they cannot', async () => {
+    const port = String(agent.ports.http);
+    task.add('api', {
+      Labels: { SERVICE_NAME: 'api', SERVICE_IP: '127.0.0.1', SERVICE_PORT: port, SERVICE_CHECK_TCP: 'true' },
+    });
+    task.add('job', { Labels: { SERVICE_NAME: 'job', SERVICE_PORT: '9', SERVICE_CHECK_EXEC: 'true --version' } });
+    await waitForStatus('api', 'passing');
+    await waitForStatus('job', 'warning');
+    await waitUntil('the reason', async () => JSON.stringify(await instances('job')).includes('use healthCheck'));
+  });
+
+  test('explain distinguishes IDs with a common prefix, and explain and doctor give advice for a task', async () => {
+    const path = '/v1/agent/registrator';
+    expect((await agent.get(`${path}/${web.DockerId}`)).text).toContain('"name":"web"');
+    expect((await agent.get(`${path}/${task.sidecar.DockerId}`)).text).toContain('the agent runs in this container');
+    expect((await agent.get(`${path}/${task.id}`)).status).toBe(404);
+    expect(await cli('registrator', 'explain', 'logs')).toMatch(/SERVICE_PORT.*dockerLabels/);
+    const report = await cli('doctor', '-metadata=never');
+    expect(report).toContain("containers are read from the ECS task's metadata");
+    expect(report).not.toMatch(/Docker daemon is unavailable|published ports/);
+  });
+
+  test('failed, malformed and oversized responses change no service', async () => {
+    const before = await instances('shop');
+    const respond = (body: unknown) => (response: ServerResponse) => void response.end(JSON.stringify(body));
+    const faults = [
+      throttle,
+      respond({ ...task.document(), Containers: [] }),
+      (response: ServerResponse) => void response.destroy(),
+      (response: ServerResponse) => void response.end('{"TaskARN":'),
+      respond({ ...task.document(), Containers: [task.sidecar], Padding: 'x'.repeat(9 * 1024 * 1024) }),
+    ];
+    for (const fault of faults) {
+      task.fault = fault;
+      await waitForRequests(task, 1);
+    }
+    task.fault = throttle;
+    await waitUntil(
+      'the problem',
+      async () => (await agent.get('/v1/agent/problems')).text.includes('ECS task metadata is unavailable'),
+      timeoutMs,
+    );
+    expect(await instances('shop')).toEqual(before);
+
+    web['Health'] = { status: 'UNHEALTHY' };
+    task.fault = undefined;
+    await waitForStatus('shop', 'critical');
+    web['Health'] = { status: 'HEALTHY' };
+    await waitForStatus('shop', 'passing');
+  });
+
+  test('a restarted sidecar keeps its node ID and removes the services of containers that stopped meanwhile', async () => {
+    const [before] = await instances('shop');
+    await agent.stop();
+    task.containers.find(({ Name }) => Name === 'job')!['KnownStatus'] = 'STOPPED';
+    await agent.start();
+    await waitForStatus('job', 'absent');
+    await waitForStatus('shop', 'passing');
+    expect((await instances('shop'))[0]!.Node.ID).toBe(before!.Node.ID);
+  });
+
+  test('the services are deregistered when ECS decides to stop the task, and the sidecar leaves on SIGTERM', async () => {
+    task.desiredStatus = 'STOPPED';
+    await waitForStatus('shop', 'absent');
+    await waitForStatus('api', 'absent');
+    expect(await agent.stop('SIGTERM')).toBe(0);
+    await waitUntil('the leave', async () => (await memberOf(task))?.Status === memberStatus.left, timeoutMs);
+    await waitUntil('the node to be removed', async () => (await nodeOf(task)) === null, timeoutMs);
+  });
+});
+
+describe('other tasks', { timeout: timeoutMs }, () => {
+  test('a killed task is removed from the member list and the catalog after its reconnect timeout', async () => {
+    const { task, agent } = await createTask({ config: { advertise_reconnect_timeout: '1s' } });
+    task.add('web', { Labels: { SERVICE_NAME: 'killed', SERVICE_PORT: '80' } });
+    await agent.start();
+    await waitForStatus('killed', 'passing');
+    await agent.stop('SIGKILL');
+    await waitUntil('the member to be removed', async () => (await memberOf(task)) === undefined, timeoutMs);
+    await waitUntil('the node to be removed', async () => (await nodeOf(task)) === null, timeoutMs);
+  });
+
+  test('a sidecar joins a secure cluster with the secret from its environment', async () => {
+    const secrets = join(server.directory, 'secrets');
+    await promisify(execFile)(process.execPath, [bundle, 'cluster', 'init', '-servers=1', secrets]);
+    const secure = await TestAgent.start({
+      config: { bootstrap: undefined },
+      args: [`-cluster-secret-file=${join(secrets, 'server.secret')}`],
+    });
+    resources.push(secure);
+    const { task, agent } = await createTask({
+      // The agent requests its certificate on its own `ports.server`.
+      config: { retry_join: [`127.0.0.1:${secure.ports.serf_lan}`], ports: { server: secure.ports.server } },
+      env: { PORTOLAN_CLUSTER_SECRET: readFileSync(join(secrets, 'host.secret'), 'utf8') },
+    });
+    task.add('web', { Labels: { SERVICE_PORT: '80' } });
+    agent.launch();
+    await waitUntil(
+      () => `the service in DNS\n${agent.log}`,
+      async () => (await secure.dns('shop.service.consul', 'A')).answers?.length === 1,
+      timeoutMs,
+    );
+    await agent.stop();
+    await secure.stop();
+  });
+
+  // With a Docker socket on the machine, the agent would use that socket instead.
+  test.skipIf(existsSync('/var/run/docker.sock'))('-registrator selects the task metadata automatically', async () => {
+    const { task, agent } = await createTask({ args: ['-registrator'] });
+    task.add('web', { Labels: { SERVICE_NAME: 'automatic', SERVICE_PORT: '80' } });
+    await agent.start();
+    await waitForStatus('automatic', 'passing');
+    await agent.stop();
+  });
+
+  test('an agent without the registrator keeps its host name and reads no task metadata', async () => {
+    const { task, agent } = await createTask({ args: [] });
+    await agent.start();
+    expect(agent.log).not.toContain(task.id);
+    expect(task.requests).toBe(0);
+    await agent.stop();
+  });
+
+  test.each([
+    ['a bridge task', {}, 'requires "awsvpc"'],
+    ['a process outside ECS', { ECS_CONTAINER_METADATA_URI_V4: '' }, 'ECS_CONTAINER_METADATA_URI_V4'],
+  ])('the sidecar exits with an explanation in %s', async (_, env, message) => {
+    const { task, agent } = await createTask({ env });
+    task.networkMode = 'bridge';
+    agent.launch();
+    await waitUntil('the exit', () => !agent.isRunning && agent.log.includes(message), timeoutMs);
+    expect(agent.exitCode).toBe(1);
+  });
+});
