@@ -8,12 +8,11 @@ import type { ServersCaller } from '../../rpc/index.ts';
 import { boundedKey } from '../bounded-key.ts';
 import { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
 import { AuthorizerCache, policyIdsOf } from './policy/grants.ts';
+import { UnsupportedGrantLog } from './policy/unsupported-grants.ts';
 import { expiryMs, rootDenied, rootSecrets, tokenNotFound } from './resolver.ts';
 
 /** The maximum number of entries in each of the token, role and policy caches. The oldest entries are evicted first. */
 const cacheEntriesMax = 4096;
-/** The maximum number of unknown templates that are logged. */
-const loggedTemplatesMax = 100;
 /** How long the agent treats ACLs as disabled after the servers report that they are, in ms. */
 const disabledMs = 120_000;
 
@@ -110,7 +109,6 @@ class Resolver implements RemoteResolver {
   readonly #roles: TtlCache<ACLRole>;
   readonly #policies: TtlCache<ACLPolicy>;
   readonly #authorizers: AuthorizerCache;
-  readonly #loggedTemplates = new Set<string>();
   /** The fetches in flight, by secret. Concurrent callers share one fetch. */
   readonly #inFlight = new Map<string, Promise<void>>();
   #disabledUntilMs = Number.NEGATIVE_INFINITY;
@@ -126,9 +124,7 @@ class Resolver implements RemoteResolver {
     this.#tokens = new TtlCache(clock, settings.tokenTtlMs);
     this.#roles = new TtlCache(clock, settings.roleTtlMs);
     this.#policies = new TtlCache(clock, settings.policyTtlMs);
-    this.#authorizers = new AuthorizerCache(datacenter, settings.defaultPolicy, (name) =>
-      this.#logUnknownTemplate(name),
-    );
+    this.#authorizers = new AuthorizerCache(datacenter, settings.defaultPolicy, new UnsupportedGrantLog(this.#logger));
   }
 
   async resolveToken(secret: string): Promise<Authorizer | null> {
@@ -174,18 +170,6 @@ class Resolver implements RemoteResolver {
     // The accessor ID is only needed for a log line, so errors are ignored.
     await this.#refresh(token).catch(() => undefined);
     return this.#tokens.get(token)?.AccessorID ?? '';
-  }
-
-  #logUnknownTemplate(template: string): void {
-    if (this.#loggedTemplates.has(template) || this.#loggedTemplates.size >= loggedTemplatesMax) return;
-    this.#loggedTemplates.add(template);
-    this.#logger.warn(
-      'a token has a templated policy that this agent does not support; the policy grants no permissions on this agent',
-      {
-        template,
-        fix: 'attach a regular policy with the same rules to the token',
-      },
-    );
   }
 
   #isDisabled(): boolean {

@@ -17,6 +17,7 @@ import { Authorizer, type DefaultPolicy } from './authorizer.ts';
 import { nodeIdentityRules, serviceIdentityRules } from './identity-rules.ts';
 import { parseStoredRules, type PolicyRules } from './rules.ts';
 import { templatedRules } from './templated-policies.ts';
+import type { UnsupportedGrantLog } from './unsupported-grants.ts';
 
 /** The maximum number of cached authorizers. The cache is cleared when it is full. */
 const authorizersMax = 1024;
@@ -37,15 +38,10 @@ export class AuthorizerCache {
   readonly #datacenter: string;
   readonly #defaultPolicy: DefaultPolicy;
   readonly #authorizers = new Map<string, Authorizer>();
-  readonly #onUnknownTemplate: (template: string) => void;
+  readonly #unsupported: UnsupportedGrantLog | undefined;
 
-  /** @param onUnknownTemplate is called for a templated policy that cannot be expanded and therefore grants nothing. */
-  constructor(
-    datacenter: string,
-    defaultPolicy: DefaultPolicy,
-    onUnknownTemplate: (template: string) => void = () => undefined,
-  ) {
-    this.#onUnknownTemplate = onUnknownTemplate;
+  constructor(datacenter: string, defaultPolicy: DefaultPolicy, unsupported?: UnsupportedGrantLog) {
+    this.#unsupported = unsupported;
     this.#datacenter = datacenter;
     this.#defaultPolicy = defaultPolicy;
   }
@@ -92,20 +88,26 @@ export class AuthorizerCache {
     const cached = this.#authorizers.get(key);
     if (cached !== undefined) return cached;
     const rules = [
-      ...[...policies.values()].map(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax)),
+      ...[...policies.values()].map((policy) => this.#rulesOf(policy)),
       ...[...services.keys()].map(serviceIdentityRules),
       ...[...nodes.keys()].map(nodeIdentityRules),
       ...(token.Rules === '' ? [] : [parseStoredRules(token.Rules, aclSyntax.legacy)]),
     ];
     const templateRules = [...templated.values()].flatMap((policy) => {
       const found = templatedRules(policy);
-      if (found === undefined) this.#onUnknownTemplate(policy.TemplateName || policy.TemplateID);
+      if (found === undefined) this.#unsupported?.unknownTemplate(policy.TemplateName || policy.TemplateID);
       return found ?? [];
     });
     const authorizer = new Authorizer([...rules, ...keepingIntentions(templateRules, rules)], this.#defaultPolicy);
     if (this.#authorizers.size >= authorizersMax) this.#authorizers.clear();
     this.#authorizers.set(key, authorizer);
     return authorizer;
+  }
+
+  #rulesOf({ Name, Rules, Syntax }: ACLPolicy): PolicyRules {
+    const rules = parseStoredRules(Rules, Syntax);
+    if (rules.ignoredBlocks !== undefined) this.#unsupported?.ignoredBlocks(Name, rules.ignoredBlocks);
+    return rules;
   }
 
   #appliesLocally(datacenters: readonly string[] | null): boolean {

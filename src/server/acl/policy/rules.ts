@@ -31,7 +31,11 @@ export interface NameRule {
 export interface PolicyRules {
   readonly names: readonly NameRule[];
   readonly singles: Readonly<Partial<Record<SingleResource, Access>>>;
+  /** The blocks of Consul Enterprise in the policy, if it has any. The rules inside them have no effect. */
+  readonly ignoredBlocks?: readonly string[];
 }
+
+const enterpriseBlocks = ['partition', 'partition_prefix', 'namespace', 'namespace_prefix'];
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -81,7 +85,8 @@ function rulesOf(document: Fields, syntax: number): PolicyRules {
     if (access === undefined) throw new CallError(`Invalid ${resource} policy: ${formatValue(value)}`);
     singles[resource] = access;
   }
-  return { names, singles };
+  const ignoredBlocks = enterpriseBlocks.filter((block) => valuesOf(document, block).length > 0);
+  return { names, singles, ...(ignoredBlocks.length === 0 ? {} : { ignoredBlocks }) };
 }
 
 function nameRule(

@@ -256,6 +256,19 @@ test('accessorOf returns the accessor ID, or an empty string if the token cannot
   expect(await resolver.accessorOf('other')).toBe('');
 });
 
+test('rules in partition and namespace blocks grant nothing, and the policy is logged once', async () => {
+  const { tokens, policies, may, lines } = setUp();
+  const Rules =
+    'partition "default" { namespace_prefix "" { key "b" { policy = "read" } } } key "c" { policy = "read" }';
+  policies.set('p3', { ...emptyPolicy, ID: 'p3', Name: 'enterprise', Rules });
+  tokens.set('secret', { ...emptyToken, SecretID: 'secret', Policies: [link('p3')] });
+  tokens.set('other', { ...emptyToken, SecretID: 'other', Policies: [link('p3'), link('p1')] });
+  expect([await may('key:read', 'b'), await may('key:read', 'c', 'other')]).toEqual([false, true]);
+  expect(lines.filter((line) => line.includes('partition or namespace blocks'))).toEqual([
+    expect.stringContaining('enterprise'),
+  ]);
+});
+
 describe('templated policies of newer servers', () => {
   const { reply } = callShapes['ACL.TokenRead'];
   /** Builds a token as a newer server sends it, with a field that Consul 1.8 does not have. */
