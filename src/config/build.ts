@@ -219,7 +219,7 @@ export function* buildConfigSliced({
       leaveDrainTimeMs: ms('performance.leave_drain_time', c.performance.leave_drain_time),
       rpcHoldTimeoutMs: ms('performance.rpc_hold_timeout', c.performance.rpc_hold_timeout),
       rememberAnswers: c.performance.remember_answers,
-      serviceView: c.performance.service_view ?? true,
+      serviceView: c.performance.service_view,
     },
     http: {
       blockEndpoints: c.http_config.block_endpoints ?? [],
