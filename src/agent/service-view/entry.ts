@@ -33,6 +33,8 @@ export class ViewEntry {
   version = 0;
   /** The number of requests that a watch has saved or would have saved, minus its cost (see watches.ts). */
   credit = 0;
+  /** The last time at which a read without a watch found the service changed (monotonic ms). */
+  changedMs = -Infinity;
   /** Whether a read was served since the watch's current blocking query was sent. */
   wasRead = false;
   /** Aborts the entry's watch. It is undefined while the entry is not watched. */

@@ -15,6 +15,8 @@ export const watchesMax = 1024;
 /** The credit at which a watch starts, and the maximum credit, in multiples of the cost of a change. */
 const creditToWatch = 2;
 const creditMax = 8;
+/** For this long after a change, a watch needs twice the credit, so that a short burst of reads opens none (ms). */
+const recentChangeMs = 5000;
 /** The cost of a change for a name without instances. Consul wakes its watch whenever any service ends. */
 const missingServiceCost = 4;
 /** Each this many bytes in a reply add 1 to the cost of a change, and one second to the pause before the next query. */
@@ -84,12 +86,16 @@ export class Watches {
    * was so long ago that the request was necessary anyway.
    */
   recordMiss(entry: ViewEntry, outcome: 'unchanged' | 'changed' | 'expired'): void {
+    const nowMs = this.#options.clock.monotonicMs();
     if (entry.watch !== undefined) entry.wasRead = true;
     else if (outcome === 'expired') entry.credit = 0;
-    else if (outcome === 'changed') entry.credit = Math.max(0, entry.credit - costOf(entry));
-    else {
+    else if (outcome === 'changed') {
+      entry.credit = Math.max(0, entry.credit - costOf(entry));
+      entry.changedMs = nowMs;
+    } else {
       earnCredit(entry);
-      if (entry.credit >= creditToWatch * costOf(entry)) this.start(entry);
+      const factor = nowMs - entry.changedMs < recentChangeMs ? 2 : 1;
+      if (entry.credit >= factor * creditToWatch * costOf(entry)) this.start(entry);
     }
   }
 
