@@ -183,7 +183,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await row('shop-web-1').hover();
     const before = await positions();
 
-    stack.setHealth('monitoring-grafana-1', 500, `${'very long output '.repeat(50)}`);
+    stack.setHealth('monitoring-grafana-1', 500, 'very long output '.repeat(50));
     stack.nodes[0]!.engine.remove('edge-old');
     await runContainer('aaa-new', { 'com.docker.compose.project': 'aaa', 'com.docker.compose.service': 'new' });
     await row('monitoring-grafana-1').getByText('critical').waitFor();

@@ -1,7 +1,7 @@
 /** Builds the summary below a page's heading from counted clauses. */
 import type { JSX } from 'preact';
 
-export interface Clause {
+interface Clause {
   /** The clause is omitted if this is 0. */
   readonly number: number;
   /** The sentence after the number, for one item and for several. */
