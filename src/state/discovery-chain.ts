@@ -232,7 +232,7 @@ class Compiler {
     return {
       Type: 'resolver',
       Name: target.ID,
-      Resolver: { Default: resolver === undefined, ConnectTimeout: connectTimeout, Target: target.ID },
+      Resolver: { Default: isDefaultResolver(resolver), ConnectTimeout: connectTimeout, Target: target.ID },
     };
   }
 
@@ -377,6 +377,14 @@ function withNamespace(route: ServiceRoute): ServiceRoute {
 
 function nextNodes(node: DiscoveryGraphNode | undefined): readonly string[] {
   return [...(node?.Routes ?? []), ...(node?.Splits ?? [])].map(({ NextNode }) => NextNode);
+}
+
+/** Returns whether a service has no resolver, or one that changes nothing. */
+function isDefaultResolver(resolver: ServiceResolver | undefined): boolean {
+  if (resolver === undefined) return true;
+  const { DefaultSubset, Subsets, Redirect, Failover, ConnectTimeout, RequestTimeout, LoadBalancer } = resolver;
+  if (DefaultSubset || Redirect || ConnectTimeout || RequestTimeout || LoadBalancer) return false;
+  return Object.keys({ ...Subsets, ...Failover }).length === 0;
 }
 
 /** Returns the protocol of a service from its service-defaults, or else from proxy-defaults. The default is tcp. */

@@ -1,4 +1,5 @@
 // Compares edge cases of the HTTP API with Consul 1.8.7, and tests newer API features in clusters with its servers.
+import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
@@ -74,6 +75,16 @@ describeWith('Consul 1.8.7 next to Portolan', { consul: realConsul() }, ({ consu
     expect(await send(urlOf(ours), method, path, body)).toEqual(await send(real.http, method, path, body));
   });
 
+  test('a resolver that has only a name is the default resolver', async () => {
+    for (const url of [real.http, urlOf(ours)]) {
+      for (const settings of [{ ConnectTimeout: '1s' }, {}]) {
+        await send(url, 'PUT', '/v1/config', { Kind: 'service-resolver', Name: 'plain', ...settings });
+        const { text } = await send(url, 'GET', '/v1/discovery-chain/plain');
+        expect(text.includes('"Default":true')).toBe(!('ConnectTimeout' in settings));
+      }
+    }
+  });
+
   test('a client of Consul servers filters the list of services and wakes when node metadata changes', async () => {
     const node = { Node: 'external', Address: '10.0.0.1' };
     await client.put('/v1/catalog/register', { ...node, Service: { Service: 'metrics', Tags: ['scrape'] } });
@@ -98,14 +109,34 @@ describeWith('Consul 1.8.7 next to Portolan', { consul: realConsul() }, ({ consu
     expect((await client.dns('multi.service.consul', 'SRV')).answers).toMatchObject([{ data: { port: 8080 } }]);
   });
 
-  test('the default port reaches Consul through a snapshot and through the Raft log', async () => {
-    const register = (Service: string): Promise<unknown> =>
-      ours.put('/v1/catalog/register', { Node: 'external', Address: '10.0.0.1', Service: { Service, Ports } });
-    await register('saved');
+  const register = (Service: string): Promise<unknown> =>
+    ours.put('/v1/catalog/register', { Node: 'external', Address: '10.0.0.1', Service: { Service, Ports } });
+
+  async function restoreOnConsul(): Promise<void> {
     const snapshot = new Uint8Array(await (await fetch(`${urlOf(ours)}/v1/snapshot`)).arrayBuffer());
     expect(await send(real.http, 'PUT', '/v1/snapshot', snapshot)).toEqual({ status: 200, text: '' });
-    await waitForText(real.http, '/v1/catalog/service/saved', '"ServicePort":8080');
+  }
 
+  test('Consul restores a snapshot with a multi-port service and keeps the default port', async () => {
+    await register('saved');
+    await restoreOnConsul();
+    await waitForText(real.http, '/v1/catalog/service/saved', '"ServicePort":8080');
+  }, 180_000);
+
+  test('Consul signs certificates with a root that Portolan has rotated', async () => {
+    const PrivateKey = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({
+      type: 'sec1',
+      format: 'pem',
+    });
+    const rotated = { ...caConfig, Config: { ...caConfig.Config, PrivateKey } };
+    expect((await ours.put('/v1/connect/ca/configuration', rotated)).status).toBe(200);
+    await restoreOnConsul();
+    const { ActiveRootID } = (await ours.get('/v1/connect/ca/roots')).json as { ActiveRootID: string };
+    await waitForText(real.http, '/v1/connect/ca/roots', `"ActiveRootID":"${ActiveRootID}"`);
+    await waitForText(real.http, '/v1/agent/connect/ca/leaf/web', 'CertPEM');
+  }, 180_000);
+
+  test('a Consul follower of a Portolan leader stores the default port', async () => {
     const follower = cluster.start('follower', '127.0.0.2', {
       server: true,
       retry_join: [`127.0.0.1:${ours.ports.serf_lan}`],
