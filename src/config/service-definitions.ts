@@ -149,6 +149,7 @@ function plainService(raw: RawService | RawSidecar, problems: Problems): Sidecar
     tags: raw.tags,
     address: raw.address,
     port: raw.port,
+    ports: raw.ports?.map((port) => ({ Name: port.name ?? '', Port: port.port ?? 0, Default: port.default ?? false })),
     socketPath: raw.socket_path,
     locality:
       raw.locality === undefined ? undefined : { Region: raw.locality.region ?? '', Zone: raw.locality.zone ?? '' },

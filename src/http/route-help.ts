@@ -19,7 +19,7 @@ export const routeHelp: Readonly<Record<string, { readonly [P in RoutePattern]?:
     '/v1/agent/leave': { PUT: 'Leaves the cluster gracefully and stops the agent.' },
     '/v1/agent/force-leave/': {
       suffix: ':node',
-      PUT: 'Marks a failed node as left. `?prune` removes it from the member list.',
+      PUT: 'Marks a failed node as left. `?prune` removes it from the member list, and `?wan` selects the WAN pool.',
     },
     '/v1/agent/reload': { PUT: 'Reloads the configuration files.' },
     '/v1/agent/maintenance': {
@@ -136,7 +136,9 @@ export const routeHelp: Readonly<Record<string, { readonly [P in RoutePattern]?:
     '/v1/acl/login': { POST: 'Exchanges a bearer token, such as a JWT, for an ACL token.' },
     '/v1/acl/logout': { POST: "Deletes the request's token, which must come from a login." },
     '/v1/acl/replication': { GET: 'Returns the status of ACL replication.' },
-    '/v1/acl/tokens': { GET: 'Lists the tokens.' },
+    '/v1/acl/tokens': {
+      GET: 'Lists the tokens. `?policy=`, `?role=`, `?authmethod=` and `?servicename=` select some of them.',
+    },
     '/v1/acl/token': { PUT: 'Creates a token.' },
     '/v1/acl/token/self': { GET: "Returns the request's token." },
     '/v1/acl/token/': {

@@ -358,6 +358,10 @@ export const serviceKeyHelp: Readonly<Record<string, string>> = {
   tags: 'Tags that clients can use to filter instances.',
   address: "The address of the service. Default: the node's address.",
   port: 'The port of the service.',
+  'ports.name': 'The name of one port of a multi-port service. `ports` is a list that replaces `port`.',
+  'ports.port': 'The number of that port.',
+  'ports.default':
+    'Whether clients get this port unless they ask for one by name. Exactly one port must be the default.',
   socket_path: 'The path of a Unix socket, instead of an address and port.',
   'locality.region': 'The region in which the service runs.',
   'locality.zone': 'The zone in which the service runs.',

@@ -89,6 +89,7 @@ const plainServiceKeys = {
   tags: 'strings',
   address: 'string',
   port: 'int',
+  ports: { blocks: { name: 'string', port: 'int', default: 'bool' } },
   socket_path: 'string',
   locality: { block: { region: 'string', zone: 'string' } },
   meta: 'map',

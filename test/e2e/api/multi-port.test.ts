@@ -10,14 +10,23 @@ const Ports = [
   { Name: 'http', Port: 8080, Default: true },
 ];
 const node = { Node: 'external', Address: '10.0.0.1' };
-const sources = ['agent', 'catalog', 'txn', 'rpc'];
+const sources = ['file', 'agent', 'catalog', 'txn', 'rpc'];
+
+const serviceInHcl = `service {
+  name = "file"
+  ports = [{ name = "Admin", port = 9090 }, { name = "http", port = 8080, default = true }]
+}`;
 
 let server: TestAgent;
 let client: TestAgent;
 
 beforeAll(async () => {
   server = await TestAgent.start();
-  client = await TestAgent.start({ mode: 'client', config: { retry_join: [`127.0.0.1:${server.ports.serf_lan}`] } });
+  client = await TestAgent.start({
+    mode: 'client',
+    config: { retry_join: [`127.0.0.1:${server.ports.serf_lan}`] },
+    args: [`-hcl=${serviceInHcl}`],
+  });
   await client.put('/v1/agent/service/register', { Name: 'agent', Address: '10.0.0.2', Ports });
   await client.put('/v1/catalog/register', { ...node, Service: { Service: 'catalog', Ports } });
   await client.put('/v1/txn', [{ Service: { Verb: 'set', Node: node.Node, Service: { Service: 'txn', Ports } } }]);
