@@ -51,6 +51,7 @@ const tiers = {
     concurrency: 2,
     steps: [
       ...interleave(shards('chaos/', 3), shards('engine/', 3), shards('interop/', 3)),
+      suite('tools/'),
       ...shards('e2e/', 2),
       manual,
       suite('browser/'),

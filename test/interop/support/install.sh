@@ -8,6 +8,9 @@ set -eu
 
 # The newest version that runs on Node.js 20.
 npm_consul=2.0.1
+# The tools suite requires the versions in docs/reference/compatibility.md.
+traefik=3.7.1
+vault=2.0.1
 clients=$(cd "$(dirname "$0")/../../.." && pwd)/.cache/clients
 root=$clients/root
 others=$clients/others
@@ -21,6 +24,7 @@ debian_is_there() {
   done
 }
 npm_is_there() { grep -q "\"version\": \"$npm_consul\"" "$clients/npm/node_modules/consul/package.json" 2>/dev/null; }
+conda_is_there() { ls "$others/conda-meta/$1-$2"-*.json >/dev/null 2>&1; }
 
 if ! npm_is_there; then
   mkdir -p "$clients/npm"
@@ -28,10 +32,11 @@ if ! npm_is_there; then
   (cd "$clients/npm" && npm install --ignore-scripts --no-audit --no-fund --no-save --loglevel=error "consul@$npm_consul") >&2
 fi
 
-if ! { [ -x "$others/bin/traefik" ] && [ -x "$others/bin/vault" ]; }; then
+if ! { conda_is_there traefik "$traefik" && conda_is_there vault "$vault"; }; then
   if command -v micromamba >/dev/null 2>&1; then
+    rm -rf "$others"
     # The package cache is deleted after unpacking.
-    micromamba --root-prefix "$clients/packages" create -qy -p "$others" -c conda-forge 'traefik=3' 'vault=2' >&2
+    micromamba --root-prefix "$clients/packages" create -qy -p "$others" -c conda-forge "traefik=$traefik" "vault=$vault" >&2
     rm -rf "$clients/packages"
   else
     echo 'interop: no micromamba here to fetch traefik and vault' >&2
