@@ -74,6 +74,8 @@ export interface RegistratorConfig {
   /** Deregisters when the container receives its stop signal instead of when it exits. */
   readonly deregisterOnStop: boolean;
   readonly autoMeta: boolean;
+  /** Serves container logs over the HTTP API. */
+  readonly exposeLogs: boolean;
   /** Leaves the services registered when the agent stops. */
   readonly leaveServices: boolean;
   readonly flapCount: number;
@@ -120,6 +122,7 @@ export function registratorConfig(
     drainOnStop: raw.drain_on_stop ?? true,
     deregisterOnStop: raw.deregister_on_stop ?? false,
     autoMeta: raw.auto_meta ?? false,
+    exposeLogs: raw.expose_logs ?? false,
     leaveServices: raw.leave_services ?? false,
     flapCount: raw.flap_count ?? flapCountDefault,
     flapWindowMs: durationMs('registrator.flap_window', raw.flap_window ?? flapWindowDefault),

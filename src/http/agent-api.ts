@@ -3,7 +3,7 @@
  * HTTP server never imports the agent. Reads are local and do not wait for the network.
  */
 import type { RegistratorConfig } from '../config/index.ts';
-import type { LogLevel } from '../interfaces/index.ts';
+import type { ContainerLogs, LogLevel } from '../interfaces/index.ts';
 import type { Indexed } from '../lib/index.ts';
 import type {
   AgentProblem,
@@ -115,6 +115,13 @@ export interface RegistratorApi {
   readonly hostAddress: () => HostAddress;
   /** One registrator per engine. Empty if this agent does not register containers. */
   readonly engines: readonly Registrator[];
+  /** Undefined unless `registrator.expose_logs` is set. */
+  readonly logs?: ContainerLogsApi | undefined;
+}
+
+export interface ContainerLogsApi {
+  /** @throws AgentRequestError (404) unless the name or ID belongs to a container that the registrator handles. */
+  read(container: string, lines: number, signal: AbortSignal): Promise<ContainerLogs>;
 }
 
 /** The event history of this host. */

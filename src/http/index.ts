@@ -6,6 +6,7 @@ export {
   type AgentSelf,
   type AgentTokenName,
   agentTokenNames,
+  type ContainerLogsApi,
   type EventApi,
   type LocalRecords,
   type MetricsSnapshot,

@@ -270,6 +270,10 @@ export const routeHelp: Readonly<Record<string, { readonly [P in RoutePattern]?:
       suffix: ':container',
       GET: 'Returns the registration details of one container, by name or ID.',
     },
+    '/v1/agent/container-logs/': {
+      suffix: ':container',
+      GET: 'Returns the last [log lines](#container-logs) of a local container. Disabled by default.',
+    },
     '/v1/agent/timeline': { GET: 'Lists the [recent events](#timeline) on this host.' },
     '/v1/agent/problems': {
       GET: "Lists the agent's [current problems](#agent-problems), each with a cause and a remedy.",

@@ -72,6 +72,7 @@ export const routePermissions = {
   '/v1/agent/problems': { GET: agentRead },
   '/v1/agent/registrator': { GET: agentRead },
   '/v1/agent/registrator/': { GET: agentRead },
+  '/v1/agent/container-logs/': { GET: agentWrite },
   '/v1/agent/timeline': {
     GET: requires('agent:read', 'this agent; events of services and checks are filtered by service:read and node:read'),
   },

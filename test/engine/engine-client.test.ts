@@ -67,6 +67,21 @@ describe.skipIf(skipped !== undefined)('with a real engine', () => {
     await expect(real.engine.inspectContainer('missing')).rejects.toMatchObject({ statusCode: 404 });
   });
 
+  test.each([
+    ['without', [], 'stderr'],
+    ['with', ['--tty'], 'stdout'],
+  ])('the client reads the last log lines of a container %s a terminal', async (name, flags, errorStream) => {
+    const script = String.raw`printf '\033[1mone\033[0m\n'; echo two >&2; sleep 1000`;
+    await docker.run('--name', name, ...flags, 'acme/plain', 'sh', '-c', script);
+    const read = async (lines: number): Promise<string[]> =>
+      (await real.engine.logs(name, lines, new AbortController().signal)).lines.map(
+        ({ stream, text }) => `${stream} ${text}`,
+      );
+    await waitUntil('two log lines', async () => (await read(10)).length === 2);
+    expect(new Set(await read(10))).toEqual(new Set(['stdout one', `${errorStream} two`]));
+    expect(await read(1)).toHaveLength(1);
+  });
+
   test('the client delivers filtered events in order and replays them from an exact time', async () => {
     const subscription = subscribe(real, { events: ['start', 'kill', 'die', 'pause', 'health_status'] });
     await subscription.open;

@@ -8,6 +8,7 @@ import { uiDirectory } from '../../platform/ui-directory.ts';
 import { Agent, type AgentHooks } from '../agent.ts';
 import { dnsOptions, httpListeners, httpOptions, effectiveConfig, taggedAddresses } from '../component-options.ts';
 import type { Components } from '../lifecycle.ts';
+import { ContainerLogReader } from '../local/container-logs.ts';
 import { agentAcl } from '../security/acl.ts';
 import { watchEndpoint, Watches } from '../watches.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -43,6 +44,7 @@ export function assembleApis(
         settings: config.registrator,
         hostAddress: () => addresses.hostAddress.current,
         engines: registrators,
+        logs: config.registrator.exposeLogs ? new ContainerLogReader(clock, registrators, context.engines) : undefined,
       },
       timeline,
       problems: () => context.problems.current,

@@ -343,6 +343,8 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   deregister_on_stop:
     'Deregisters services when their container receives its stop signal instead of when it exits. It takes precedence over `drain_on_stop`.',
   auto_meta: 'Adds the container, image and Docker engine to the metadata of each service.',
+  expose_logs:
+    'Serves the last [log lines of containers](../guides/web-ui.md#container-logs) to the web UI and to API clients with `agent:write`.',
   leave_services: 'Keeps the services in the catalog when the agent leaves the cluster.',
   flap_count: 'The number of starts within `flap_window` that counts as a restart loop. 0 disables the detection.',
   flap_window: 'The period in which starts are counted for `flap_count`.',

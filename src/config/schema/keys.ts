@@ -168,6 +168,7 @@ const registratorKeys = {
   drain_on_stop: 'bool',
   deregister_on_stop: 'bool',
   auto_meta: 'bool',
+  expose_logs: 'bool',
   leave_services: 'bool',
   flap_count: 'int',
   flap_window: 'string',

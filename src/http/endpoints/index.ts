@@ -4,6 +4,7 @@ import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { aclEndpoints } from './acl.ts';
 import { agentConnectEndpoints } from './agent-connect.ts';
+import { containerLogEndpoints } from './agent-container-logs.ts';
 import { agentProblemEndpoints } from './agent-problems.ts';
 import { agentRegistratorEndpoints } from './agent-registrator.ts';
 import { agentTimelineEndpoints } from './agent-timeline.ts';
@@ -44,6 +45,7 @@ export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefi
     ...agentProblemEndpoints(api),
     ...agentRegistratorEndpoints(api),
     ...agentTimelineEndpoints(api),
+    ...containerLogEndpoints(api),
     ...catalogEndpoints(api),
     ...healthEndpoints(api),
     ...kvEndpoints(api),

@@ -144,7 +144,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await button('Drain container').waitFor();
   });
 
-  test('a read-only token sees the rules that maintenance requires', async () => {
+  test('a read-only token sees the rules that maintenance and logs require', async () => {
     const Rules = ['agent', 'node', 'service']
       .map((resource) => `${resource}_prefix "" { policy = "read" }`)
       .join('\n');
@@ -157,6 +157,8 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await reader.goto(`${stack.nodes[0]!.url}/ui/${instancePath('web', 'host-1', 'shop-web-1:80')}`);
     await reader.getByText('service "web" { policy = "write" }').waitFor();
     expect(await reader.getByRole('button', { name: 'Drain container' }).count()).toBe(0);
+    await reader.getByRole('button', { name: 'Logs' }).click();
+    await reader.getByText('agent "host-1" { policy = "write" }').waitFor();
     await reader.close();
   });
 
@@ -197,6 +199,32 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     expect((await positions())[0]).toMatch(/^aaa-new /);
     stack.setHealth('monitoring-grafana-1', 200, 'OK');
     stack.nodes[0]!.engine.remove('aaa-new');
+  });
+
+  test('markup in labels and container logs stays text, and the logs open with the keyboard', async () => {
+    const labels = { 'com.docker.compose.project': markup, 'com.docker.compose.service': 'x' };
+    const logs = [markup, `stderr:\u001b[31m</pre><script>alert(1)</script>\u001b[0m`];
+    await runContainer(
+      'marked',
+      { ...labels, SERVICE_NAME: 'marked', SERVICE_TAGS: markup, SERVICE_NOTE: markup },
+      logs,
+    );
+    await open('');
+    await page.getByRole('heading', { name: markup }).waitFor();
+    await keyboard.activate(link('marked'));
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    const lines = page.getByRole('dialog', { name: 'Logs of marked' }).getByRole('group', { name: 'Log lines' });
+    await lines.getByText(markup).waitFor();
+    expect(await lines.locator('.stderr').textContent()).toMatch(/^[\d:]+ <\/pre><script>alert\(1\)<\/script>\n$/);
+    expect(await page.locator('main img, main script').count()).toBe(0);
+    await expectAccessible(page);
+    await page.keyboard.press('Escape');
+    await keyboard.activate(link('Instance details and maintenance'));
+    await page.getByRole('definition').getByText(markup).waitFor();
+    await page.getByRole('listitem').getByText(markup).waitFor();
+    expect(await page.locator('main img').count()).toBe(0);
+    stack.nodes[0]!.engine.remove('marked');
   });
 
   test('a flapping check is labelled, and the timeline agrees with its summary at each zoom level', async () => {

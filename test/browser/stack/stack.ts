@@ -120,7 +120,7 @@ export class Stack {
           hostname: name,
           loopback: !this.#hasOwnNetwork,
           default_check: 'tcp',
-
+          expose_logs: true,
           tags_from_labels: ['traefik.'],
           tokens: { containers: stackToken },
         },

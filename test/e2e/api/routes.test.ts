@@ -97,6 +97,7 @@ const reads: Readonly<Record<Extract<RouteWith<'GET'>, `/v1/${string}`>, List | 
     '/v1/acl/token/self': 'one object',
     '/v1/acl/tokens': { change: () => put('/v1/acl/token', {}) },
     '/v1/agent/checks': 'no index in Consul',
+    '/v1/agent/container-logs/': 'one object',
     '/v1/agent/connect/ca/leaf/': 'one object',
     '/v1/agent/connect/ca/roots': { change: change.root },
     '/v1/agent/health/service/id/': 'no index in Consul',

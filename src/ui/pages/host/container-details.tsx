@@ -26,16 +26,20 @@ import { HealthLabel } from '../catalog/health-cell.tsx';
 import { isDiscoverable } from '../catalog/instance-health.ts';
 import { instanceUrl } from '../catalog/instance.ts';
 import { QueryExamples } from '../catalog/query-examples.tsx';
+import { LogsButton } from './container-logs.tsx';
 import { flapWindowMs, type HostItem, serviceIdOf, serviceNameOf, tagsOf } from './host-items.ts';
 
 export function ContainerDetails(props: {
   readonly line: HostItem;
   readonly node: string;
   readonly events: readonly TimelineEvent[];
+  /** Whether the agent serves container logs. */
+  readonly hasLogs: boolean;
 }): JSX.Element {
-  const { line, node, events } = props;
+  const { line, node, events, hasLogs } = props;
   const back = <Back node={node} />;
-  if (line.skipped !== undefined) return <NotRegistered line={line} back={back} />;
+  const logs = line.container && <LogsButton container={line.container.name} node={node} isEnabled={hasLogs} />;
+  if (line.skipped !== undefined) return <NotRegistered line={line} back={back} logs={logs} />;
   const name = serviceNameOf(line);
   return (
     <>
@@ -63,6 +67,7 @@ export function ContainerDetails(props: {
         )}
       </div>
       <div class="bar">
+        {logs}
         <a href={instanceUrl(name, node, serviceIdOf(line))}>Instance details and maintenance</a>
       </div>
       {line.checks.length > 0 && (
@@ -170,8 +175,12 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
   );
 }
 
-function NotRegistered(props: { readonly line: HostRow; readonly back: JSX.Element }): JSX.Element {
-  const { line, back } = props;
+function NotRegistered(props: {
+  readonly line: HostRow;
+  readonly back: JSX.Element;
+  readonly logs: JSX.Element | undefined;
+}): JSX.Element {
+  const { line, back, logs } = props;
   const container = line.container!;
   const { reason, hint, set } = line.skipped!;
   const apply = composeUpCommand(container);
@@ -185,7 +194,7 @@ function NotRegistered(props: { readonly line: HostRow; readonly back: JSX.Eleme
           {line.since !== undefined && <span class="muted">(started at {clock(line.since)})</span>}
         </p>
       </div>
-
+      <div class="bar">{logs}</div>
       <section>
         <h3>Reason</h3>
         <p>

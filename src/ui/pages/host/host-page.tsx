@@ -134,7 +134,7 @@ function Containers(props: { readonly node: string; readonly selected: string; r
         {item === undefined ? (
           <MissingContainer name={key} node={node} reason={view.excluded.find(({ name }) => name === key)?.reason} />
         ) : (
-          <ContainerDetails line={item} node={node} events={events} />
+          <ContainerDetails line={item} node={node} events={events} hasLogs={registrator.settings.exposeLogs} />
         )}
       </aside>
     </div>

@@ -16,6 +16,7 @@ import { healthOf, isAgentCheck, isDiscoverable, isNodeDown, serverServiceId } f
 import { addressOf, containerIdOf, containerNameOf, instanceName, useInstances } from '../catalog/instance.ts';
 import { nodeMaintenanceIn } from '../catalog/maintenance.ts';
 import { PairList, TagList } from '../catalog/tags.tsx';
+import { LogsButton } from '../host/container-logs.tsx';
 import { LocalMaintenance } from './local-maintenance.tsx';
 import { RemoteMaintenance } from './remote-maintenance.tsx';
 
@@ -146,6 +147,7 @@ function Instance(props: {
           <section>
             <h2>Container</h2>
             <div class="bar">
+              <LogsButton container={container.name} node={node.Node} isEnabled={registrator.settings.exposeLogs} />
               <a href={pageUrl('nodes', node.Node, 'containers', container.name)}>Registration details</a>
             </div>
           </section>

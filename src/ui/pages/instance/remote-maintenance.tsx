@@ -62,8 +62,9 @@ export function RemoteMaintenance(props: {
       <div>
         <a href={urlOnAgent(node.Address, props.self)}>Open this page on {node.Node}</a>
         <p class="muted">
-          That page has buttons for these actions. The link works if that agent has <code>-ui</code> and its{' '}
-          <code>client_addr</code> includes {node.Address}. By default, an agent listens only on localhost.
+          That page has buttons for these actions{container !== undefined && " and for the container's logs"}. The link
+          works if that agent has <code>-ui</code> and its <code>client_addr</code> includes {node.Address}. By default,
+          an agent listens only on localhost.
           {props.self === undefined && ' The buttons require a token with agent:read.'}
         </p>
       </div>

@@ -1,0 +1,152 @@
+/** A button that opens the recent log lines of a local container in a dialog. */
+import type { JSX } from 'preact';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { ContainerLogs, LogLine } from '../../../interfaces/index.ts';
+import { count, formatTime } from '../../../views/index.ts';
+import { ActionError } from '../../components/action-error.tsx';
+import { Denied, Empty, Loading } from '../../components/data-states.tsx';
+import { ApiError, apiRequest } from '../../data/api.ts';
+import { matchesTerms, termsOf } from '../catalog/filter-bar.tsx';
+
+const linesMax = 500;
+/** The polling interval while the log is followed, in ms. */
+const followMs = 2_000;
+
+interface LogSource {
+  readonly container: string;
+  readonly node: string;
+  /** Whether the agent has `registrator.expose_logs` set. */
+  readonly isEnabled: boolean;
+}
+
+export function LogsButton(source: LogSource): JSX.Element {
+  const [openSource, setOpenSource] = useState<LogSource>();
+  return (
+    <>
+      <button type="button" class="button quiet" onClick={() => setOpenSource(source)}>
+        Logs
+      </button>
+      {openSource !== undefined && <LogsDialog {...openSource} onClose={() => setOpenSource(undefined)} />}
+    </>
+  );
+}
+
+function LogsDialog(props: LogSource & { readonly onClose: () => void }): JSX.Element {
+  const { container, node, isEnabled, onClose } = props;
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  return (
+    <dialog ref={dialog} class="logs" aria-labelledby="logs-title" onClose={onClose}>
+      <div class="logs-head">
+        <h2 id="logs-title">Logs of {container}</h2>
+        <button type="button" class="button quiet" onClick={() => dialog.current?.close()}>
+          Close
+        </button>
+      </div>
+      {isEnabled ? (
+        <Logs container={container} node={node} />
+      ) : (
+        <div class="note">
+          <p>
+            <b>Container logs are disabled,</b> because they can contain secrets. To enable them for tokens with{' '}
+            <code>agent:write</code>, add this to the configuration of {node} and restart the agent:
+          </p>
+          <pre>{'registrator {\n  expose_logs = true\n}'}</pre>
+        </div>
+      )}
+    </dialog>
+  );
+}
+
+/** Loads the log, and reloads it while `isFollowing` is set. A failure keeps the last lines. */
+function useLogs(container: string, isFollowing: boolean): { readonly logs?: ContainerLogs; readonly error?: Error } {
+  const [result, setResult] = useState<ReturnType<typeof useLogs>>({});
+  useEffect(() => {
+    if (!isFollowing && result.logs !== undefined) return undefined;
+    const abort = new AbortController();
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const load = async (): Promise<void> => {
+      try {
+        const path = `/v1/agent/container-logs/${encodeURIComponent(container)}?lines=${linesMax}`;
+        if (!document.hidden) setResult({ logs: JSON.parse((await apiRequest(path, { signal: abort.signal })).text) });
+      } catch (error) {
+        if (abort.signal.aborted) return;
+        setResult((before) => ({ ...before, error: error as Error }));
+        if (error instanceof ApiError && error.isDenied) return;
+      }
+      if (isFollowing && !abort.signal.aborted) timer = setTimeout(() => void load(), followMs);
+    };
+    void load();
+    return () => {
+      abort.abort();
+      clearTimeout(timer);
+    };
+  }, [container, isFollowing]);
+  return result;
+}
+
+function Logs({ container, node }: Omit<LogSource, 'isEnabled'>): JSX.Element {
+  const [isFollowing, setFollowing] = useState(true);
+  const [filter, setFilter] = useState('');
+  const { logs, error } = useLogs(container, isFollowing);
+  const output = useRef<HTMLPreElement>(null);
+  useLayoutEffect(() => {
+    if (isFollowing) output.current?.scrollTo(0, output.current.scrollHeight);
+  }, [logs, filter, isFollowing]);
+  if (error instanceof ApiError && error.isDenied) {
+    return <Denied what="read container logs" needs={[{ resource: 'agent', access: 'write', name: node }]} />;
+  }
+  if (logs === undefined) return error === undefined ? <Loading /> : <ActionError text={error.message} />;
+  const terms = termsOf(filter);
+  const lines = logs.lines.filter(({ text }) => matchesTerms(terms, [text]));
+  // Scrolling up stops following, so that new lines do not move the text.
+  const onScroll = ({ currentTarget }: Event): void => {
+    const { scrollHeight, scrollTop, clientHeight } = currentTarget as HTMLElement;
+    if (scrollHeight - scrollTop - clientHeight > 1) setFollowing(false);
+  };
+  return (
+    <>
+      <div class="bar">
+        <input
+          class="field"
+          aria-label="Filter log lines"
+          placeholder="Filter lines"
+          value={filter}
+          onInput={(event) => setFilter(event.currentTarget.value)}
+        />
+        <label>
+          <input
+            type="checkbox"
+            checked={isFollowing}
+            onChange={(event) => setFollowing(event.currentTarget.checked)}
+          />{' '}
+          Follow
+        </label>
+        <span class="muted">
+          Last {count(logs.lines.length, 'line')}
+          {logs.truncated && ', shortened to the size limit'}
+        </span>
+      </div>
+      <ActionError text={error?.message ?? ''} />
+      {lines.length === 0 ? (
+        <Empty title={logs.lines.length === 0 ? 'This container has no log output.' : 'No lines match the filter.'} />
+      ) : (
+        <pre ref={output} class="log-lines" role="group" aria-label="Log lines" tabIndex={0} onScroll={onScroll}>
+          {lines.map((line, index) => (
+            <Line key={index} line={line} />
+          ))}
+        </pre>
+      )}
+    </>
+  );
+}
+
+function Line({ line: { time, stream, text } }: { readonly line: LogLine }): JSX.Element {
+  return (
+    <span class={stream} title={stream}>
+      {time !== '' && <time dateTime={time}>{formatTime(Date.parse(time), Date.now())} </time>}
+      {text}
+      {'\n'}
+    </span>
+  );
+}

@@ -1,0 +1,79 @@
+// Tests `/v1/agent/container-logs/` on the built agent: who may read which logs, and how engine failures are reported.
+import type { ServerResponse } from 'node:http';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { ContainerLogs } from '../../../src/interfaces/index.ts';
+import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+import { createToken, managementToken, waitForAcls } from '../support/acl.ts';
+
+const acl = { enabled: true, default_policy: 'allow', tokens: { master: managementToken } };
+let host: ContainerHost;
+let webId: string;
+
+const logs = (path: string, token?: string) => host.agent.get(`/v1/agent/container-logs/${path}`, token);
+const linesOf = async (path: string): Promise<string[]> =>
+  ((await logs(path)).json as ContainerLogs).lines.map(({ stream, text }) => `${stream} ${text}`);
+
+beforeAll(async () => {
+  host = await ContainerHost.start({ config: { acl, registrator: { ...registratorConfig, expose_logs: true } } });
+  await waitForAcls(host.agent);
+  const output = ['one', 'stderr:\u001b[1mtwo\u001b[0m', '<b>three</b>'];
+  webId = host.engine.run({ name: 'web', ports: { 80: 8080 }, logs: output });
+  host.engine.run({ name: 'terminal', ports: { 80: 8081 }, logs: output, tty: true });
+  host.engine.run({ name: 'ignored', ports: { 80: 8082 }, logs: ['secret'], labels: { SERVICE_IGNORE: 'yes' } });
+  await host.settle();
+});
+afterEach(() => {
+  host.engine.onLogs = undefined;
+});
+afterAll(() => host?.close());
+
+test('the last lines of a container are returned by name or ID, with or without a terminal', async () => {
+  expect(await linesOf('web')).toEqual(['stdout one', 'stderr two', 'stdout <b>three</b>']);
+  expect(await linesOf(`${webId}?lines=1`)).toEqual(['stdout <b>three</b>']);
+  expect(await linesOf('terminal')).toEqual(['stdout one', 'stdout two', 'stdout <b>three</b>']);
+  expect((await logs('web')).headers).toMatchObject({
+    'content-type': 'application/json',
+    'cache-control': 'no-store',
+  });
+});
+
+test.each(['ignored', 'unknown', 'web%2Flogs%3F'])('the logs of %s are refused', async (name) => {
+  expect(await logs(name)).toMatchObject({ status: 404, text: expect.stringContaining('No such container') });
+});
+
+test.each(['', 'web?lines=0', 'web?lines=1001', 'web?lines=all'])('the request "%s" is invalid', async (path) => {
+  expect((await logs(path)).status).toBe(400);
+});
+
+test('agent:read is not enough', async () => {
+  const { secret } = await createToken(host.agent, 'agent_prefix "" { policy = "read" }');
+  expect((await logs('web', secret)).status).toBe(403);
+});
+
+test("the engine's error is passed on", async () => {
+  host.engine.onLogs = (response) => {
+    response.writeHead(501).end('{"message":"configured logging driver does not support reading"}');
+  };
+  expect(await logs('web')).toMatchObject({ status: 502, text: expect.stringContaining('does not support reading') });
+});
+
+test('requests to a hanging engine are limited in number and time, and their connections are closed', async () => {
+  const open = new Set<ServerResponse>();
+  host.engine.onLogs = (response) => {
+    open.add(response.on('close', () => open.delete(response)));
+    response.flushHeaders();
+  };
+  const responses = await Promise.all(Array.from({ length: 9 }, () => logs('web')));
+  expect(responses.map(({ status }) => status).sort((a, b) => a - b)).toEqual([429, ...Array<number>(8).fill(504)]);
+  await waitUntil('the connections to close', () => open.size === 0);
+  host.engine.onLogs = undefined;
+  expect((await logs('web')).status).toBe(200);
+});
+
+test('the route is disabled by default', async () => {
+  host.agent.configure({ acl, registrator: registratorConfig });
+  await host.agent.restart();
+  await waitForAcls(host.agent);
+  expect(await logs('web')).toMatchObject({ status: 404, text: expect.stringContaining('registrator.expose_logs') });
+});
