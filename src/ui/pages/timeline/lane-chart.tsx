@@ -1,6 +1,7 @@
 /** Draws the lanes of the timeline. Dragging across them selects a new time range. */
+import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useRef } from 'preact/hooks';
 import { count, formatTime } from '../../../views/index.ts';
 import type { Lane } from './lanes.ts';
 import { ticksOf, type TimeRange } from './time-range.ts';
@@ -17,7 +18,8 @@ export function LaneChart(props: {
 }): JSX.Element {
   const { lanes, range, onZoom } = props;
   const axis = useRef<HTMLDivElement>(null);
-  const [drag, setDrag] = useState<{ readonly start: number; readonly end: number }>();
+  // A signal is current in the next pointer event, even if the chart has not been rendered again by then.
+  const drag = useSignal<{ readonly start: number; readonly end: number } | undefined>(undefined);
   const span = range.to - range.from;
   const percent = (ms: number): string => `${(ms / span) * 100}%`;
   const position = ({ from, to }: TimeRange) => ({ left: percent(from - range.from), width: percent(to - from) });
@@ -29,24 +31,31 @@ export function LaneChart(props: {
   const startDrag = (event: PointerEvent): void => {
     if (event.button !== 0) return;
     (event.currentTarget as HTMLElement).setPointerCapture(event.pointerId);
-    setDrag({ start: timeAt(event), end: timeAt(event) });
+    drag.value = { start: timeAt(event), end: timeAt(event) };
+  };
+  const moveDrag = (event: PointerEvent): void => {
+    if (drag.value !== undefined) drag.value = { ...drag.value, end: timeAt(event) };
   };
   const endDrag = (event: PointerEvent): void => {
-    setDrag(undefined);
-    if (drag && Math.abs(timeAt(event) - drag.start) > span * dragShareMin) onZoom(between(drag.start, timeAt(event)));
+    const end = timeAt(event);
+    const start = drag.value?.start ?? end;
+    drag.value = undefined;
+    if (Math.abs(end - start) > span * dragShareMin) onZoom(between(start, end));
   };
   const { times, hasSeconds } = ticksOf(range);
   const grid = times.map((time) => <span key={time} class="tick" style={{ left: percent(time - range.from) }} />);
-  const selection = drag && <span class="selection" style={position(between(drag.start, drag.end))} />;
+  const selection = drag.value && (
+    <span class="selection" style={position(between(drag.value.start, drag.value.end))} />
+  );
   return (
     <div
       class="split-table lanes"
       role="img"
       aria-label="Health of each instance over time. The table below lists the same events."
       onPointerDown={startDrag}
-      onPointerMove={(event) => drag && setDrag({ ...drag, end: timeAt(event) })}
+      onPointerMove={moveDrag}
       onPointerUp={endDrag}
-      onPointerCancel={() => setDrag(undefined)}
+      onPointerCancel={() => (drag.value = undefined)}
     >
       <div class="row lane">
         <div class="land" />
