@@ -207,10 +207,11 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
   if (labelsOf(inspect)[ecsLabels.task] !== undefined) {
     // Docker knows nothing about the port mappings of an awsvpc task.
     if (internal || isAwsvpcPause(owner) || networkModeOf(inspect) === 'host') {
-      return skipped(
-        "set SERVICE_PORT to the port it listens on, in the container's dockerLabels in the task definition",
-        labelSetting('SERVICE_PORT'),
-      );
+      const hint = "set SERVICE_PORT to the port it listens on, in the container's dockerLabels in the task definition";
+      return {
+        ...skipped(hint, labelSetting('SERVICE_PORT')),
+        reason: 'it has no SERVICE_PORT label, and the agent cannot see the portMappings of its ECS task',
+      };
     }
     return skipped('add its port to portMappings in the task definition, or set SERVICE_REGISTER=true in dockerLabels');
   }

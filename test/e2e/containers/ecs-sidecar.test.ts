@@ -36,7 +36,12 @@ async function createTask(options: TestAgentOptions = {}): Promise<{ task: MockT
     mode: 'client',
     args: shippedArgs,
     ...options,
-    config: { node_name: undefined, retry_join: [`127.0.0.1:${server.ports.serf_lan}`], ...options.config },
+    config: {
+      node_name: undefined,
+      retry_interval: '1s',
+      retry_join: [`127.0.0.1:${server.ports.serf_lan}`],
+      ...options.config,
+    },
     env: { ...task.env, DOCKER_HOST: '', ...options.env },
   });
   resources.push(task, agent);
