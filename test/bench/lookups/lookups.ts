@@ -38,7 +38,8 @@ interface Round {
 /** Each client has its own Consul server, so that the cost of its blocking queries is not attributed to another. */
 export async function measureClients({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
   const dnsRows = ['dns', 'dns-server', 'memory-all'] as const;
-  if (!results.wants('memory', ...dnsRows, ...clientWorkloads.map(([row]) => row))) return;
+  const lookupRows = [...dnsRows, ...clientWorkloads.map(([row]) => row)];
+  if (!results.wants('memory', ...lookupRows)) return;
   await Agents.use(async (agents) => {
     progress('starting three client agents and their servers');
     const targets = await Promise.all(
@@ -60,6 +61,11 @@ export async function measureClients({ portolan, consul, scale }: Settings, resu
       const load = { durationMs: scale.warmUpMs, names: fewNames };
       for (const target of targets) await runLoad(target, dnsWorkload('plain'), load);
       noteMemory('memory');
+    }
+    if (!results.wants(...lookupRows)) return;
+    progress('filling the caches of the client agents');
+    for (const target of targets) {
+      await runLoad(target, dnsWorkload('plain'), { durationMs: scale.cacheFillMs, names: serviceCount, speed: 2 });
     }
     if (results.wants(...dnsRows)) {
       for (const round of await measureRounds('dns', targets, dnsWorkload('plain'), scale)) {

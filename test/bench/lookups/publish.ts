@@ -10,7 +10,7 @@ import { staleMsMax } from './load.ts';
 import { contestants, type Results, type RowName, rows } from './rows.ts';
 import type { Scale } from './settings.ts';
 
-function methodOf({ rounds, roundMs, warmUpMs }: Scale): string {
+function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
   return [
     `The catalog has ${count(serviceCount)} services of ${instancesPerService} instances on ${nodeCount} nodes. It changes ` +
       `${changesPerSecond} times per second: ${registrationShare * 100}% of the changes are registrations, and the others ` +
@@ -20,7 +20,9 @@ function methodOf({ rounds, roundMs, warmUpMs }: Scale): string {
       `response is compared with the catalog; where stale results are allowed, it may be ${staleMsMax / 1000} s old.`,
     'CPU time is the user and system time of all threads, divided by the number of requests. Each figure is the median ' +
       `of ${rounds} alternating rounds of ${roundMs / 1000} s, after ${warmUpMs / 1000} s at twice the rate. Each client ` +
-      "agent has its own Consul server. A server's figure excludes the CPU time that the changes alone cost. Consul with " +
+      `agent has its own Consul server, and first receives ${count((2 * dnsQueriesPerSecond * cacheFillMs) / 1000)} DNS ` +
+      'queries that fill its cache. Lookups cost more until the cache is filled. ' +
+      "A server's figure excludes the CPU time that the changes alone cost. Consul with " +
       'cache has `dns_config.use_cache` on and receives HTTP requests with `?cached`. For the health checks, both agents ' +
       `run ${count(checkCount)} checks every ${checkIntervalS} s at the same time, and a round is one interval. Memory is ` +
       'the resident set size, read once.',

@@ -6,12 +6,23 @@ export interface Scale {
   readonly roundMs: number;
   /** The duration of the load before the first round of a row. It runs at twice the measured rate. */
   readonly warmUpMs: number;
+  /**
+   * The duration of the DNS load that fills the caches of the client agents, at twice the measured rate. The rarest
+   * name is looked up once in 15,000 queries, so a shorter load measures the start of an agent and not its steady state.
+   */
+  readonly cacheFillMs: number;
   /** The number of check intervals before the first round of health checks. */
   readonly checkWarmUpIntervals: number;
 }
 
-export const complete: Scale = { rounds: 3, roundMs: 3_500, warmUpMs: 5_000, checkWarmUpIntervals: 2 };
-export const quick: Scale = { rounds: 1, roundMs: 1_500, warmUpMs: 1_500, checkWarmUpIntervals: 1 };
+export const complete: Scale = {
+  rounds: 3,
+  roundMs: 3_500,
+  warmUpMs: 5_000,
+  cacheFillMs: 12_000,
+  checkWarmUpIntervals: 2,
+};
+export const quick: Scale = { rounds: 1, roundMs: 1_500, warmUpMs: 1_500, cacheFillMs: 0, checkWarmUpIntervals: 1 };
 
 export interface Settings {
   readonly portolan: Subject;
