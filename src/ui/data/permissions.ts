@@ -24,7 +24,7 @@ export function ruleOf({ resource, access = 'read', name, prefix = '' }: Permiss
 }
 
 /** The permissions that the token lacks, or the state of a check that has no result. */
-export type MissingPermissions = readonly Permission[] | 'pending' | 'failed';
+type MissingPermissions = readonly Permission[] | 'pending' | 'failed';
 
 /** The interval between checks, in ms. A policy can change while a page is open. */
 const recheckMs = 30_000;

@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { browserSkipReason } from '../support.ts';
 import { AclUi, expectAccessible, managementSecret, nodeName, recoverySecret, tabTo, type Token } from './fixture.ts';
 
-const patience = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 const markup = `<img src=x onerror="document.title='hacked'"><script>alert(1)</script>${'x'.repeat(90)}`;
 const bundleBytesMax = 150_000;
 
@@ -69,7 +69,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     const secret = await page.evaluate<string>('getSelection().toString()');
     expect(secret).toMatch(/^[\da-f-]{36}$/);
     await press(button(page, 'Done'));
-    await expect.poll(() => field(page, 'Description').inputValue(), patience).toBe('Shop dashboard');
+    await expect.poll(() => field(page, 'Description').inputValue(), pollOptions).toBe('Shop dashboard');
     expect(await page.content()).not.toContain(secret);
 
     await submitSecret(page, secret);
@@ -297,7 +297,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     await expectAccessible(page);
     await button(page, 'Delete').click();
     await button(page, 'Yes, delete this intention').click();
-    await expect.poll(() => ui.api('GET', '/v1/connect/intentions'), patience).toEqual([]);
+    await expect.poll(() => ui.api('GET', '/v1/connect/intentions'), pollOptions).toEqual([]);
   });
 
   test('a config entry and a prepared query are edited as JSON', async () => {

@@ -6,7 +6,7 @@ export type Block =
   /** `start` is the number of the first item of an ordered list. */
   | { readonly type: 'list'; readonly start: number | undefined; readonly items: readonly (readonly Block[])[] };
 
-export type Inline =
+type Inline =
   | { readonly type: 'text' | 'code' | 'strong'; readonly text: string }
   | { readonly type: 'link'; readonly text: string; readonly target: string }
   | { readonly type: 'break' };

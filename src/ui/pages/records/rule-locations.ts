@@ -12,7 +12,7 @@ interface Statement {
   readonly strings: { readonly text: string; readonly line: number }[];
 }
 
-export interface RuleProblem {
+interface RuleProblem {
   /** The line number, starting at 1. */
   readonly line: number;
   readonly message: string;
