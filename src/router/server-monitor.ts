@@ -115,7 +115,7 @@ function diagnose(probes: readonly Probe[], datacenter: string): ProblemReport {
   if (probes.length === 0) {
     return {
       code: 'no_known_server',
-      cause: `This agent has found no live server in datacenter ${datacenter}, so lookups and registrations fail.`,
+      cause: `This agent has found no live server in datacenter ${datacenter}, so registrations and new lookups fail.`,
       remedy:
         'Check that the servers are running and that their gossip port (8301, TCP and UDP) is reachable. If they have ' +
         'new addresses, update retry_join and run "portolan reload", or run "portolan join ADDRESS".',

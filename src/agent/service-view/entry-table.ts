@@ -3,7 +3,7 @@ import { BoundedMap } from '../../lib/index.ts';
 import { type ServiceReply, type ServiceRequest, tagsOf, ViewEntry } from './entry.ts';
 
 /** The maximum number of entries with instances. The one that was fetched longest ago is evicted first. */
-export const entriesMax = 16_384;
+const entriesMax = 16_384;
 /** The maximum estimated size of all instances, in bytes. It is enough for about 20,000 typical instances. */
 export const entryBytesMax = 32 * 1024 * 1024;
 /** Names without instances have their own limit, so that a flood of misses cannot evict existing services. */

@@ -17,7 +17,7 @@ const leaderReadMs = 1000;
 const recentChangesMax = 256;
 
 /** A change on one node. Without `serviceId` and `checkId`, it affects every instance on that node. */
-export interface NodeChange {
+interface NodeChange {
   readonly node: string;
   /** The node's ID, under which a registration can rename a node. */
   readonly nodeId?: string | undefined;

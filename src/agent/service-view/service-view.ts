@@ -46,7 +46,7 @@ const watchesGauge: readonly string[] = ['service_view', 'watches'];
 const entriesGauge: readonly string[] = ['service_view', 'entries'];
 const bytesGauge: readonly string[] = ['service_view', 'bytes'];
 
-export interface ServiceViewOptions {
+interface ServiceViewOptions {
   /** Sends calls to the servers. */
   readonly caller: NamedCaller;
   readonly watchCaller: WatchesOptions['caller'];
@@ -122,7 +122,7 @@ export class ServiceView implements NamedCaller {
     const { caller, isEnabled } = this.#options;
     if (!isEnabled()) return caller.call(method, request, signal);
     if (method === serviceMethod && this.#isPlainRead(request as ServiceRequest)) {
-      return this.#read(request as ServiceRequest, signal) as Promise<CallReply<M>>;
+      return this.#read(request as ServiceRequest, signal);
     }
     const changes = changesOf(method, request);
     return changes === undefined ? caller.call(method, request, signal) : this.#write(method, request, changes, signal);
@@ -142,7 +142,7 @@ export class ServiceView implements NamedCaller {
         if (usesView && isServiceRead) return this.call(method, request, signal);
         if (agentCache !== undefined) return agentCache.call(method, request, signal);
         if (!usesView || !isDnsMethod(method)) return caller.call(method, request, signal);
-        return this.#readForDns(method, request as CallRequest<DnsMethod>) as Promise<CallReply<M>>;
+        return this.#readForDns(method, request as CallRequest<DnsMethod>);
       },
     };
   }

@@ -196,7 +196,7 @@ export class ViewCluster {
     if (!this.hasLeader && method === 'Status.Leader') return '';
     if (!this.hasLeader && request.AllowStale !== true) throw new Error('No cluster leader');
     const context = { signal: signal ?? neverAborted, remote: { address: '127.0.0.2', port: 1 } };
-    const reply = await this.server.rpc.handler(method, request as never, context as never);
+    const reply = await this.server.rpc.handler(method, request, context);
     if (method === 'Health.ServiceNodes') this.work.instances += (reply as CallReply<typeof method>).Nodes.length;
     if (this.#latencyMs > 0) await sleep(this.clock, this.#latencyMs);
     return this.hasLeader ? reply : { ...(reply as object), KnownLeader: false };
@@ -209,7 +209,7 @@ export class ViewCluster {
 
 const neverAborted = new AbortController().signal;
 
-export interface TestToken {
+interface TestToken {
   readonly secret: string;
   readonly accessor: string;
   setRules(rules: string): Promise<unknown>;

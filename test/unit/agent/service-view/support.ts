@@ -40,7 +40,7 @@ export async function timed<T>({ clock }: ViewCluster, pending: Promise<T>): Pro
 }
 
 /** Responds to a UDP query as the listener does, from the response cache if possible. */
-export async function respond(responder: Responder, query: Buffer): Promise<Buffer> {
+async function respond(responder: Responder, query: Buffer): Promise<Buffer> {
   return responder.cached(query) ?? (await responder.respond(query, 'udp', '127.0.0.1:5353'))!;
 }
 

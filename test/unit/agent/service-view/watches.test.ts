@@ -164,7 +164,7 @@ describe('freshness', () => {
 
   test('unchanged instances keep their identity, even in reads with default consistency', async () => {
     const { caller } = client.router;
-    const { call } = caller;
+    const call = caller.call.bind(caller);
     // The copy stands for the decoding of a reply.
     Object.assign(caller, { call: async (...args: Parameters<typeof call>) => structuredClone(await call(...args)) });
     const first = await client.read('web', { AllowStale: false });
@@ -195,7 +195,7 @@ describe('own writes', () => {
     Object.assign(watchCaller, { call: () => new Promise(() => undefined) });
     await cluster.register('web', 2, { output: 'The watch now hangs.' });
     await cluster.clock.advance(0);
-    await client.view.call(method, request as never);
+    await client.view.call(method, request);
     expect(await nodesOf('web')).toEqual(expected);
     expect(cluster.requests!.at(-1)!.request.AllowStale).toBe(false);
   });
