@@ -579,6 +579,8 @@ Resources:
     Type: AWS::ECS::CapacityProvider
     Condition: IsClient
     Properties:
+      # A generated name would start with the stack's name, and ECS rejects the prefixes aws, ecs and fargate.
+      Name: { Fn::Sub: "portolan-${AWS::StackName}" }
       AutoScalingGroupProvider:
         AutoScalingGroupArn: { Ref: Instances }
         ManagedDraining: ENABLED

@@ -87,6 +87,11 @@ test('a rolling update keeps all servers in service and waits for the signal of 
   expect(Number(group?.Properties?.['MaxSize'])).toBeGreaterThan(5);
 });
 
+test('the capacity provider has a valid name even if the stack name starts with a prefix that ECS reserves', () => {
+  const { resources } = new Stack('ecs-main', { Image: 'portolan', Vpc: 'v', Subnets: 's', Cidr: '10.0.0.0/16' });
+  expect(resources['CapacityProvider']?.Properties?.['Name']).toBe('portolan-ecs-main');
+});
+
 test('extra security groups are attached in addition to the group of the stack', () => {
   expect(stack().launchTemplate.SecurityGroupIds).toEqual(['main-Members']);
   expect(stack({ ExtraSecurityGroups: 'a,b' }).launchTemplate.SecurityGroupIds).toEqual(['main-Members', 'a', 'b']);
