@@ -174,6 +174,8 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
 
   test('rows and the selection stay in place while containers start, stop and change their health', async () => {
     await runContainer('edge-old', { 'com.docker.compose.project': 'edge', 'com.docker.compose.service': 'old' });
+    // A new service is critical until its first check, and would then be the initial selection.
+    await expect.poll(() => passing('app'), slowly).toHaveLength(1);
     await open('');
     await row('edge-old').waitFor();
     const details = page.getByRole('complementary', { name: 'Details' });
@@ -234,16 +236,15 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     }
     await open('');
     await row('flaky').getByText('flapping').waitFor();
-    expect(await page.locator('.host').getByText('flapping').count()).toBe(1);
+    expect(await row('shop-api-1').getByText('flapping').count()).toBe(0);
 
     await link('Timeline').first().click();
     await page.locator('.lane').filter({ hasText: 'flaky' }).waitFor();
     const counts = (): Promise<[number, number]> =>
       page.evaluate(`[Number(/(\\d+) instances? (?:was|were) critical/.exec(document.querySelector('.say').textContent)?.[1] ?? 0),
         document.querySelectorAll('.lane:has(.track:not(.legend) > .seg.critical)').length]`);
-    const [summarized, drawn] = await counts();
-    expect(summarized).toBeGreaterThan(1);
-    expect(drawn).toBe(summarized);
+    await expect.poll(async () => (await counts())[0], slowly).toBeGreaterThan(1);
+    expect(new Set(await counts()).size).toBe(1);
 
     const span = (): number => {
       const { searchParams } = new URL(page.url());
