@@ -351,7 +351,8 @@ export class ServiceView implements NamedCaller {
     else entry.markOutdated();
     if (earnsCredit && !this.#lastKnown.isCorrecting) {
       const outcome = reply.Index === previous?.Index ? 'unchanged' : 'changed';
-      this.#watches.recordMiss(entry, sentMs - fetchedMs >= this.#refreshMs ? 'expired' : outcome);
+      const intervalMs = sentMs - fetchedMs;
+      this.#watches.recordMiss(entry, intervalMs >= this.#refreshMs ? 'expired' : outcome, intervalMs);
     }
     await this.#rights.check(entry.request.Token);
   }

@@ -17,6 +17,8 @@ const creditToWatch = 2;
 const creditMax = 8;
 /** For this long after a change, a watch needs twice the credit, so that a short burst of reads opens none (ms). */
 const recentChangeMs = 5000;
+/** A small service that has not changed between two reads this far apart earns twice the credit (ms). */
+const stableMs = 1000;
 /** The cost of a change for a name without instances. Consul wakes its watch whenever any service ends. */
 const missingServiceCost = 4;
 /** Each this many bytes in a reply add 1 to the cost of a change, and one second to the pause before the next query. */
@@ -84,8 +86,9 @@ export class Watches {
    * Records a read that went to a server, and starts a watch if the entry has earned one.
    * @param outcome `unchanged` if a watch would have made the request unnecessary, and `expired` if the previous read
    * was so long ago that the request was necessary anyway.
+   * @param intervalMs the time since the previous fetch.
    */
-  recordMiss(entry: ViewEntry, outcome: 'unchanged' | 'changed' | 'expired'): void {
+  recordMiss(entry: ViewEntry, outcome: 'unchanged' | 'changed' | 'expired', intervalMs: number): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (entry.watch !== undefined) entry.wasRead = true;
     else if (outcome === 'expired') entry.credit = 0;
@@ -94,6 +97,7 @@ export class Watches {
       entry.changedMs = nowMs;
     } else {
       earnCredit(entry);
+      if (intervalMs >= stableMs && costOf(entry) === 1) earnCredit(entry);
       const factor = nowMs - entry.changedMs < recentChangeMs ? 2 : 1;
       if (entry.credit >= factor * creditToWatch * costOf(entry)) this.start(entry);
     }

@@ -25,6 +25,17 @@ describe('admission', () => {
     expect(client.metrics['watches']).toBe(0);
   });
 
+  test.each([
+    [100, 0],
+    [1000, 1],
+    [60_000, 0],
+  ])('two reads of a small, unchanged service that are %i ms apart open %i watches', async (intervalMs, watches) => {
+    await client.read('web');
+    await cluster.clock.advance(intervalMs);
+    await client.read('web');
+    expect(client.metrics['watches']).toBe(watches);
+  });
+
   test('a watched service needs no request per read, in any letter case and with any tag', async () => {
     await watch(client, 'web');
     const requests = await countRequests(cluster, async () => {
