@@ -20,6 +20,6 @@ export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
 export { leftoverContainer, ownershipOf } from './reconcile/ownership.ts';
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
 export { createRegistrator } from './reconcile/reconciler.ts';
-export type { Registrator, RegistratorDeps, RegistratorStatus } from './registrator.ts';
+export type { Registrator, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';
 export { settingsOf, validateRegistratorOptions } from './settings.ts';

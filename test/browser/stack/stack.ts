@@ -9,6 +9,7 @@ import type { BrowserContext, Page } from 'playwright-core';
 import type { HealthCheck } from '../../../src/model/index.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
+import { MockEcsAgent } from '../../helpers/mock-ecs-agent.ts';
 import { MockEngine } from '../../helpers/mock-engine.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { sampleLogs, type StackContainer, stackContainers } from './containers.ts';
@@ -31,6 +32,8 @@ export class Stack {
   readonly #servers: Server[] = [];
   readonly #health = new Map<string, readonly [status: number, body: string]>();
   readonly #hasOwnNetwork: boolean;
+  /** Some containers have ECS labels, so their agent polls an ECS agent. */
+  #ecsAgent: MockEcsAgent | undefined;
 
   private constructor(hasOwnNetwork: boolean) {
     this.#hasOwnNetwork = hasOwnNetwork;
@@ -58,6 +61,7 @@ export class Stack {
       await agent.close();
       await engine.close();
     }
+    await this.#ecsAgent?.close();
     for (const server of this.#servers) server.close().closeAllConnections();
   }
 
@@ -97,6 +101,7 @@ export class Stack {
 
   async #startAgents(addresses: readonly string[]): Promise<void> {
     const [http, dns, server, lan] = this.#hasOwnNetwork ? [8500, 8600, 8300, 8301] : await freePorts(4);
+    this.#ecsAgent = await MockEcsAgent.start();
     for (const [index, address] of addresses.entries()) {
       const name = `host-${index + 1}`;
       const engine = await MockEngine.start();
@@ -125,7 +130,8 @@ export class Stack {
           tokens: { containers: stackToken },
         },
       };
-      const agent = await TestAgent.create({ config, env: { DOCKER_HOST: engine.host } });
+      const env = { DOCKER_HOST: engine.host, PORTOLAN_ECS_AGENT_URL: this.#ecsAgent.url };
+      const agent = await TestAgent.create({ config, env });
       this.nodes.push({ name, address, url: `http://${address}:${http}`, agent, engine });
       agent.launch();
     }
