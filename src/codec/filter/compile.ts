@@ -17,6 +17,8 @@ const filterStepsMax = 20_000_000;
  * Nested quantifiers would otherwise take exponential time.
  */
 const comparisonSteps = 10;
+/** The number of characters that a substring search inside `any` or `all` may scan for one instruction. */
+const charactersPerStep = 4;
 
 /** Returns whether a record matches. Absent fields count as Go's zero values, and absent structs never match. */
 export interface Filter {
@@ -32,7 +34,12 @@ export interface Filter {
  */
 export function compileFilter(expression: string, fields: FilterFields): Filter {
   const budget: GoRegexpBudget = { steps: filterStepsMax };
-  const predicate = compileTree(parseFilter(expression), { fields, budget, variables: new Map() });
+  const predicate = compileTree(parseFilter(expression), {
+    fields,
+    budget,
+    variables: new Map(),
+    charge: () => undefined,
+  });
   const filter = (record: object): boolean => {
     try {
       return predicate(record);
@@ -59,6 +66,12 @@ interface Scope {
   readonly fields: FilterFields;
   readonly budget: GoRegexpBudget;
   readonly variables: ReadonlyMap<string, Variable>;
+  /**
+   * Takes work that grows with the size of a value from the budget. It does nothing outside a quantifier, where each
+   * comparison runs only once per record.
+   * @throws FilterError if the budget is exceeded.
+   */
+  readonly charge: (steps: number) => void;
 }
 
 function compileTree(tree: FilterTree, scope: Scope): Predicate {
@@ -83,12 +96,12 @@ function compileTree(tree: FilterTree, scope: Scope): Predicate {
     : (record) => operands.some((operand) => operand(record));
 }
 
-type Match = FilterTree & { readonly op: 'match' } & { readonly budget: GoRegexpBudget };
+type Match = FilterTree & { readonly op: 'match' } & Pick<Scope, 'budget' | 'charge'>;
 
-function compileMatch(match: Omit<Match, 'budget'>, { fields, budget, variables }: Scope): Predicate {
+function compileMatch(match: Omit<Match, keyof Scope>, { fields, budget, variables, charge }: Scope): Predicate {
   const variable = variables.get(match.selector[0]!);
-  if (variable === undefined) return descend({ ...match, budget }, { struct: fields }, 0);
-  const predicate = descend({ ...match, budget }, variable.field, 1);
+  if (variable === undefined) return descend({ ...match, budget, charge }, { struct: fields }, 0);
+  const predicate = descend({ ...match, budget, charge }, variable.field, 1);
   return () => predicate(variable.value);
 }
 
@@ -106,16 +119,21 @@ function compileQuantifier(quantifier: Quantifier, scope: Scope): Predicate {
   // As in Go's filter library, a single name stands for the key of a map, but for the element of a list.
   if (names.length === 1) variables.set(names[0], overMap ? key : item);
   else variables.set(names[0], key).set(names[1], item);
-  const predicate = compileTree(body, { ...scope, variables });
+  const charge = (steps: number): void => {
+    scope.budget.steps -= steps;
+    if (scope.budget.steps < 0) {
+      throw new FilterError(`"${op}" is too expensive for this many records: simplify the expression`, 'field');
+    }
+  };
+  const predicate = compileTree(body, { ...scope, variables, charge });
   const steps = comparisonSteps * comparisonsIn(body);
   const decisiveResult = op === 'any';
   return (record) => {
     const collection = read(record);
-    for ([key.value, item.value] of overMap ? Object.entries(asMap(collection)) : asList(collection).entries()) {
-      scope.budget.steps -= steps;
-      if (scope.budget.steps < 0) {
-        throw new FilterError(`"${op}" is too expensive for this many records: simplify the expression`, 'field');
-      }
+    const mapEntries = overMap ? Object.entries(asMap(collection)) : undefined;
+    scope.charge(comparisonSteps * (mapEntries?.length ?? 0));
+    for ([key.value, item.value] of mapEntries ?? asList(collection).entries()) {
+      charge(steps);
       if (predicate(record) === decisiveResult) return decisiveResult;
     }
     return !decisiveResult;
@@ -173,7 +191,11 @@ function descend(match: Match, field: FilterField, depth: number): Predicate {
     if ('struct' in field && field.isZeroIfAbsent === true) return (value) => predicate(asMap(value)[part]);
     const ofStruct: Predicate = (value) =>
       typeof value === 'object' && value !== null && predicate((value as Record<string, unknown>)[part]);
-    return 'struct' in field ? ofStruct : (value) => asList(value).some(ofStruct);
+    if ('struct' in field) return ofStruct;
+    return (value) => {
+      match.charge(comparisonSteps * asList(value).length);
+      return asList(value).some(ofStruct);
+    };
   }
   const element = elementsOfMaps.get(field);
   if (element !== undefined) return mapEntryPredicate(part, descend(match, element, depth + 1), match.operator);
@@ -247,9 +269,19 @@ function equality(match: Match, field: FilterField): Predicate {
 }
 
 function containment(match: Match, field: FilterField): Predicate {
-  const { value } = match;
-  if (field === 'string') return (actual) => asText(actual).includes(value);
-  if (field === 'strings') return (actual) => asList(actual).includes(value);
+  const { value, charge } = match;
+  if (field === 'string') {
+    return (actual) => {
+      charge(Math.ceil(asText(actual).length / charactersPerStep));
+      return asText(actual).includes(value);
+    };
+  }
+  if (field === 'strings') {
+    return (actual) => {
+      charge(asList(actual).length);
+      return asList(actual).includes(value);
+    };
+  }
   if (isMap(field)) {
     return (actual) => Object.hasOwn(asMap(actual), value);
   }
@@ -259,7 +291,11 @@ function containment(match: Match, field: FilterField): Predicate {
 function sizeOf(match: Match, field: FilterField): (value: unknown) => number {
   if (field === 'strings' || (typeof field === 'object' && 'list' in field)) return (value) => asList(value).length;
   if (isMap(field)) {
-    return (value) => Object.keys(asMap(value)).length;
+    return (value) => {
+      const { length } = Object.keys(asMap(value));
+      match.charge(comparisonSteps * length);
+      return length;
+    };
   }
   throw invalidOperator(match);
 }

@@ -541,7 +541,10 @@ function run({ instructions, start }: Program, text: string, budget: GoRegexpBud
       if (seen[index] === step) continue;
       seen[index] = step;
       const instruction = instructions[index]!;
-      if (instruction.op === 'match') return true;
+      if (instruction.op === 'match') {
+        if (budget !== undefined) budget.steps -= executed;
+        return true;
+      }
       if (instruction.op === 'fork') pending.push(instruction.other, instruction.next);
       else if (instruction.op === 'char') waiting.push(index);
       else if (instruction.op === 'note') pending.push(instruction.next);

@@ -343,4 +343,23 @@ describe('syntax and selectors of newer Consul versions', () => {
     const expression = `${'any Service.Tags as t { '.repeat(100)}t == absent${' }'.repeat(100)}`;
     expect(() => selected(expression, checkServiceNodeFilterFields, instances)).toThrow('too expensive');
   });
+
+  // Each body runs 131,072 times, which exceeds the budget only if the size of its input counts.
+  test.each([
+    'Service.Address contains ab',
+    'Checks.Name == absent',
+    'absent in Checks.ServiceTags',
+    'Service.Meta is empty',
+    'not any Service.Meta as key { key == key0 }',
+    'not t matches "(?:x?){1000}"',
+  ])('the budget of a quantifier counts the work of its body: %s', (body) => {
+    const names = Array.from({ length: 1000 }, (_, at) => `key${at}`);
+    const record = {
+      Service: { Tags: ['a', 'b'], Address: 'a'.repeat(4096), Meta: Object.fromEntries(names.map((key) => [key, ''])) },
+      Checks: body.includes('Tags') ? [{ ServiceTags: names }] : names.map((Name) => ({ Name })),
+    };
+    const nested = (depth: number) => `${'any Service.Tags as t { '.repeat(depth)}${body}${' }'.repeat(depth)}`;
+    expect(selected(nested(2), checkServiceNodeFilterFields, { record })).toEqual([]);
+    expect(() => selected(nested(17), checkServiceNodeFilterFields, { record })).toThrow('too expensive');
+  });
 });
