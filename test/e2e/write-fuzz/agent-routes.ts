@@ -54,8 +54,9 @@ function proxy(c: Context): Record<string, unknown> {
 
 /** The fields that agent and catalog registrations share. The agent never connects to the address of a service. */
 export function serviceFields(c: Context): Record<string, unknown> {
+  const Ports = c.list(3, (at) => ({ Name: `port${at}`, Port: 8080 + at, Default: at === 0 }));
   return {
-    Port: 8080,
+    ...(c.chance(0.15) ? { Ports } : { Port: 8080 }),
     ...c.some(
       { Address: c.pick(['127.0.0.9', '::1', 'web.example.test']), Tags: ['a', 'b'], Meta: { key: 'value' } },
       0.6,
@@ -77,7 +78,10 @@ export function serviceReads(name: unknown): { http: { path: string }[]; dns: st
   const prefixes = ['health/service', 'health/connect', 'health/checks', 'catalog/service', 'catalog/gateway-services'];
   return {
     http: prefixes.map((prefix) => ({ path: `/v1/${prefix}/${encoded}` })),
-    dns: [`${String(name)}.service.consul`, `${String(name)}.connect.consul`, `a.${String(name)}.service.consul`],
+    dns: [
+      ...['service', 'connect', 'service.port1.port'].map((kind) => `${String(name)}.${kind}.consul`),
+      `a.${String(name)}.service.consul`,
+    ],
   };
 }
 

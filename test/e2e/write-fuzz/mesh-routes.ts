@@ -3,7 +3,20 @@ import { type Context, encodePart, type Input, route, type Route } from './input
 
 const meshGateway = () => ({ Mode: 'local' });
 const expose = () => ({ Checks: false, Paths: [{ Path: '/a', ListenerPort: 1, LocalPathPort: 2, Protocol: 'http' }] });
-const upstreamConfig = () => ({ Defaults: { Limits: { MaxConnections: 1 }, PassiveHealthCheck: { Interval: '1s' } } });
+const limits = () => ({ MaxConnections: 1, MaxPendingRequests: 0, MaxConcurrentRequests: 1 });
+const passiveCheck = () => ({ Interval: '1s', MaxFailures: 1, MaxEjectionPercent: 0, BaseEjectionTime: '1s' });
+const ingressLimits = () => ({ ...limits(), PassiveHealthCheck: passiveCheck() });
+const upstreamConfig = () => ({
+  Defaults: { Limits: limits(), PassiveHealthCheck: passiveCheck() },
+  Overrides: [{ Name: 'a', ConnectTimeoutMs: 1, MeshGateway: meshGateway() }],
+});
+const proxyMode = () => ({ Mode: 'direct', MutualTLSMode: 'strict', TransparentProxy: { OutboundListenerPort: 1 } });
+const headers = () => ({ RequestHeaders: { Add: { a: 'b' }, Remove: ['c'] }, ResponseHeaders: { Set: { a: 'b' } } });
+const loadBalancer = () => ({
+  RingHashConfig: { MinimumRingSize: 1 },
+  LeastRequestConfig: { ChoiceCount: 2 },
+  HashPolicies: [{ CookieConfig: { TTL: '1s' } }],
+});
 
 function routerRoute(c: Context): object {
   const http = {
@@ -12,6 +25,7 @@ function routerRoute(c: Context): object {
       Header: [{ Name: 'x', Exact: 'y', Invert: true }],
       QueryParam: [{ Name: 'x', Regex: 'y' }],
       Methods: ['GET'],
+      CaseInsensitive: true,
     }),
   };
   const retries = c.some({
@@ -20,7 +34,8 @@ function routerRoute(c: Context): object {
     RetryOnConnectFailure: true,
     RetryOnStatusCodes: [503],
     IdleTimeout: '1s',
-    RequestHeaders: { Add: { a: 'b' }, Remove: ['c'] },
+    RetryOn: ['reset'],
+    ...headers(),
   });
   return { Match: { HTTP: http }, Destination: { Service: c.name('service'), ...retries } };
 }
@@ -29,33 +44,58 @@ const configEntries: Readonly<Record<string, (c: Context) => object>> = {
   'service-defaults': (c) => ({
     Protocol: 'http',
     ...c.some({ MeshGateway: meshGateway(), Expose: expose() }),
-    ...c.some({ TransparentProxy: { OutboundListenerPort: 1 }, UpstreamConfig: upstreamConfig() }, 0.2),
+    ...c.some(
+      { ...proxyMode(), UpstreamConfig: upstreamConfig(), Destination: { Addresses: ['a.test'], Port: 1 } },
+      0.2,
+    ),
+    ...c.some({ MaxInboundConnections: 1, LocalConnectTimeoutMs: 1, LocalRequestTimeoutMs: 1 }, 0.2),
+    ...c.some({ BalanceInboundConnections: 'exact_balance' }, 0.2),
   }),
   'proxy-defaults': (c) => ({
     Name: 'global',
     Config: { protocol: 'http', value: c.freeValue() },
     ...c.some({ MeshGateway: meshGateway(), Expose: expose() }),
+    ...c.some({ ...proxyMode(), AccessLogs: { Enabled: true, Type: 'stdout', TextFormat: 'text' } }, 0.2),
   }),
   'service-router': (c) => ({ Routes: c.list(2, () => routerRoute(c)) }),
-  'service-splitter': (c) => ({ Splits: [{ Weight: 40 }, { Weight: 60, Service: c.name('service') }] }),
+  'service-splitter': (c) => ({
+    Splits: [
+      { Weight: 40, ...c.some(headers(), 0.2) },
+      { Weight: 60, Service: c.name('service') },
+    ],
+  }),
   'service-resolver': (c) =>
     c.chance(0.2)
       ? { Redirect: { Service: c.name('service'), ...c.some({ Datacenter: 'dc2', ServiceSubset: 'v1' }) } }
       : {
           Subsets: { v1: { Filter: 'Service.Meta.key == value', OnlyPassing: true } },
           ...c.some({ DefaultSubset: 'v1', ConnectTimeout: '1s', Failover: { '*': { Datacenters: ['dc2'] } } }),
-          ...c.some({ RequestTimeout: '1s', LoadBalancer: { HashPolicies: [{ CookieConfig: { TTL: '1s' } }] } }, 0.2),
+          ...c.some({ RequestTimeout: '1s', LoadBalancer: loadBalancer() }, 0.2),
         },
   'ingress-gateway': (c) => ({
     TLS: { Enabled: true },
+    ...c.some({ Defaults: ingressLimits() }, 0.2),
     Listeners: c.list(2, (at) => ({
       Port: 8000 + at,
       Protocol: 'http',
-      Services: [c.chance(0.1) ? { Name: '*' } : { Name: c.name('service'), Hosts: ['a.example.test'] }],
+      Services: [
+        c.chance(0.1)
+          ? { Name: '*' }
+          : {
+              Name: c.name('service'),
+              Hosts: ['a.example.test'],
+              ...c.some({ ...headers(), ...ingressLimits() }, 0.2),
+            },
+      ],
     })),
   }),
   'terminating-gateway': (c) => ({
-    Services: [{ Name: c.chance(0.1) ? '*' : c.name('service'), ...c.some({ CAFile: '/nonexistent', SNI: 'a.test' }) }],
+    Services: [
+      {
+        Name: c.chance(0.1) ? '*' : c.name('service'),
+        ...c.some({ CAFile: '/nonexistent', SNI: 'a.test', DisableAutoHostRewrite: true }),
+      },
+    ],
   }),
   'service-intentions': (c) => ({ Sources: [{ Name: c.name('service'), Action: 'allow', Description: 'text' }] }),
 };

@@ -14,6 +14,7 @@ function catalogCheck(c: Context, serviceId: string): Record<string, unknown> {
     Name: 'check',
     Status: c.pick(statuses),
     ...c.some({ ServiceID: serviceId, Notes: 'notes', Output: 'output' }),
+    ...c.some({ Type: 'http', Interval: '10s', Timeout: '1s' }, 0.2),
     ...c.some({
       Definition: { ...checkType(c), ...c.some({ OutputMaxSize: 100, DeregisterCriticalServiceAfter: '1h' }) },
     }),
@@ -104,7 +105,10 @@ function txnOperation(c: Context): object {
     kv,
     kv,
     () => ({ Node: { Verb, Node: node } }),
-    () => ({ Service: { Verb, Node, Service: { ID: c.name('id'), Service: c.name('service'), ...serviceFields(c) } } }),
+    () => {
+      const Service = { ID: c.name('id'), Service: c.name('service'), ...serviceFields(c), ...serviceKind(c) };
+      return { Service: { Verb, Node, Service } };
+    },
     () => ({ Check: { Verb, Check: { Node, ...catalogCheck(c, c.name('id')) } } }),
   ])();
 }
