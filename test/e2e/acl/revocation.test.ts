@@ -99,12 +99,18 @@ describe.each([
     });
 
     test('the token gets no cached response when its blocking query times out', async () => {
-      const token = await createToken(server, rules);
       const path = '/v1/health/service/db?cached';
-      const index = indexOf(await agent().get(path, token.secret));
-      const { result } = await blockOnAgent(agent(), `${path}&index=${index}&wait=1s`, token);
-      await revoke(token);
-      expect((await result).text).not.toContain('10.0.0.1');
+      // On a slow machine the query can time out before the revocation. The test then repeats with a longer wait time.
+      for (let waitMs = 1000; ; waitMs *= 2) {
+        const token = await createToken(server, rules);
+        const index = indexOf(await agent().get(path, token.secret));
+        const startedMs = performance.now();
+        const { result } = await blockOnAgent(agent(), `${path}&index=${index}&wait=${waitMs}ms`, token);
+        await revoke(token);
+        const isRevokedInTime = performance.now() - startedMs < waitMs * 0.9;
+        const { text } = await result;
+        if (isRevokedInTime) return expect(text).not.toContain('10.0.0.1');
+      }
     });
 
     test('the token gets no cached DNS records', async () => {
