@@ -39,6 +39,8 @@ const sharedFetchMs = 50;
 const keyLengthMax = 1024;
 /** The maximum jitter of a blocking read as a fraction of its wait time. It is the same as on the servers. */
 const waitJitterFraction = 1 / 16;
+/** The RPCs that resolve only the request's token. For others, `ACL not found` can refer to a different token. */
+const singleTokenMethods = /^(?:Catalog|Health|KVS|Session|Txn)\./;
 
 const hitCounter: readonly string[] = ['service_view', 'hit'];
 const missCounter: readonly string[] = ['service_view', 'miss'];
@@ -93,7 +95,11 @@ export class ServiceView implements NamedCaller {
       ping: options.pingWatchedServers,
       clock,
       random,
-      onReply: (entry, reply) => this.#store(entry, reply, clock.monotonicMs()),
+      onReply: (entry, reply) => {
+        this.#store(entry, reply, clock.monotonicMs());
+        // A service that keeps changing is never fetched again, so its watch must refresh the token's permissions.
+        void this.#rights.check(entry.request.Token);
+      },
       onError: (entry, error) => this.#dropIfRefused(entry.request.Token, error),
       onCountChange: () => this.#reportSize(),
     });
@@ -125,7 +131,12 @@ export class ServiceView implements NamedCaller {
       return this.#read(request as ServiceRequest, signal);
     }
     const changes = changesOf(method, request);
-    return changes === undefined ? caller.call(method, request, signal) : this.#write(method, request, changes, signal);
+    const sent =
+      changes === undefined ? caller.call(method, request, signal) : this.#write(method, request, changes, signal);
+    return sent.catch((error: unknown) => {
+      this.#dropIfTokenUnknown(method, request as DCRequest, error);
+      throw error;
+    });
   }
 
   /**
@@ -376,6 +387,13 @@ export class ServiceView implements NamedCaller {
       this.#dropIfRefused(request.Token ?? '', error);
       throw error;
     }
+  }
+
+  /** Discards a token's results if any request shows that this datacenter does not know the token. */
+  #dropIfTokenUnknown(method: CallName, request: DCRequest, error: unknown): void {
+    if (!(error instanceof Error) || !error.message.includes('ACL not found') || !singleTokenMethods.test(method))
+      return;
+    if (request.Datacenter === this.#options.datacenter) this.#dropIfRefused(request.Token ?? '', error);
   }
 
   #dropIfRefused(token: string, error: unknown): void {

@@ -3,7 +3,7 @@ import type { RecordType } from 'dns-packet';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Origin } from '../../../../src/agent/local/local-state.ts';
 import { emptyService, type HealthCheck } from '../../../../src/model/index.ts';
-import { masterToken, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
+import { masterToken, registration, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { healthyNodes, readAll, resolve, timed, watch } from './support.ts';
 
 let cluster: ViewCluster;
@@ -197,6 +197,34 @@ describe('permissions', () => {
     await cluster.clock.advance(0);
     cluster.kill();
     expect(await lookUp('db.service.consul')).toBe('NXDOMAIN');
+  });
+
+  test('a narrowed policy applies to last known results even if only a watch has received replies', async () => {
+    await (await clientWith(readAll)).setRules('node_prefix "" { policy = "read" } service "web" { policy = "read" }');
+    for (let round = 0; round < 4; round++) {
+      await keepReading(tokenTtlMs / 3);
+      await cluster.register('web', 1, { output: `round ${round}` });
+      await cluster.clock.advance(0);
+    }
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toBe('NXDOMAIN');
+  });
+
+  test('a deleted token gets no last known result after a server has rejected it in another request', async () => {
+    const token = await clientWith(readAll);
+    await token.delete();
+    const request = { Datacenter: 'dc1', Token: token.secret };
+    await expect(client.view.call('Catalog.ListServices', request)).rejects.toThrow('ACL not found');
+    cluster.kill();
+    expect([await lookUp('web.service.consul'), await lookUp('db.service.consul')]).toEqual(['SERVFAIL', 'SERVFAIL']);
+  });
+
+  test('a token keeps its last known results after a server has denied it a write', async () => {
+    const { secret } = await clientWith(readAll);
+    const request = { ...registration('other', 4), Token: secret };
+    await expect(client.view.call('Catalog.Register', request)).rejects.toThrow('Permission denied');
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3']);
   });
 
   test('a token that is deleted through this agent loses access at once', async () => {
