@@ -1,8 +1,9 @@
 // Builds the web UI into dist/ui. Asset names contain a content hash, so browsers can cache them indefinitely.
-import { copyFile, cp, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { copyManual } from './copy-manual.mjs';
 
 /** Builds the web UI and returns the esbuild metafile, which lists the bundled source files. */
 export async function buildUi(root) {
@@ -28,10 +29,6 @@ export async function buildUi(root) {
     html.replace('{{script}}', asset('.js')).replace('{{style}}', asset('.css')),
   );
   await copyFile(new URL('src/ui/icon.svg', root), new URL('assets/icon.svg', output));
-  // The UI shows the manual, so that users of the image and of hosts without internet access can read it.
-  await cp(new URL('docs/', root), new URL('manual/', output), {
-    recursive: true,
-    filter: (path) => basename(path) !== 'images',
-  });
+  copyManual(fileURLToPath(root));
   return metafile;
 }

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { copyManual } from './copy-manual.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const stamp = join(root, 'node_modules', '.portolan-lock');
@@ -41,6 +42,12 @@ function bundleIsFresh() {
   return statSync(bundle).mtimeMs >= Math.max(statSync(join(root, 'package.json')).mtimeMs, ...folders);
 }
 
+/** Copies a changed manual into an existing build. This needs neither the packages nor a new bundle. */
+function updateManual() {
+  const copy = statSync(join(root, 'dist', 'ui', 'manual', 'README.md'), { throwIfNoEntry: false });
+  if (copy === undefined || copy.mtimeMs < newestMtimeMs(join(root, 'docs'))) copyManual(root);
+}
+
 function installPackages() {
   // A package created by `npm pack` has no lock file, so package.json is used instead.
   const lockFile = ['package-lock.json', 'package.json'].map((file) => join(root, file)).find(existsSync);
@@ -68,8 +75,8 @@ function installPackages() {
 
 // With --bundle (used for the image), only the bundle must be up to date. With --build, the packages and the bundle
 // must be. Without a flag, the script only installs the packages.
-if (process.argv.includes('--bundle') && bundleIsFresh()) process.exit(0);
-installPackages();
+if (!process.argv.includes('--bundle') || !bundleIsFresh()) installPackages();
 if (process.argv.includes('--build') || process.argv.includes('--bundle')) {
-  if (!bundleIsFresh()) run('Building dist/portolan.js', process.execPath, ['deploy/build/build.mjs']);
+  if (bundleIsFresh()) updateManual();
+  else run('Building dist/portolan.js', process.execPath, ['deploy/build/build.mjs']);
 }
