@@ -20,6 +20,12 @@ const defaultPaths = [
   'dc1/kv',
   'dc1/operate',
   'dc1/acls/tokens',
+  'dc1/acls/tokens/create',
+  'dc1/acls/policies',
+  'dc1/acls/roles',
+  'dc1/intentions',
+  'dc1/manual/guides/web-ui',
+  'setting',
 ];
 const desktop = { width: 1440, height: 900 };
 const variants: Readonly<Record<string, BrowserContextOptions>> = {

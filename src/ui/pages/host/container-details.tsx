@@ -155,7 +155,11 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
       <summary>
         <span class="k">{what.replace(/^check .*/, 'check')}</span>
         {what === 'tags' && value !== '' ? (
-          <span class="v one-per-line">{tagsOf(line).join('\n')}</span>
+          <span class="v one-per-line">
+            {tagsOf(line).map((tag, index) => (
+              <span key={index}>{tag}</span>
+            ))}
+          </span>
         ) : (
           <span class="v">{value || 'none'}</span>
         )}
