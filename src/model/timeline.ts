@@ -9,7 +9,10 @@ type TimelineKind =
   | 'moved'
   | 'gone'
   /** A check changed its status. */
-  | 'turned';
+  | 'turned'
+  /** A service or the node entered or left maintenance mode. A drain is a maintenance mode. */
+  | 'maintenance-started'
+  | 'maintenance-ended';
 
 export interface TimelineEvent {
   /** Increases with every event, and resets when the agent restarts. */
@@ -19,14 +22,15 @@ export interface TimelineEvent {
   readonly kind: TimelineKind;
   /** The container's name, or "" if the service was not registered from a container. */
   readonly container: string;
-  /** Name and ID of the service; "" for events of a container and for checks of the node. */
+  /** Name and ID of the service; "" for events of a container or of the node. */
   readonly service: string;
   readonly serviceId: string;
   /** Set for container events. */
   readonly image?: string;
   readonly exitCode?: number;
-  /** Set for check events: the check's name, its old and new status, and its output. */
+  /** Set for check and maintenance events: the check's name. */
   readonly check?: string;
+  /** Set for check events: the old and new status, and the output. */
   readonly from?: string;
   readonly to?: string;
   readonly output?: string;

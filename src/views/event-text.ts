@@ -23,6 +23,10 @@ export function describeEvent(event: TimelineEvent): string {
       return 'was deregistered';
     case 'turned':
       return `changed from ${event.from} to ${event.to}`;
+    case 'maintenance-started':
+      return event.service === '' ? 'was enabled' : 'entered maintenance mode';
+    case 'maintenance-ended':
+      return event.service === '' ? 'was disabled' : 'left maintenance mode';
   }
 }
 

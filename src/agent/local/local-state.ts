@@ -53,7 +53,8 @@ export interface Removal {
 /** A change to the local state, as reported to the timeline. */
 export type LocalStateEvent =
   | { readonly kind: 'registered' | 'moved' | 'gone'; readonly service: NodeService }
-  | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck };
+  | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck }
+  | { readonly kind: 'maintenance-started' | 'maintenance-ended'; readonly check: HealthCheck };
 
 /**
  * @param serviceId the changed service or the service of the changed check, or "" for a node check.
@@ -220,6 +221,7 @@ export class LocalState {
     this.#checksOfService.set(check.ServiceID, ids.add(check.CheckID));
     this.removedChecks.delete(check.CheckID);
     this.dirtyChecks.add(check.CheckID);
+    if (!previous && check.Type === 'maintenance') this.#onEvent({ kind: 'maintenance-started', check });
     this.#changed(true, check.ServiceID);
   }
 
@@ -230,6 +232,7 @@ export class LocalState {
     this.#checksOfService.get(entry.check.ServiceID)?.delete(id);
     this.#deleteCheck(id);
     this.removedChecks.set(id, { token: entry.token, origin: entry.origin, isRejected: false });
+    if (entry.check.Type === 'maintenance') this.#onEvent({ kind: 'maintenance-ended', check: entry.check });
     this.#changed(true, entry.check.ServiceID);
     return true;
   }

@@ -1,7 +1,7 @@
 /**
- * Records recent events on this host: container starts and exits, service registrations, changes and removals, and
- * check status changes with the output before and after. It helps to find out what changed before an incident, so it
- * holds only the last few hours of a busy host and is not persisted.
+ * Records recent events on this host: container starts and exits, service registrations, changes and removals,
+ * maintenance mode, and check status changes with the output before and after. It helps to find out what changed before
+ * an incident, so it holds only the last few hours of a busy host and is not persisted.
  */
 import type { Clock, EngineEvent } from '../../interfaces/index.ts';
 import { ChangeIndex } from '../../lib/index.ts';
@@ -76,7 +76,7 @@ export class Timeline {
   }
 
   recordLocalEvent(event: LocalStateEvent, serviceOf: (id: string) => NodeService | undefined): void {
-    if (event.kind !== 'turned') {
+    if ('service' in event) {
       const { service } = event;
       this.#add({
         kind: event.kind,
@@ -86,14 +86,22 @@ export class Timeline {
       });
       return;
     }
-    const { check, before } = event;
+    const { kind, check } = event;
     const service = serviceOf(check.ServiceID);
-    this.#add({
-      kind: 'turned',
+    const subject = {
+      kind,
       container: service === undefined ? '' : this.#containerOf(service),
       service: check.ServiceName,
       serviceId: check.ServiceID,
       check: check.Name,
+    };
+    if (event.kind !== 'turned') {
+      this.#add(subject);
+      return;
+    }
+    const { before } = event;
+    this.#add({
+      ...subject,
       from: before.Status,
       to: check.Status,
       output: check.Output.slice(0, outputMax),

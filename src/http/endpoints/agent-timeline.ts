@@ -23,7 +23,7 @@ export function agentTimelineEndpoints(api: EndpointContext): readonly Endpoint[
 
 function mayRead(authorizer: Authorizer, event: TimelineEvent, nodeName: string): boolean {
   if (event.service !== '') return authorizer.may('service:read', event.service);
-  return event.kind !== 'turned' || authorizer.may('node:read', nodeName);
+  return event.check === undefined || authorizer.may('node:read', nodeName);
 }
 
 async function readTimeline(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {

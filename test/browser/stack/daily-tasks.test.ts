@@ -111,6 +111,10 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await input.activate(button('End drain'));
     await inMain('included in DNS responses').waitFor();
     await expect.poll(() => passing('web'), slowly).toContain(id);
+
+    await open('dc1/nodes/host-2/timeline', 1);
+    await row('shop-web-3').getByText('left maintenance mode').first().waitFor();
+    await page.locator('.lane').filter({ hasText: 'shop-web-3' }).locator('.seg.stopping').first().waitFor();
   });
 
   test('the commands for an instance on another node work on that node', async () => {
@@ -251,6 +255,9 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
       return Number(searchParams.get('to')) - Number(searchParams.get('from'));
     };
     await keyboard.activate(link('Last hour'));
+    await page.waitForURL(/range=hour/);
+    // The URL keeps the range. The reload also resets the focus, so that Tab does not pass every event first.
+    await page.reload();
     await inMain('(1 h)').waitFor();
     await keyboard.activate(button('Zoom in'));
     await inMain('(30 min)').waitFor();
@@ -285,8 +292,9 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await stack.nodes[2]!.agent.stop();
     // Autopilot removes the server from the catalog, and the list keeps it.
     await row('host-3').getByText('Stopped, or removed after a failure').waitFor({ timeout: detectionMs });
-    await inMain('host-3 is down.').waitFor();
-    await link('down 1').click();
+    await inMain('host-3 is no longer in the cluster.').waitFor();
+    await link('down 0').waitFor();
+    await link('left 1').click();
     await row('host-2').waitFor({ state: 'detached' });
     await row('host-3').waitFor();
   });
@@ -300,8 +308,8 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
       .getByText(/can reach 1 of the \d voters.* needs 2\. Unavailable: .*host-2/)
       .waitFor({ timeout: detectionMs });
     await input.activate(page.getByRole('navigation').getByRole('link', { name: 'Nodes' }));
-    await inMain('host-2 and host-3 are down.').waitFor({ timeout: detectionMs });
-    await inMain('1 of 3 servers up').waitFor();
+    await inMain('host-2 is down.').waitFor({ timeout: detectionMs });
+    await inMain('1 of 2 servers up').waitFor();
     await page.locator('main').getByText('No leader', { exact: true }).waitFor();
     await page.locator('[data-state=stale]').waitFor();
   });

@@ -11,8 +11,10 @@ export interface NodeRow {
   readonly role: 'leader' | 'server' | 'client' | 'external' | '';
   /** `Portolan`, `Consul 1.8.7`, or "". */
   readonly product: string;
-  /** Whether the agent has failed, or is a server that is no longer in the cluster. */
+  /** Whether the agent is a member of the cluster and does not respond. */
   readonly isDown: boolean;
+  /** Whether the agent has left on purpose or was removed after a failure. Gossip does not distinguish the two. */
+  readonly hasLeft: boolean;
   readonly isInCatalog: boolean;
   readonly status: DisplayedHealth;
   readonly serviceHealth: DisplayedHealth;
@@ -22,6 +24,9 @@ export interface NodeRow {
 /** The values of `memberStatus`. The UI imports only types from the model. */
 const left: MemberStatus = 3;
 const failed: MemberStatus = 4;
+
+const leftStatus: DisplayedHealth = { state: 'stopping', label: 'left', line: 'Stopped, or removed after a failure' };
+const downStatus: DisplayedHealth = { state: 'critical', label: 'down', line: 'The agent does not respond' };
 
 export const isServer = ({ role }: NodeRow): boolean => role === 'leader' || role === 'server';
 const isServerMember = ({ Tags }: Member): boolean => Tags['role'] === 'consul';
@@ -43,7 +48,8 @@ export function nodeRows(input: {
   const rowOf = (name: string, address: string, node: NodeSummary | undefined): NodeRow => {
     const member = memberByName.get(name);
     const nodeChecks = failing.ofNodes.get(name) ?? [];
-    const isDown = isNodeDown(nodeChecks) || member?.Status === failed || member?.Status === left;
+    const hasLeft = member?.Status === left;
+    const isDown = !hasLeft && (isNodeDown(nodeChecks) || member?.Status === failed);
     const role = members === undefined ? roleInCatalog(node, leader) : roleOf(member, leader);
     // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
     const [version, revision] = member?.Tags['build']?.split(':') ?? [];
@@ -53,9 +59,10 @@ export function nodeRows(input: {
       role,
       product: version === undefined ? '' : revision === 'portolan' ? 'Portolan' : `Consul ${version}`,
       isDown,
+      hasLeft,
       isInCatalog: node !== undefined,
-      status: isDown ? downStatus(member) : liveStatus(nodeChecks, role),
-      serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown),
+      status: hasLeft ? leftStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
+      serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft),
       serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
     };
   };
@@ -84,12 +91,6 @@ function roleOf(member: Member | undefined, leader: string): NodeRow['role'] {
 function roleInCatalog(node: NodeSummary | undefined, leader: string): NodeRow['role'] {
   if (node?.Address === hostOf(leader)) return 'leader';
   return node?.Services.includes('consul') === true ? 'server' : '';
-}
-
-function downStatus(member: Member | undefined): DisplayedHealth {
-  // Gossip reports a server that autopilot has removed in the same way as one that has left on purpose.
-  if (member?.Status === left) return { state: 'critical', label: 'left', line: 'Stopped, or removed after a failure' };
-  return { state: 'critical', label: 'down', line: 'The agent does not respond' };
 }
 
 /** @param checks The failing node-level checks. */

@@ -33,6 +33,7 @@ const hasFailingCheck = ({ isDown, status, serviceHealth }: NodeRow): boolean =>
 
 const states: StateFilters<NodeRow> = {
   down: ({ isDown }) => isDown,
+  left: ({ hasLeft }) => hasLeft,
   'failing checks': hasFailingCheck,
   servers: isServer,
 };
@@ -98,7 +99,8 @@ function Summary({
   readonly hasNoLeader: boolean;
 }): JSX.Element {
   const down = rows.filter(({ isDown }) => isDown).map(({ name }) => name);
-  const servers = rows.filter(isServer);
+  const left = rows.filter(({ hasLeft }) => hasLeft).map(({ name }) => name);
+  const servers = rows.filter((row) => isServer(row) && !row.hasLeft);
   const serversUp = servers.filter(({ isDown }) => !isDown).length;
   const leader = rows.find(({ role }) => role === 'leader');
   const agents = rows.filter(({ role }) => role !== 'external').length;
@@ -110,9 +112,14 @@ function Summary({
             {formatList(down)} {down.length === 1 ? 'is' : 'are'} down.{' '}
           </b>
         )}
+        {left.length > 0 && (
+          <b>
+            {formatList(left)} {left.length === 1 ? 'is' : 'are'} no longer in the cluster.{' '}
+          </b>
+        )}
         <Clauses
           clauses={[
-            { number: agents - down.length, one: 'node is up', many: 'nodes are up' },
+            { number: agents - down.length - left.length, one: 'node is up', many: 'nodes are up' },
             { number: rows.length - agents, one: 'node is external', many: 'nodes are external' },
             {
               number: rows.filter(hasFailingCheck).length,

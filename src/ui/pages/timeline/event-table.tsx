@@ -12,6 +12,7 @@ import { WideRow } from '../catalog/table-rows.tsx';
 
 /** The maximum number of events listed. The agent stores more. */
 const shownMax = 300;
+const stoppingKinds: ReadonlySet<TimelineEvent['kind']> = new Set(['stopping', 'ended', 'gone', 'maintenance-started']);
 
 export function EventTable(props: { readonly node: string; readonly events: readonly TimelineEvent[] }): JSX.Element {
   const { node, events } = props;
@@ -45,11 +46,7 @@ export function EventTable(props: { readonly node: string; readonly events: read
 
 function EventRow({ event, node }: { readonly event: TimelineEvent; readonly node: string }): JSX.Element {
   const state: State =
-    event.kind === 'turned'
-      ? stateOf(event.to ?? '')
-      : event.kind === 'ended' || event.kind === 'stopping' || event.kind === 'gone'
-        ? 'stopping'
-        : 'passing';
+    event.kind === 'turned' ? stateOf(event.to ?? '') : stoppingKinds.has(event.kind) ? 'stopping' : 'passing';
   return (
     <Row
       cells={[

@@ -10,6 +10,13 @@ import { ticksOf, type TimeRange } from './time-range.ts';
 const lanesMax = 40;
 /** The shortest drag that zooms, as a share of the axis. A shorter one is probably a click. */
 const dragShareMin = 0.01;
+const legend = {
+  passing: 'passing',
+  warning: 'warning',
+  critical: 'critical',
+  stopping: 'maintenance',
+  unchecked: 'no result',
+};
 
 export function LaneChart(props: {
   readonly lanes: readonly Lane[];
@@ -62,7 +69,7 @@ export function LaneChart(props: {
         <div ref={axis} class="track axis">
           {times.map((time) => (
             <span key={time} class="tick" style={{ left: percent(time - range.from) }}>
-              <span>{tickLabel(time, hasSeconds)}</span>
+              <span class={labelClass((time - range.from) / span)}>{tickLabel(time, hasSeconds)}</span>
             </span>
           ))}
           {selection}
@@ -87,17 +94,21 @@ export function LaneChart(props: {
           {lanes.length > lanesMax && `and ${count(lanes.length - lanesMax, 'more instance')}`}
         </div>
         <div class="track legend">
-          {Object.entries({ passing: 'passing', warning: 'warning', critical: 'critical', unchecked: 'no result' }).map(
-            ([state, text]) => (
-              <span key={state}>
-                <span class={`seg ${state}`} /> {text}
-              </span>
-            ),
-          )}
+          {Object.entries(legend).map(([state, text]) => (
+            <span key={state}>
+              <span class={`seg ${state}`} /> {text}
+            </span>
+          ))}
         </div>
       </div>
     </div>
   );
+}
+
+/** Hides a label that the end of the axis would cut off. `share` is the position of its tick, from 0 to 1. */
+function labelClass(share: number): string {
+  if (share > 0.9) return 'clipped';
+  return share > 0.75 ? 'clipped-on-phone' : '';
 }
 
 function tickLabel(time: number, hasSeconds: boolean): string {

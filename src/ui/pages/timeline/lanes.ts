@@ -1,12 +1,12 @@
 /** Reconstructs the health of each of a host's service instances over time, from the events and the current checks. */
 import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
-import { bySeverity, checksByService, type State, stateOf, worstOf } from '../../../views/index.ts';
+import { bySeverity, checksByService, isHealthy, type State, stateOf, worstOf } from '../../../views/index.ts';
 import { hasNoResult } from '../catalog/instance-health.ts';
 import { maintenanceOf } from '../catalog/maintenance.ts';
 import type { TimeRange } from './time-range.ts';
 
 interface Segment extends TimeRange {
-  /** `unchecked` means that no check result is known for this time. */
+  /** `unchecked` means that no check result is known for this time, and `stopping` means maintenance mode. */
   readonly state: State;
 }
 
@@ -31,11 +31,13 @@ export function lanesOf(events: readonly TimelineEvent[], checks: readonly Healt
     all.at(-1)!.push(event);
   }
   const checksOf = checksByService(checks.filter((check) => maintenanceOf(check) === undefined));
+  const nodeMaintenance = maintenancePeriods(events.filter(({ serviceId }) => serviceId === ''));
   return [...registrations].map(([id, all]) => {
     const { service, container } = all.at(-1)!.at(-1)!;
-    const segments = all.flatMap((own) =>
-      segmentsOf(own, own.at(-1)!.kind === 'gone' ? [] : checksOf(id), events[0]!.at),
-    );
+    const segments = all.flatMap((own) => {
+      const health = segmentsOf(own, own.at(-1)!.kind === 'gone' ? [] : checksOf(id), events[0]!.at);
+      return [...nodeMaintenance, ...maintenancePeriods(own)].reduce(withMaintenance, health);
+    });
     return { id, service, instance: container || id, segments };
   });
 }
@@ -45,7 +47,11 @@ export function lanesOf(events: readonly TimelineEvent[], checks: readonly Healt
  * @param checks The current checks of the registration, if it still exists.
  * @param oldestMs The time of the oldest stored event. A registration without its first event is older than that.
  */
-function segmentsOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[], oldestMs: number): Segment[] {
+function segmentsOf(
+  events: readonly TimelineEvent[],
+  checks: readonly HealthCheck[],
+  oldestMs: number,
+): readonly Segment[] {
   // A check without an event has always had its current status. Any other started with the `from` of its first event.
   const states = new Map(checks.map(({ Name, Status, Output }) => [Name, initialState(Status, Output)]));
   for (const { kind, check = '', from = '', previousOutput = '' } of [...events].reverse()) {
@@ -65,6 +71,32 @@ function segmentsOf(events: readonly TimelineEvent[], checks: readonly HealthChe
   }
   endSegment(Number.MAX_SAFE_INTEGER);
   return segments;
+}
+
+/** @param events The events of one registration, or of the node. */
+function maintenancePeriods(events: readonly TimelineEvent[]): readonly TimeRange[] {
+  const periods: TimeRange[] = [];
+  for (const { kind, at } of events) {
+    if (kind === 'maintenance-started') periods.push({ from: at, to: Number.MAX_SAFE_INTEGER });
+    // The start is missing if it is older than the stored events.
+    if (kind === 'maintenance-ended') periods.push({ from: periods.pop()?.from ?? 0, to: at });
+  }
+  return periods;
+}
+
+/** Marks the period as maintenance mode, except where a check was failing. */
+function withMaintenance(segments: readonly Segment[], period: TimeRange): readonly Segment[] {
+  return segments.flatMap((segment) => {
+    const from = Math.max(segment.from, period.from);
+    const to = Math.min(segment.to, period.to);
+    if (from >= to || !isHealthy(segment.state)) return [segment];
+    const parts: Segment[] = [
+      { ...segment, to: from },
+      { state: 'stopping', from, to },
+      { ...segment, from: to },
+    ];
+    return parts.filter((part) => part.from < part.to);
+  });
 }
 
 /** The time before a check's first result is not shown as a failure. */

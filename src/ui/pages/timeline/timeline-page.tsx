@@ -101,6 +101,11 @@ function Timeline(props: {
             clauses={[
               { number: critical, one: 'instance was critical', many: 'instances were critical', tone: 'crit' },
               { number: warning, one: 'instance had a warning', many: 'instances had warnings', tone: 'warn' },
+              {
+                number: lanesThatWere('stopping'),
+                one: 'instance was in maintenance',
+                many: 'instances were in maintenance',
+              },
               { number: eventsOf('started').length, one: 'container started', many: 'containers started' },
               { number: eventsOf('ended').length, one: 'container exited', many: 'containers exited' },
               { number: registered, one: 'service was registered', many: 'services were registered' },

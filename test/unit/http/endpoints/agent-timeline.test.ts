@@ -52,3 +52,15 @@ test('the endpoint requires agent:read', async () => {
   const { get } = await start({}, {}, { timeline: api, acl });
   expect((await get('/v1/agent/timeline')).status).toBe(403);
 });
+
+test.each([true, false])('the maintenance mode of the node is listed only with node:read (%s)', async (mayReadNode) => {
+  const events = [{ at: 5, kind: 'maintenance-started', service: '', check: 'Node Maintenance Mode' }];
+  const may = (permission: string): boolean => mayReadNode || permission !== 'node:read';
+  const acl = {
+    enabled: true,
+    defaultToken: () => '',
+    resolve: async () => ({ may, maySingle: may }),
+  } as unknown as AgentAcl;
+  const { get } = await start({}, {}, { timeline: { ...timeline().api, read: () => events as never }, acl });
+  expect(JSON.parse((await get('/v1/agent/timeline')).body)).toEqual({ events: mayReadNode ? events : [] });
+});

@@ -43,6 +43,22 @@ test('the time before the first result and a current maintenance mode are not dr
   expect(statesOf(events, checks)).toEqual(['1 unchecked', '2 passing']);
 });
 
+test('a lane shows the maintenance mode of its service and of the node, unless a check is failing', () => {
+  const ofNode = { container: '', service: '', serviceId: '' };
+  const events = [
+    event(1, 'registered'),
+    event(2, 'maintenance-started'),
+    turned(3, 'a', 'passing', 'critical'),
+    turned(4, 'a', 'critical', 'passing'),
+    event(5, 'maintenance-ended'),
+    event(6, 'maintenance-started', ofNode),
+  ];
+  expect(statesOf(events, [check('a', 'passing')]).join(', ')).toBe(
+    '1 passing, 2 stopping, 3 critical, 4 stopping, 5 passing, 6 stopping',
+  );
+  expect(statesOf(events.slice(3, 5), [check('a', 'passing')])).toEqual(['4 critical', '4 stopping', '5 passing']);
+});
+
 test('current checks apply only to the current registration of a service', () => {
   const events = [event(1, 'registered'), event(2, 'gone'), event(5, 'registered')];
   expect(statesOf(events, [check('a', 'critical')])).toEqual(['1 unchecked', '5 critical']);
