@@ -83,7 +83,7 @@ describeWith('a cluster from "portolan cluster init"', required, ({ consul }) =>
   }
   const shell = (host: Host, script: string): Promise<string> => run(host, 'sh', '-c', script);
 
-  async function http(host: Host, method: string, path: string, token = '', body: unknown = undefined) {
+  async function http(host: Host, method: string, path: string, token = '', body?: unknown) {
     const data = body === undefined ? [] : ['--data-binary', JSON.stringify(body)];
     const options = ['-s', '--noproxy', '*', '-X', method, '-H', `X-Consul-Token: ${token}`, '-w', '\n%{http_code}'];
     const output = await run(host, 'curl', ...options, ...data, `127.0.0.1:8500/v1/${path}`).catch(() => '\n0');

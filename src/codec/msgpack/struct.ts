@@ -158,7 +158,7 @@ interface Field {
   readonly place: number;
   /** The encoded field name. */
   readonly key: Uint8Array;
-  /** Returns whether a value is left out of the encoding. It is undefined for a field that is always written. */
+  /** Returns whether a value is omitted from the encoding. It is undefined for a field that is always written. */
   readonly isOmitted: ((value: unknown) => boolean) | undefined;
 }
 

@@ -18,14 +18,14 @@ interface CommonFields {
   readonly join: readonly string[];
 }
 
-export interface HostSecret extends CommonFields {
+interface HostSecret extends CommonFields {
   readonly kind: 'host';
   readonly token: TokenIds;
   /** The only node name that the token can register, or "" if it can register any. */
   readonly nodeName: string;
 }
 
-export interface ServerSecret extends CommonFields {
+interface ServerSecret extends CommonFields {
   readonly kind: 'server';
   readonly tokens: InitialTokens;
   /** The servers' certificate as PEM. */

@@ -49,7 +49,7 @@ export function DividerIcon({ state }: { readonly state: State }): JSX.Element {
 }
 
 /** The name of a state. Problems are highlighted. */
-export function StatusText({ state }: { readonly state: State }): JSX.Element {
+function StatusText({ state }: { readonly state: State }): JSX.Element {
   return isHealthy(state) ? <>{stateName(state)}</> : <b class={stateClasses[state]}>{stateName(state)}</b>;
 }
 

@@ -57,7 +57,7 @@ const samples: Readonly<Record<string, readonly unknown[]>> = {
   freeforms: [[{ zz: 'zz' }]],
 };
 
-/** Two alternative sets of sibling settings that a key may need to be valid. */
+/** Two alternative sets of sibling settings that a key may need to be valid. `[]` marks a list of blocks. */
 const contexts: readonly Readonly<Record<string, object>>[] = [
   {
     service: { name: 'zs', port: 9 },
@@ -70,6 +70,7 @@ const contexts: readonly Readonly<Record<string, object>>[] = [
     check: { name: 'zc', http: 'http://zz', interval: '9s' },
     watches: { type: 'key', key: 'zk', handler_type: 'http', http_handler_config: { path: 'http://zz' } },
     http_handler_config: { path: 'http://zz' },
+    'ports[]': { name: 'zp', port: 9, default: true },
   },
 ];
 
@@ -94,8 +95,10 @@ function leavesOf(
       return [{ path, spec, settings: (value) => wrap(value === undefined ? {} : { [key]: value }) }];
     }
     if ('block' in spec) return leavesOf(spec.block, around, path, inside);
-    if ('blocks' in spec)
-      return leavesOf(spec.blocks, around, path, (inner) => wrap({ [key]: [{ ...partner(key), ...inner }] }));
+    if ('blocks' in spec) {
+      const siblings = around[`${key}[]`] ?? partner(key);
+      return leavesOf(spec.blocks, around, path, (inner) => wrap({ [key]: [{ ...siblings, ...inner }] }));
+    }
     return leavesOf(spec.mapOf, around, path, (inner) => wrap({ [key]: { zz: inner } }));
   });
 }

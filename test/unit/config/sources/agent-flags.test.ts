@@ -12,7 +12,7 @@ const specs: Readonly<Record<string, Spec>> = {
   list: 'strings',
   'colon-map': 'map',
 };
-const sources = ['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env'];
+const sources = ['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env', 'cluster-secret-file'];
 
 describe('settingsOfFlags', () => {
   test.each(Object.entries(agentFlags).filter(([name]) => !sources.includes(name)))(
