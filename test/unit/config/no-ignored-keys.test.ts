@@ -131,6 +131,8 @@ function hasEffect({ path, settings }: Leaf, value: unknown, server: boolean): b
     return flat(config).some(([key, text]) => before.get(key) !== text && words.has(nameOf(key)));
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
+    // A sidecar cannot have named ports, so the whole block is rejected.
+    if (path.includes('.sidecar_service.ports.')) return error.message.includes('MultiPort');
     // A rejection counts as an effect of the key if the error message contains a word of the key's name.
     const words = path.split('.').at(-1)!.split('_');
     return words.some((word) => error.message.toLowerCase().includes(word));
