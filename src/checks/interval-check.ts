@@ -42,7 +42,7 @@ export class IntervalCheck {
   constructor(options: IntervalCheckDeps) {
     this.#options = options;
     this.#status = options.restoredStatus;
-    this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }));
+    this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }, options.clock.monotonicMs()));
   }
 
   /** Aborts the current run and resolves when it has been cleaned up. */
@@ -67,7 +67,8 @@ export class IntervalCheck {
       logger.error('Failed to run a check', { check: checkId, error });
     }
     if (this.#abort.signal.aborted) return;
-    this.#timer = this.#schedule(schedule.next({ passed: this.#passed, tookMs: clock.monotonicMs() - dueMs }));
+    const nowMs = clock.monotonicMs();
+    this.#timer = this.#schedule(schedule.next({ passed: this.#passed, tookMs: nowMs - dueMs }, nowMs));
   }
 
   async #run(): Promise<void> {

@@ -17,6 +17,14 @@ const pauseFractionMin = 0.5;
  */
 const eagerWaitsMs: readonly number[] = [0, 250, 1000, 2000, 4000];
 
+/**
+ * Periodic runs start at multiples of this time, in ms. On a host with many checks, the process then wakes up once for
+ * several runs, which uses less CPU time than one wake-up for each.
+ */
+const slotMs = 100;
+/** A timer can fire this much too early, in ms. The next run must still get the same slot. */
+const timerErrorMs = 5;
+
 export function effectiveIntervalMs(intervalMs: number): number {
   return Math.max(intervalMs, intervalMsMin);
 }
@@ -39,12 +47,20 @@ export class Schedule {
   }
 
   /** Returns the delay before the next run in ms, given the result and the duration of the last run. */
-  next({ passed, tookMs }: { readonly passed: boolean; readonly tookMs: number }): number {
+  next({ passed, tookMs }: { readonly passed: boolean; readonly tookMs: number }, nowMs: number): number {
     const [eagerMs, ...rest] = passed ? [] : this.#eagerWaits;
     this.#eagerWaits = rest;
     if (eagerMs !== undefined) return eagerMs;
-    if (this.#isStaggered) return Math.max(this.#intervalMs - tookMs, this.#intervalMs * pauseFractionMin);
+    if (this.#isStaggered) {
+      return Math.max(this.#align(this.#intervalMs - tookMs, nowMs), this.#intervalMs * pauseFractionMin);
+    }
     this.#isStaggered = true;
-    return this.#random.next() * this.#intervalMs;
+    return Math.max(this.#align(this.#random.next() * this.#intervalMs, nowMs), 0);
+  }
+
+  /** Moves the end of a delay to the start of its slot, unless the interval is not a whole number of slots. */
+  #align(delayMs: number, nowMs: number): number {
+    if (this.#intervalMs % slotMs !== 0) return delayMs;
+    return Math.floor((nowMs + delayMs + timerErrorMs) / slotMs) * slotMs - nowMs;
   }
 }
