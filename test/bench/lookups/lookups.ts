@@ -22,6 +22,8 @@ const clientWorkloads: readonly (readonly [RowName, Workload])[] = [
   ['http-connect', httpWorkload({ isStale: true, keepsConnections: false })],
   ['http-default', defaultConsistency],
 ];
+const dnsRows = ['dns', 'dns-server', 'memory-all'] as const;
+const lookupRows = [...dnsRows, ...clientWorkloads.map(([row]) => row)];
 const leaderWorkloads: readonly (readonly [RowName, Workload])[] = [
   ['leader-dns', dnsWorkload('cookie')],
   ['leader-http', defaultConsistency],
@@ -37,8 +39,6 @@ interface Round {
 
 /** Each client has its own Consul server, so that the cost of its blocking queries is not attributed to another. */
 export async function measureClients({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
-  const dnsRows = ['dns', 'dns-server', 'memory-all'] as const;
-  const lookupRows = [...dnsRows, ...clientWorkloads.map(([row]) => row)];
   if (!results.wants('memory', ...lookupRows)) return;
   await Agents.use(async (agents) => {
     progress('starting three client agents and their servers');
@@ -53,36 +53,43 @@ export async function measureClients({ portolan, consul, scale }: Settings, resu
     // The cost of the changes is measured before the first lookup, while no client has a blocking query open.
     const changeCosts: number[] = [];
     if (results.wants('dns-server')) for (const target of targets) changeCosts.push(await costOfChanges(target, scale));
-    const noteMemory = (row: RowName): void => {
-      for (const { contestant, agent } of targets) results.add(row, contestant, agent.residentBytes() / 1e6);
-    };
-    if (results.wants('memory')) {
-      progress(rows.memory.label);
-      const load = { durationMs: scale.warmUpMs, names: fewNames };
-      for (const target of targets) await runLoad(target, dnsWorkload('plain'), load);
-      noteMemory('memory');
-    }
-    if (!results.wants(...lookupRows)) return;
-    progress('filling the caches of the client agents');
     for (const target of targets) {
-      await runLoad(target, dnsWorkload('plain'), { durationMs: scale.cacheFillMs, names: serviceCount, speed: 2 });
-    }
-    if (results.wants(...dnsRows)) {
-      for (const round of await measureRounds('dns', targets, dnsWorkload('plain'), scale)) {
-        const { contestant } = round.target;
-        results.add('dns', contestant, perRequest(round.agentMs, round));
-        results.add('dns-server', contestant, perRequest(round.serverMs - median(changeCosts), round));
-      }
-      noteMemory('memory-all');
-    }
-    for (const [row, workload] of clientWorkloads.filter(([name]) => results.wants(name))) {
-      // A cached response does not have the default consistency, so Consul's cache is no alternative for that row.
-      const compared = targets.filter(({ contestant }) => row !== 'http-default' || contestant !== 'Consul with cache');
-      for (const round of await measureRounds(row, compared, workload, scale)) {
-        results.add(row, round.target.contestant, perRequest(round.agentMs, round));
-      }
+      progress(`client agent: ${target.contestant}`);
+      await measureClient(target, scale, results, median(changeCosts.length > 0 ? changeCosts : [0]));
     }
   });
+}
+
+/**
+ * Measures all rows of one client without a pause. Alternating with the other clients would distort the result, because
+ * watches and refreshes depend on the time between two lookups of a name.
+ * @param changesMs the server's CPU time for the changes of one round.
+ */
+async function measureClient(target: Target, scale: Scale, results: Results, changesMs: number): Promise<void> {
+  const { contestant, agent } = target;
+  const noteMemory = (row: RowName): void => results.add(row, contestant, agent.residentBytes() / 1e6);
+  if (results.wants('memory')) {
+    await runLoad(target, dnsWorkload('plain'), { durationMs: scale.warmUpMs, names: fewNames });
+    noteMemory('memory');
+  }
+  if (!results.wants(...lookupRows)) return;
+  if (contestant !== 'Consul') {
+    await runLoad(target, dnsWorkload('plain'), { durationMs: scale.cacheFillMs, names: serviceCount });
+  }
+  if (results.wants(...dnsRows)) {
+    for (const round of await measureRounds('dns', [target], dnsWorkload('plain'), scale)) {
+      results.add('dns', contestant, perRequest(round.agentMs, round));
+      results.add('dns-server', contestant, perRequest(round.serverMs - changesMs, round));
+    }
+    noteMemory('memory-all');
+  }
+  for (const [row, workload] of clientWorkloads.filter(([name]) => results.wants(name))) {
+    // A cached response does not have the default consistency, so Consul's cache is no alternative for that row.
+    if (row === 'http-default' && contestant === 'Consul with cache') continue;
+    for (const round of await measureRounds(row, [target], workload, scale)) {
+      results.add(row, contestant, perRequest(round.agentMs, round));
+    }
+  }
 }
 
 export async function measureLeaders({ portolan, consul, scale }: Settings, results: Results): Promise<void> {

@@ -19,9 +19,10 @@ function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
       'requests per second for `/v1/health/service/NAME?passing` with gzip and a new `traceparent` header. Every ' +
       `response is compared with the catalog; where stale results are allowed, it may be ${staleMsMax / 1000} s old.`,
     'CPU time is the user and system time of all threads, divided by the number of requests. Each figure is the median ' +
-      `of ${rounds} alternating rounds of ${roundMs / 1000} s, after ${warmUpMs / 1000} s at twice the rate. Each client ` +
-      `agent has its own Consul server, and first receives ${count((2 * dnsQueriesPerSecond * cacheFillMs) / 1000)} DNS ` +
-      'queries that fill its cache. Lookups cost more until the cache is filled. ' +
+      `of ${rounds} rounds of ${roundMs / 1000} s, after ${warmUpMs / 1000} s at twice the rate. Each client ` +
+      'agent has its own Consul server and is measured without a pause, because its watches depend on a steady load. An ' +
+      `agent with a cache first receives DNS queries for ${cacheFillMs / 1000} s. Lookups cost more until the cache is ` +
+      'filled, and if the load is intermittent. The rounds of the leaders alternate. ' +
       "A server's figure excludes the CPU time that the changes alone cost. Consul with " +
       'cache has `dns_config.use_cache` on and receives HTTP requests with `?cached`. For the health checks, both agents ' +
       `run ${count(checkCount)} checks every ${checkIntervalS} s at the same time, and a round is one interval. Memory is ` +

@@ -7,8 +7,8 @@ export interface Scale {
   /** The duration of the load before the first round of a row. It runs at twice the measured rate. */
   readonly warmUpMs: number;
   /**
-   * The duration of the DNS load that fills the caches of the client agents, at twice the measured rate. The rarest
-   * name is looked up once in 15,000 queries, so a shorter load measures the start of an agent and not its steady state.
+   * The duration of the DNS load that fills the cache of a client agent. The rarest name is looked up every 15 s, and
+   * the service view refreshes its entries after 30 s, so a shorter load would not measure the steady state.
    */
   readonly cacheFillMs: number;
   /** The number of check intervals before the first round of health checks. */
@@ -19,7 +19,7 @@ export const complete: Scale = {
   rounds: 3,
   roundMs: 3_500,
   warmUpMs: 5_000,
-  cacheFillMs: 12_000,
+  cacheFillMs: 35_000,
   checkWarmUpIntervals: 2,
 };
 export const quick: Scale = { rounds: 1, roundMs: 1_500, warmUpMs: 1_500, cacheFillMs: 0, checkWarmUpIntervals: 1 };
