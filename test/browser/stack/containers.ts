@@ -101,7 +101,7 @@ export const stackContainers: readonly StackContainer[] = [
   {
     node: 2,
     name: 'ecs-billing-42-invoices-d6f2b8a0c4e1f3a79b01',
-    image: '111122223333.dkr.ecr.eu-west-1.amazonaws.com/invoices:2026.12.3',
+    image: 'images.billing-production.eu-west-1.example.com/invoices:2026.12.3',
     port: 8000,
     published: 8000,
     labels: { ...ecs('invoices'), ...httpCheck },
@@ -109,7 +109,7 @@ export const stackContainers: readonly StackContainer[] = [
   {
     node: 2,
     name: 'ecs-billing-42-payments-reconciliation-worker-a2c9e7b5d1f0c8e64a00',
-    image: '111122223333.dkr.ecr.eu-west-1.amazonaws.com/payments-reconciliation-worker:2026.12.3',
+    image: 'images.billing-production.eu-west-1.example.com/payments-reconciliation-worker:2026.12.3',
     port: 8001,
     published: 8001,
     labels: { ...ecs('payments-reconciliation-worker'), ...httpCheck },
