@@ -12,12 +12,12 @@ groups:
           summary: "{{ $labels.instance }} reports that the cluster has no leader"
           description: Writes and consistent reads fail. Run `portolan doctor` on a server to see the cause.
       - alert: PortolanServersUnreachable
-        expr: consul_agent_problems{code=~"no_known_server|servers_unreachable"} > 0
+        expr: consul_agent_problems{code=~"no_known_server|servers_unreachable|last_known_results"} > 0
         for: 1m
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} cannot reach any server"
-          description: DNS lookups and registrations on this host fail. Run `portolan doctor` on it to see the cause.
+          description: Registrations on this host fail, and lookups return only last known results. Run `portolan doctor` on it to see the cause.
       - alert: PortolanPeerUnreachable
         expr: consul_agent_problems{code="peer_unreachable"} > 0
         for: 2m
