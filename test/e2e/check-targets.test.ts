@@ -76,6 +76,8 @@ describe.concurrent('misbehaving targets', () => {
     });
   const upgrade = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n';
   const short = { Timeout: '300ms' };
+  // The first gRPC check loads its library. On a busy machine, the agent's general timeout can then expire first.
+  const grpcTimeout = /^critical .*(?:DeadlineExceeded|Timed out \(300ms\))/;
 
   test.for<[string, string, () => Server, object, RegExp]>([
     ['HTTP', 'upgrades', sending(upgrade), {}, /^critical .* 101 Switching Protocols/],
@@ -87,8 +89,8 @@ describe.concurrent('misbehaving targets', () => {
     ['TCP', 'never finishes the TLS handshake', silent, { ...short, TCPUseTLS: true }, /^critical .*timeout/],
     ['H2PING', 'never finishes the TLS handshake', silent, short, /^critical /],
     ['H2PING', 'resets', resetting, { H2PingUseTLS: false }, /^critical /],
-    ['GRPC', 'never responds', silent, short, /^critical .*DeadlineExceeded/],
-    ['GRPC', 'never finishes the TLS handshake', silent, { ...short, GRPCUseTLS: true }, /DeadlineExceeded/],
+    ['GRPC', 'never responds', silent, short, grpcTimeout],
+    ['GRPC', 'never finishes the TLS handshake', silent, { ...short, GRPCUseTLS: true }, grpcTimeout],
     ['GRPC', 'speaks HTTP/1.1', sending(upgrade), {}, /^critical .*Unavailable/],
     ['GRPC', 'responds endlessly', endlessMessage, {}, /^critical .*ResourceExhausted/],
     ['GRPC', 'resets the stream', () => onStream((stream) => stream.close(8)), {}, /^critical .*Canceled/],

@@ -133,8 +133,11 @@ test('a task leaves discovery before any signal when ECS decides to stop it, and
   await waitForPassing('old', `${hostAddress}:32007`);
   task.isStopping = true;
   await waitForPassing('old', '');
-  expect(Object.values(await host.checks()).map(({ Output }) => Output)).toContain(
-    'the container is stopping (ECS is stopping its task)',
+  // The check is registered as critical first, and gets its output in a second step.
+  await waitUntil('the reason in the check output', async () =>
+    Object.values(await host.checks()).some(
+      ({ Output }) => Output === 'the container is stopping (ECS is stopping its task)',
+    ),
   );
 
   ecs.isDown = true;
