@@ -79,7 +79,9 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       ] as const) {
         const counter = new RpcCounter();
         counters.push(counter);
-        await counter.watch(cluster, cluster.add({ name, kind, server: false }));
+        // The service view is off, because it replaces lookups with watches and token checks. Its own tests count those.
+        const config = kind === 'portolan' ? { performance: { raft_multiplier: 5, service_view: false } } : {};
+        await counter.watch(cluster, cluster.add({ name, kind, server: false, config }));
       }
       await startClientsWithTokens(cluster);
     });
