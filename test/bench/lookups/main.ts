@@ -1,5 +1,5 @@
 /**
- * `npm run bench:lookups` compares the cost of varied lookups in a changing catalog with Consul's. It takes about eight
+ * `npm run bench:lookups` compares the cost of varied lookups in a changing catalog with Consul's. It takes about ten
  * minutes and updates results/lookups.md, the benchmark page and the README.
  * - `--quick` runs one short round of each row and updates no file.
  * - `--only ROW,ROW` selects rows by their names in rows.ts and updates no file.
