@@ -5,7 +5,7 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { BuildEngine, buildSkipReason } from '../engine/support/base-images.ts';
+import { BuildEngine, buildSkipReason } from '../engine/support/images/base-images.ts';
 import { engineSkipReason, type TestEngine } from '../engine/support/dockerd.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';

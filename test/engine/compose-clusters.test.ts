@@ -2,10 +2,10 @@
 // membership, each server's catalog, and the failure and recovery of a leader.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import { pollCommand } from './support/poll-command.ts';
-import { importPrograms, realConsul } from './support/program-image.ts';
+import { importPrograms, realConsul } from './support/images/program-image.ts';
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };

@@ -5,9 +5,9 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, otherClient } from '../interop/support/clients.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
-import { importPrograms } from './support/program-image.ts';
+import { importPrograms } from './support/images/program-image.ts';
 
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;

@@ -2,7 +2,7 @@
 // it from its containers.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import { pollCommand } from './support/poll-command.ts';
 

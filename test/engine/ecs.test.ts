@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { InstanceSystem } from './ecs/support/instance-system.ts';
-import { BuildEngine, buildSkipReason } from './support/base-images.ts';
+import { BuildEngine, buildSkipReason } from './support/images/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import {
   EcsInstance,
@@ -15,9 +15,9 @@ import {
   joinString,
   serverAddress,
   taskArguments,
-} from './support/ecs-instance.ts';
+} from './ecs/support/ecs-instance.ts';
 import { pollCommand } from './support/poll-command.ts';
-import { realConsul } from './support/program-image.ts';
+import { realConsul } from './support/images/program-image.ts';
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };

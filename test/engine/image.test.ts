@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason, type TestEngine } from './support/dockerd.ts';
 
 const run = promisify(execFile);

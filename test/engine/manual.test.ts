@@ -7,11 +7,11 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { otherClient } from '../interop/support/clients.ts';
 import { commandBlocks } from '../manual/blocks.mjs';
-import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import { dockerConfigDir, engineEnv } from './support/engine-programs.ts';
 import { pollCommand } from './support/poll-command.ts';
-import { importPrograms } from './support/program-image.ts';
+import { importPrograms } from './support/images/program-image.ts';
 
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Stack } from '../../helpers/cloudformation.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { BuildEngine, buildSkipReason, repository } from '../support/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from '../support/images/base-images.ts';
 import { engineSkipReason } from '../support/dockerd.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { ContainerInstance } from './support/container-instance.ts';

@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { buildSkipReason } from '../support/base-images.ts';
+import { buildSkipReason } from '../support/images/base-images.ts';
 import { engineSkipReason } from '../support/dockerd.ts';
 import { StackEngine, type StackState } from './stack-engine.ts';
 

@@ -13,7 +13,7 @@ import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
 import { EngineApi } from './engine-api.ts';
 import { defaultEngineKind, engineEnv, type EngineKind, installationStamp, programDirs } from './engine-programs.ts';
-import { importImages } from './images.ts';
+import { importImages } from './images/busybox-images.ts';
 import { configurePodman } from './podman.ts';
 
 const run = promisify(execFile);

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { copyProgram } from '../../helpers/agents/copy-program.ts';
-import type { BuildEngine } from './base-images.ts';
+import type { BuildEngine } from './images/base-images.ts';
 import { bundle } from './registrator-fixture.ts';
 
 export interface AgentPorts {

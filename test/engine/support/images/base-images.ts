@@ -7,13 +7,13 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { startEngine, type TestEngine } from './dockerd.ts';
-import { defaultEngineKind, dockerConfigDir, engineEnv, type EngineKind } from './engine-programs.ts';
+import { startEngine, type TestEngine } from '../dockerd.ts';
+import { defaultEngineKind, dockerConfigDir, engineEnv, type EngineKind } from '../engine-programs.ts';
 import { imageArchive, saveImages } from './image-cache.ts';
 
 const run = promisify(execFile);
 
-export const repository = resolve(import.meta.dirname, '../../..');
+export const repository = resolve(import.meta.dirname, '../../../..');
 const cache = join(repository, '.cache');
 const baseImagesDir = join(cache, 'base-images');
 const pluginsDir = join(cache, 'docker-cli');
@@ -37,7 +37,7 @@ export async function buildSkipReason(): Promise<string | undefined> {
     try {
       await run('sh', [join(import.meta.dirname, script), folder], { timeout: fetchLimitMs });
     } catch (error) {
-      const reason = `test/engine/support/${script} failed: ${(error as Error).message.trim()}`;
+      const reason = `test/engine/support/images/${script} failed: ${(error as Error).message.trim()}`;
       if (process.env['CI'] === 'true') throw new Error(reason, { cause: error });
       console.log(`image tests skipped: ${reason}`);
       return reason;

@@ -9,9 +9,9 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { waitUntil } from '../../helpers/wait.ts';
-import { type InstanceSystem, openFilesMax } from '../ecs/support/instance-system.ts';
-import { type BuildEngine, repository } from './base-images.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
+import { type InstanceSystem, openFilesMax } from './instance-system.ts';
+import { type BuildEngine, repository } from '../../support/images/base-images.ts';
 
 const run = promisify(execFile);
 

@@ -6,9 +6,9 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import type { TestEngine } from './dockerd.ts';
+import type { TestEngine } from '../dockerd.ts';
 
-const repository = resolve(import.meta.dirname, '../../..');
+const repository = resolve(import.meta.dirname, '../../../..');
 /** The files and directories that determine the contents of the image. */
 const inputs = [
   ...['Dockerfile', '.dockerignore', 'LICENSE', 'package.json', 'deploy/build', 'docker', 'docs', 'src', 'dist'],

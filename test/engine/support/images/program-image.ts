@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { repository } from './base-images.ts';
-import type { TestEngine } from './dockerd.ts';
+import type { TestEngine } from '../dockerd.ts';
 
 const run = promisify(execFile);
 
