@@ -199,3 +199,10 @@ test('an integer above 2^53 in a config entry is a client error', async () => {
   const response = await agent.put('/v1/config', body);
   expect([response.status, response.text]).toEqual([400, expect.stringContaining("cannot parse 'Listeners[0].Port'")]);
 });
+
+test('a transaction whose overlapping reads repeat too much data is rejected', async () => {
+  for (const key of ['a', 'b']) await agent.put(`/v1/kv/overlap/${key}`, Buffer.alloc(400 * kib));
+  const reads = Array.from({ length: 64 }, () => ({ KV: { Verb: 'get-tree', Key: 'overlap/' } }));
+  const response = await agent.put('/v1/txn', reads);
+  expect([response.status, response.text]).toEqual([409, expect.stringContaining('remove the overlapping reads')]);
+});

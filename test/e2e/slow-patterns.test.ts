@@ -23,3 +23,10 @@ test('many different filters with large regular expressions do not exhaust memor
     expect((await agent.get(`/v1/catalog/nodes?filter=${filter}`)).status).toBe(200);
   }
 });
+
+// If each empty group were expanded, compiling this pattern would take minutes and exceed the test timeout.
+test('a filter with nested repetitions of empty groups is evaluated promptly', async () => {
+  const pattern = `${'('.repeat(13)}${'()'.repeat(1900)}){1000}${')+'.repeat(12)}^no-such-node$`;
+  const response = await agent.get(`/v1/catalog/nodes?filter=${encodeURIComponent(`Node matches "${pattern}"`)}`);
+  expect([response.status, response.json]).toEqual([200, []]);
+});

@@ -1,5 +1,5 @@
 // Tests container registration end to end, with a real engine and a real agent process, over HTTP and DNS.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
@@ -64,6 +64,26 @@ describe.skipIf(skip)('an agent with a real engine', () => {
     await engine.docker('rm', '-f', id);
     await instances('one', 0);
     expect(await agent.dns('one.service.consul', 'A')).toEqual([]);
+  });
+
+  // The engine responds to the resulting request path with a redirect.
+  test('a Docker check for a container name with a leading slash is critical, and the agent keeps running', async () => {
+    const withScripts = new AgentProcess({
+      ports: { http: 21_509, dns: 21_609 },
+      address: engine.hostAddress,
+      netns: engine.netns,
+      env: { DOCKER_HOST: engine.host },
+      args: [`-advertise=${engine.hostAddress}`, '-enable-script-checks'],
+    });
+    onTestFinished(() => withScripts.close());
+    await withScripts.start();
+    const check = { Name: 'slash', DockerContainerID: '/web', Args: ['true'], Interval: '1s' };
+    expect((await withScripts.request('PUT', '/v1/agent/check/register', check)).status).toBe(200);
+    const checks = await waitUntil('the check result', async () => {
+      const { text, json } = await withScripts.get('/v1/agent/checks');
+      return text.includes('redirected') && json;
+    });
+    expect(checks).toMatchObject({ slash: { Status: 'critical' } });
   });
 
   test('labels set the name, tags and checks, and an exec check runs inside the container', async () => {
