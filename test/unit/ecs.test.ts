@@ -97,6 +97,11 @@ test('the capacity provider has a valid name even if the stack name starts with 
   expect(resources['CapacityProvider']?.Properties?.['Name']).toBe('portolan-ecs-main');
 });
 
+test('a stack uses a cluster secret by default and requires the address range of its members', () => {
+  expect(stack().launchTemplate.UserData).toContain('export PORTOLAN_SECRET_PARAMETER');
+  expect(() => new Stack('main', { Image: 'portolan', Vpc: 'v', Subnets: 's' })).toThrow('Cidr must have a value');
+});
+
 test('extra security groups are attached in addition to the group of the stack', () => {
   expect(stack().launchTemplate.SecurityGroupIds).toEqual(['main-Members']);
   expect(stack({ ExtraSecurityGroups: 'a,b' }).launchTemplate.SecurityGroupIds).toEqual(['main-Members', 'a', 'b']);

@@ -109,6 +109,17 @@ describe('with token replication', () => {
   });
 });
 
+test('a follower without the replication token accepts the local tokens of its datacenter', async () => {
+  const acl = { ...denyByDefault, enable_token_replication: true };
+  const [, leader] = await startDatacenters({ ...acl, tokens: { replication: managementSecret } });
+  await waitForReplication(leader);
+  const { SecretID } = await createToken(leader, { ...management, Local: true });
+  const retry_join = [`127.0.0.1:${leader.ports.serf_lan}`];
+  const follower = await start({ datacenter: 'branch', acl, bootstrap: false, retry_join });
+  await waitForStatus(follower, self, SecretID, 200);
+  expect((await follower.get('/v1/acl/tokens?stale', SecretID)).status).toBe(200);
+});
+
 async function waitForReplication(secondary: TestAgent): Promise<void> {
   await waitUntil('the first replication of policies and tokens', async () => {
     const status = (await secondary.get('/v1/acl/replication')).json as Record<string, number> | undefined;
