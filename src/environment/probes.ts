@@ -95,7 +95,7 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
   const [container, interfaceNames, defaultInterface, hints] = await Promise.all([
     findContainer(deps, variables),
     deps.readFile('/proc/net/dev').then((text) => interfaceNamesOf(text ?? '')),
-    deps.readFile('/proc/net/route').then((text) => defaultRouteInterface(text ?? '')),
+    readDefaultInterface(deps),
     cloudHints(deps.readFile, variables),
   ]);
   const notQueried = skipped('not needed to determine the address');
@@ -218,6 +218,26 @@ export function defaultRouteInterface(text: string): string | null {
     .map((fields) => ({ name: fields[0]!, metric: Number(fields[6] ?? 0) }))
     .sort((a, b) => a.metric - b.metric);
   return routes[0]?.name ?? null;
+}
+
+/** Returns the interface of the default route with the lowest metric in `/proc/net/ipv6_route`, or null. */
+function defaultIpv6RouteInterface(text: string): string | null {
+  const routes = text
+    .split('\n')
+    .map((line) => line.trim().split(/\s+/))
+    // A default route has the prefix length 0. The kernel lists unreachable routes on the loopback interface.
+    .filter((fields) => fields[1] === '00' && fields[9] !== 'lo')
+    .map((fields) => ({ name: fields[9], metric: Number.parseInt(fields[5] ?? '', 16) }))
+    .sort((a, b) => a.metric - b.metric);
+  return routes[0]?.name ?? null;
+}
+
+/** Returns the interface of the IPv4 default route, or that of the IPv6 default route if there is none for IPv4. */
+async function readDefaultInterface(deps: ProbeDeps): Promise<string | null> {
+  return (
+    defaultRouteInterface((await deps.readFile('/proc/net/route')) ?? '') ??
+    defaultIpv6RouteInterface((await deps.readFile('/proc/net/ipv6_route')) ?? '')
+  );
 }
 
 async function probeDocker(

@@ -12,7 +12,7 @@ import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';
 import { ProblemList } from '../problems/problem-list.ts';
-import { type Addresses, findAddresses } from '../startup/addresses.ts';
+import { type Addresses, findAddresses, withReachableBindAddresses } from '../startup/addresses.ts';
 import { resolveNodeId } from '../startup/node-id.ts';
 
 /** The process-wide objects that exist before any component. */
@@ -62,7 +62,19 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const addresses = await findAddresses(config, probes, logger);
 
   const shell = env.SHELL || '/bin/sh';
-  return { ...base, config, telemetry, metrics, problems, files, nodeId, engines, probes, addresses, shell };
+  return {
+    ...base,
+    config: withReachableBindAddresses(config, addresses),
+    telemetry,
+    metrics,
+    problems,
+    files,
+    nodeId,
+    engines,
+    probes,
+    addresses,
+    shell,
+  };
 }
 
 function createEngines(

@@ -80,6 +80,18 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
 }
 
 /**
+ * Replaces the bind address `0.0.0.0` with `::` if the node address is an IPv6 address of a local interface. A socket
+ * on `0.0.0.0` accepts only IPv4, so other agents could not reach the node address. A socket on `::` accepts both.
+ */
+export function withReachableBindAddresses(config: Config, { facts, nodeAddress }: Addresses): Config {
+  if (!facts.interfaces.some(({ address, family }) => family === 6 && address === nodeAddress)) return config;
+  const dualStack = (address: string): string => (address === '0.0.0.0' ? '::' : address);
+  const { bind, serfLan, serfWan } = config.addresses;
+  const listeners = { bind: dualStack(bind), serfLan: dualStack(serfLan), serfWan: dualStack(serfWan) };
+  return { ...config, addresses: { ...config.addresses, ...listeners } };
+}
+
+/**
  * Whether the registrator needs the host's address for any service. It does even with the `internal` setting, because
  * containers in the host network have no address of their own.
  */

@@ -18,7 +18,7 @@ import {
   settingFinding,
   variableFinding,
 } from './candidate-selection.ts';
-import { interfaceAddress, overlayAddress } from './interface-address.ts';
+import { externalAddresses, interfaceAddress, overlayAddress } from './interface-address.ts';
 import { isLoopbackLiteral, isUnspecifiedInAnyForm } from './ip-classification.ts';
 import {
   type AgentPorts,
@@ -95,7 +95,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   }
   const local =
     (mode === 'overlay' ? overlayAddress(facts) : undefined) ??
-    interfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
+    interfaceAddress(facts, addressFamily(facts, settings.bindAddr));
   selector.consider(local.source, nat ? { state: 'skipped', why: `network mode ${mode}: ${modeWhy}` } : local.finding, {
     detail: local.why,
   });
@@ -152,6 +152,12 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     localReason: local.why,
     localError: local.error,
   });
+}
+
+/** Returns the IP family of the bind address, or IPv6 if other hosts can reach this host only over IPv6. */
+function addressFamily(facts: EnvironmentFacts, bindAddr: string): 4 | 6 {
+  if (isIP(bindAddr) === 6) return 6;
+  return externalAddresses(facts, 4).length === 0 && externalAddresses(facts, 6).length > 0 ? 6 : 4;
 }
 
 function buildDecision(state: {

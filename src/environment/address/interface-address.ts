@@ -43,13 +43,13 @@ function usableAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly Inter
 }
 
 /**
- * Chooses an interface address. Container bridges are considered only if there is no other address, so the result does
- * not change when bridges are created or removed. Consul refuses to choose among several private IPv4 addresses.
- * Portolan uses the default route to choose, and returns Consul's error only if there is no default route.
+ * Chooses an interface address. Container bridges are considered only if there is no other address in either IP family,
+ * so the result does not change when bridges are created or removed. Consul refuses to choose among several private
+ * IPv4 addresses. Portolan uses the default route to choose, and returns Consul's error only if there is none.
  */
 export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): LocalAddress {
-  const external = externalAddresses(facts, family);
-  const usable = external.length > 0 ? external : usableAddresses(facts, family);
+  const hasExternal = externalAddresses(facts, 4).length > 0 || externalAddresses(facts, 6).length > 0;
+  const usable = hasExternal ? externalAddresses(facts, family) : usableAddresses(facts, family);
   const preferred = usable.filter(({ address }) => (family === 4 ? isPrivateIpv4(address) : isPublicIpv6(address)));
   const kind = family === 4 ? 'private IPv4' : 'public IPv6';
   const choose = ({ name, address }: InterfaceAddress, why: string) => ({

@@ -62,6 +62,21 @@ describe('container bridges', () => {
       }
     },
   );
+
+  test('the node address of an IPv6-only host is its IPv6 address, with or without container bridges', () => {
+    for (const bridges of bridgeSets) {
+      const facts = hostWith([...bridges, address('eth0', '2a01:db8::5/64')], null);
+      expect(decideAdvertise(facts, nodeSettings).address).toBe('2a01:db8::5');
+    }
+  });
+
+  test('an agent that binds to :: on an IPv4-only host does not advertise the IPv6 address of a bridge', () => {
+    const facts = hostWith([address('docker0', 'fd00::1/64'), address('eth0', '10.1.2.3/24')], 'eth0');
+    expect(decideAdvertise(facts, { ...nodeSettings, bindAddr: '::' })).toMatchObject({
+      address: null,
+      error: expect.stringContaining('No public IPv6 address found') as string,
+    });
+  });
 });
 
 describe('findIsolatedBridges', () => {
