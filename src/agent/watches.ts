@@ -8,7 +8,7 @@ import { AgentClient, type ClientOptions, runWatch, type WatchPlan, watchPlan } 
 import type { WatchDefinition, WatchHandler } from '../config/index.ts';
 import type { HttpListener } from '../http/index.ts';
 import type { Clock, Logger, ProcessRunner } from '../interfaces/index.ts';
-import { hostPort, redactUrl } from '../lib/index.ts';
+import { hostPort, redactUrlAndQuery } from '../lib/index.ts';
 
 /** The amount of handler output that is logged, in bytes, as in Consul. */
 const outputBytesMax = 4096;
@@ -176,10 +176,11 @@ export class Watches {
         signal,
       });
       this.#options.logger.debug('http watch handler output', {
-        url: redactUrl(url),
+        url: redactUrlAndQuery(url),
         output: textOf(body.subarray(0, outputBytesMax)),
       });
-      if (status < 200 || status > 299) throw new Error(`${method} ${redactUrl(url)} returned status ${status}`);
+      if (status < 200 || status > 299)
+        throw new Error(`${method} ${redactUrlAndQuery(url)} returned status ${status}`);
     } finally {
       client.close();
     }

@@ -25,5 +25,11 @@ export { crc32 } from './checksums/crc32.ts';
 export { hashName, ShardedWeakMap } from './collections/sharded-weak-map.ts';
 export { ShardedMap, ShardedSet } from './collections/sharded-map.ts';
 export { frozenList } from './collections/frozen-list.ts';
-export { redactLeadingCredentials, redactUrl, redactUrlPasswords } from './url-password-redaction.ts';
+export { isSecretName } from './secret-names.ts';
+export {
+  redactLeadingCredentials,
+  redactUrl,
+  redactUrlAndQuery,
+  redactUrlPasswords,
+} from './url-password-redaction.ts';
 export { trimTrailing } from './trim-trailing.ts';

@@ -1,4 +1,5 @@
 /** Removes passwords from URLs before they are shown or stored. */
+import { isSecretName } from './secret-names.ts';
 
 /** The text that replaces a password. Go's `URL.Redacted` uses the same text. */
 const mask = 'xxxxx';
@@ -33,4 +34,17 @@ export function redactUrl(url: string): string {
   const end = url.lastIndexOf('@', authorityLength < 0 ? url.length : start + authorityLength);
   const colon = url.indexOf(':', start);
   return colon < 0 || colon > end ? url : `${url.slice(0, colon + 1)}${mask}${url.slice(end)}`;
+}
+
+/** Like {@link redactUrl}, but also replaces the values of query parameters whose names look like secrets. */
+export function redactUrlAndQuery(url: string): string {
+  return redactUrl(url).replace(/\?.*/s, (query) => query.split('&').map(redactParameter).join('&'));
+}
+
+/** Redacts one `name=value` pair. A name can also follow a semicolon, or the `?` of a URL inside the value. */
+function redactParameter(parameter: string): string {
+  for (const match of parameter.matchAll(/(?:^|[?;])([^?;=]+)=(?=.)/gs)) {
+    if (isSecretName(match[1]!)) return parameter.slice(0, match.index + match[0].length) + mask;
+  }
+  return parameter;
 }

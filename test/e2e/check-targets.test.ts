@@ -131,6 +131,24 @@ test('passwords in URLs appear in no response and no log line', async () => {
   expect(agent.log).not.toContain('hunter2');
 });
 
+test('an HTTP check sends secret query parameters to its target and redacts them in its output', async () => {
+  const requests: string[] = [];
+  const responding = createServer((socket) =>
+    socket.once('data', (request) => {
+      requests.push(String(request));
+      socket.end('HTTP/1.1 200 OK\r\n\r\n');
+    }),
+  );
+  const path = '/health?password=hunter2&full=1&token=hunter2';
+  for (const server of [responding, onRequest((socket) => socket.destroy())]) {
+    const { address } = await listen(server);
+    const { Output } = await firstResult({ HTTP: `http://${address}${path}` });
+    expect(Output).toContain(`http://${address}/health?password=xxxxx&full=1&token=xxxxx`);
+  }
+  expect(requests[0]).toContain(`GET ${path} `);
+  expect(agent.log).not.toContain('hunter2');
+});
+
 test('a check of port 0 is critical for every protocol', async () => {
   const kinds = ['UDP', 'TCP', 'GRPC', 'H2PING'];
   const results = await Promise.all(kinds.map((kind) => firstResult({ [kind]: '127.0.0.1:0' })));

@@ -15,7 +15,7 @@ import { connect } from 'node:net';
 import type { Duplex, Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Clock } from '../../interfaces/index.ts';
-import { TailBuffer, hostPort, redactUrl } from '../../lib/index.ts';
+import { TailBuffer, hostPort, redactUrlAndQuery } from '../../lib/index.ts';
 import { tailText } from '../output-limit.ts';
 import type { CheckStatus } from '../../model/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
@@ -58,7 +58,7 @@ interface Run {
 
 export function httpRunner(options: HttpCheckOptions): CheckRunner {
   const { method } = options;
-  const url = redactUrl(options.url);
+  const url = redactUrlAndQuery(options.url);
   const failure = (reason: string): CheckResult => ({
     status: 'critical',
     output: `${method.slice(0, 1)}${method.slice(1).toLowerCase()} ${JSON.stringify(url)}: ${reason}`,

@@ -8,7 +8,8 @@
 import type { ContainerInspect, PortBinding } from '../../interfaces/index.ts';
 import { containerName, shortId } from '../engine/container-facts.ts';
 import { valueLengthMax } from '../per-container-limits.ts';
-import { hidden, isSecretName, isSecretValue, looksSecret, withoutUrlPasswords } from '../mapping/secret-redaction.ts';
+import { isSecretName } from '../../lib/index.ts';
+import { hidden, isSecretValue, looksSecret, withoutUrlPasswords } from '../mapping/secret-redaction.ts';
 import type { RegistratorOptions } from '../options.ts';
 import type { TemplateValue } from './go-template.ts';
 import { zeroTime } from './go-time.ts';

@@ -2,17 +2,9 @@
  * Recognizes and redacts secrets in a container's environment. Applications use names such as `SERVICE_KEY` for their
  * own credentials, so a false positive is preferred to a leak. Every function takes linear time.
  */
+import { isSecretName } from '../../lib/index.ts';
 
 export const hidden = '<hidden>';
-
-/** Parts of a name that indicate a secret wherever they occur. */
-const secretPart = /passw|passphrase|passcode|secret|token|credential|base64|connection_?string|local_config/;
-/** Words that indicate a secret only if they occur as a whole word in a name. */
-const secretWord =
-  /^(?:auth|authorization|bearer|cookie|creds?|dsn|hex|hmac|jwt|pepper|pin|psk|pw|salt|sig|signature)$/;
-/** Word endings that indicate a secret, as in `masterkey` and `dbpass`. */
-const secretEnding = /(?:keys?|pass|pwd)$/;
-const harmlessWords: ReadonlySet<string> = new Set(['bypass', 'compass', 'hotkey', 'monkey', 'valkey']);
 
 /** Matches a value that is a PEM private key, a JSON Web Token, or a Go database DSN with a password. */
 const secretValue = /PRIVATE KEY-----|^(?:Bearer )?eyJ[\w-]+\.[\w-]+\.|^[^\s:@/]+:[^\s@]+@(?:tcp|unix)\(/;
@@ -20,14 +12,6 @@ const secretValue = /PRIVATE KEY-----|^(?:Bearer )?eyJ[\w-]+\.[\w-]+\.|^[^\s:@/]
 const field = /(?:^|[?&;\s])([\w.-]{1,64})=[^&;\s]|"([\w.-]{1,64})"\s*:\s*"[^"]/g;
 /** A URL user name without a password is treated as a token if it has at least this many characters. */
 const tokenUserLengthMin = 16;
-
-export function isSecretName(name: string): boolean {
-  const lower = name.toLowerCase();
-  if (secretPart.test(lower)) return true;
-  return lower
-    .split(/[^a-z]+/)
-    .some((word) => secretWord.test(word) || (secretEnding.test(word) && !harmlessWords.has(word)));
-}
 
 export function isSecretValue(value: string): boolean {
   if (secretValue.test(value) || withoutUrlPasswords(value) !== value) return true;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { redactUrl, redactUrlPasswords } from '../../../src/lib/index.ts';
+import { redactUrl, redactUrlAndQuery, redactUrlPasswords } from '../../../src/lib/index.ts';
 
 test.each([
   ['http://user:hunter2@host/a@b', 'http://user:xxxxx@host/a@b'],
@@ -18,4 +18,13 @@ test('the password of every URL in a text is redacted', () => {
   expect(redactUrlPasswords('from http://a:b@c/ to postgres://d:e@f@g and http://h:80/i@j')).toBe(
     'from http://a:xxxxx@c/ to postgres://d:xxxxx@g and http://h:80/i@j',
   );
+});
+
+test.each([
+  ['http://u:p@host/?full=1&Password=a b#c&raw', 'http://u:xxxxx@host/?full=1&Password=xxxxx&raw'],
+  ['http://host/?apiKey=a&X-Amz-Signature=b;c', 'http://host/?apiKey=xxxxx&X-Amz-Signature=xxxxx'],
+  ['http://host/?a=1;token=b&next=/login?pwd=c', 'http://host/?a=1;token=xxxxx&next=/login?pwd=xxxxx'],
+  ['http://host/token=a?token=&format=token', 'http://host/token=a?token=&format=token'],
+])('the URL %j with its query is shown as %j', (url, expected) => {
+  expect(redactUrlAndQuery(url)).toBe(expected);
 });

@@ -1,8 +1,9 @@
 // Tests the mapping's limits, secret detection and check targets. No test here opens a connection.
 import { describe, expect, test } from 'vitest';
+import { isSecretName } from '../../../src/lib/index.ts';
 import { matchesGlob } from '../../../src/registrator/engine/container-facts.ts';
 import type { RegistratorOptions } from '../../../src/registrator/index.ts';
-import { isSecretName, isSecretValue, withoutUrlSecrets } from '../../../src/registrator/mapping/secret-redaction.ts';
+import { isSecretValue, withoutUrlSecrets } from '../../../src/registrator/mapping/secret-redaction.ts';
 import { type ContainerSpec, map } from './support.ts';
 
 const publish = { '80': ['8080'] };

@@ -7,7 +7,7 @@ import type { KeyObject } from 'node:crypto';
 import type { CompactVerifyGetKey, JWK } from 'jose';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
 import type { Clock, HttpClient } from '../../../interfaces/index.ts';
-import { redactUrl } from '../../../lib/index.ts';
+import { redactUrlAndQuery } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import { invalidMethod, type JwtAlgorithm, type KeyOrigin } from './jwt-settings.ts';
 import { type FetchedKeys, KeySetCache, type ResponseHeaders } from './key-set-cache.ts';
@@ -156,7 +156,7 @@ class StatusError extends Error {
 async function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetchDeps): Promise<Page> {
   let url = firstUrl;
   // Credentials in the URL are redacted, because unauthenticated callers receive this error when their login fails.
-  const failed = (reason: string): Error => new Error(`Get ${JSON.stringify(redactUrl(url))}: ${reason}`);
+  const failed = (reason: string): Error => new Error(`Get ${JSON.stringify(redactUrlAndQuery(url))}: ${reason}`);
   const abortController = new AbortController();
   const timer = clock.after(fetchTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
   const request = { method: 'GET', headers: {}, signal: abortController.signal, ...(ca === '' ? {} : { ca }) } as const;
