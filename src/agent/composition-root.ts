@@ -12,6 +12,7 @@ import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';
 import { readConfig, readConfigSliced } from '../platform/fs/config-loader.ts';
 import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
 import { createLogger, type LogSystem } from '../platform/log/logger.ts';
+import { SystemProcessRunner } from '../platform/process-runner.ts';
 import { SystemClock } from '../platform/system-clock.ts';
 import { SystemRandom } from '../platform/system-random.ts';
 import { notifyReady } from '../platform/systemd-notify.ts';
@@ -87,7 +88,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     // The data directory is locked before the logger is created, because the log file can be in that directory.
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
-    const code = await new RunningAgent(loaded, read, io, onStarted).run();
+    const code = await new RunningAgent(loaded, read, parsed.values['hcl-env'] ?? [], io, onStarted).run();
     // The lock is released only after a normal exit. After an exception, components may still be writing to the data
     // directory, so the lock is held until the process ends.
     lock?.release();
@@ -117,11 +118,18 @@ class RunningAgent {
   /** A clock that logs exceptions in timer callbacks. Only Raft and the logger use the system clock directly. */
   readonly #clock: Clock;
   readonly #random = new SystemRandom();
+  readonly #processRunner: SystemProcessRunner;
   readonly #log: LogSystem;
   readonly #logger: Logger;
   readonly #lifecycle: AgentLifecycle;
 
-  constructor(loaded: StartupConfig, read: () => Iterator<void, LoadedConfig>, io: AgentIo, onStarted?: OnStarted) {
+  constructor(
+    loaded: StartupConfig,
+    read: () => Iterator<void, LoadedConfig>,
+    configVariables: readonly string[],
+    io: AgentIo,
+    onStarted?: OnStarted,
+  ) {
     this.#io = io;
     this.#onStarted = onStarted;
     this.#settings = new CurrentConfig(loaded, read);
@@ -145,6 +153,7 @@ class RunningAgent {
     });
     this.#logger = this.#log.logger;
     this.#clock = containedClock(this.#systemClock, this.#logger);
+    this.#processRunner = new SystemProcessRunner({ clock: this.#clock, configVariables });
     this.#lifecycle = new AgentLifecycle({
       settings: this.#settings,
       logger: this.#logger,
@@ -186,6 +195,7 @@ class RunningAgent {
       clock: this.#clock,
       systemClock: this.#systemClock,
       random: this.#random,
+      processRunner: this.#processRunner,
       log: this.#log,
       logger: this.#logger,
       lifecycle: this.#lifecycle,

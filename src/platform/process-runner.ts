@@ -21,17 +21,22 @@ const startTexts: Readonly<Record<string, string>> = {
 /** How long to wait for the output to close after the kill, in ms. A process outside the group may hold it open. */
 const outputWaitMs = 1000;
 
-/**
- * The variables with the configuration of the container image, which usually includes tokens and the gossip key.
- * Programs do not inherit them, because their output is published. `spawn` omits a variable whose value is undefined.
- */
-const withheldVariables = { PORTOLAN_LOCAL_CONFIG: undefined, CONSUL_LOCAL_CONFIG: undefined };
+/** The variables with the configuration of the container image. */
+const imageConfigVariables = ['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG'];
 
 export class SystemProcessRunner implements ProcessRunner {
   readonly #clock: Clock;
+  /**
+   * Programs do not inherit variables with configuration, because it usually includes tokens and the gossip key, and
+   * their output is published. `spawn` omits a variable whose value is undefined.
+   */
+  readonly #withheldVariables: Readonly<Record<string, undefined>>;
 
-  constructor(options: { readonly clock: Clock }) {
+  /** @param options.configVariables The names of the variables that `-hcl-env` reads. */
+  constructor(options: { readonly clock: Clock; readonly configVariables?: readonly string[] }) {
     this.#clock = options.clock;
+    const names = [...imageConfigVariables, ...(options.configVariables ?? [])];
+    this.#withheldVariables = Object.fromEntries(names.map((name) => [name, undefined]));
   }
 
   run(argv: readonly string[], options: Parameters<ProcessRunner['run']>[1]): Promise<ProcessResult> {
@@ -47,7 +52,7 @@ export class SystemProcessRunner implements ProcessRunner {
         child = spawn(program, args, {
           detached: true,
           stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
-          env: { ...process.env, ...withheldVariables, ...options.env },
+          env: { ...process.env, ...this.#withheldVariables, ...options.env },
         });
       } catch (error) {
         // `spawn` throws synchronously for invalid arguments, such as one that contains NUL.

@@ -3,7 +3,6 @@ import { debugConfigSliced } from '../../config/index.ts';
 import { createDnsServer } from '../../dns/index.ts';
 import { createHttpServer } from '../../http/index.ts';
 import { portolanRevision } from '../../lib/index.ts';
-import { SystemProcessRunner } from '../../platform/process-runner.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { Agent, type AgentHooks } from '../agent.ts';
 import { dnsOptions, httpListeners, httpOptions, effectiveConfig, taggedAddresses } from '../component-options.ts';
@@ -92,7 +91,7 @@ export function assembleApis(
   const watches = new Watches({
     clock,
     logger: logger.named('watch'),
-    processRunner: new SystemProcessRunner({ clock }),
+    processRunner: context.processRunner,
     endpoint: () => watchEndpoint(httpListeners(config), settings.tlsFiles),
     shell,
   });

@@ -1,7 +1,7 @@
 /** Creates the objects that all agent components share: telemetry, the data directory and the node's identity. */
 import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
 import { EcsTaskEngine, type ProbeDeps } from '../../environment/index.ts';
-import type { Clock, DockerEngine, FileStore, Logger, Metrics, Random } from '../../interfaces/index.ts';
+import type { Clock, DockerEngine, FileStore, Logger, Metrics, ProcessRunner, Random } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint-resolution.ts';
 import { createProbeDeps, requestOverHttp } from '../../platform/probe-dependencies.ts';
@@ -24,6 +24,7 @@ export interface ProcessContext {
   /** The clock for Raft. It does not catch exceptions in timer callbacks, so they end the process. */
   readonly systemClock: Clock;
   readonly random: Random;
+  readonly processRunner: ProcessRunner;
   readonly log: LogSystem;
   readonly logger: Logger;
   readonly lifecycle: AgentLifecycle;

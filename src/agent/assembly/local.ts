@@ -4,7 +4,6 @@ import { type CheckTls, createChecks } from '../../checks/index.ts';
 import { EcsIntrospection } from '../../environment/index.ts';
 import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
-import { SystemProcessRunner } from '../../platform/process-runner.ts';
 import {
   createRegistrator,
   type RegistrationBackend,
@@ -56,7 +55,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     token: () => tokens.agent,
     clock,
     logger,
-    processRunner: new SystemProcessRunner({ clock }),
+    processRunner: context.processRunner,
     storeScript,
     shell,
     disabled: config.disableRemoteExec,
@@ -75,7 +74,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     random,
     logger,
     metrics,
-    processRunner: new SystemProcessRunner({ clock }),
+    processRunner: context.processRunner,
     engines,
     aliasSource: createAliasSource({
       state,

@@ -2,7 +2,7 @@
 // the agent's loopback interface.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -13,11 +13,14 @@ import { waitUntil } from '../../helpers/wait.ts';
 
 const secret = 'hunter2';
 const environmentTemplate = '{{join "," .Config.Env}},{{.Config.Labels}}';
+const hostConfig = { log_level: 'trace', registrator: { ...registratorConfig, tags: environmentTemplate } };
 let host: ContainerHost;
 
 beforeAll(async () => {
   host = await ContainerHost.start({
-    config: { log_level: 'trace', registrator: { ...registratorConfig, tags: environmentTemplate } },
+    config: hostConfig,
+    args: ['-hcl-env=AGENT_CONFIG'],
+    env: { AGENT_CONFIG: 'enable_local_script_checks = true', UNRELATED: 'inherited' },
   });
 });
 afterAll(() => host?.close());
@@ -144,6 +147,24 @@ describe('PORTOLAN_LOCAL_CONFIG', () => {
     expect(status).toBe(1);
     expect(stdout + stderr).toMatch(expected);
     expect((stdout + stderr).toLowerCase()).not.toContain(secret);
+  });
+
+  test('script checks and watch handlers do not inherit a variable that -hcl-env names', async () => {
+    const paths = ['check', 'watch'].map((name) => join(host.agent.directory, `${name}-environment`));
+    const [check, watch] = paths.map((path) => [
+      'sh',
+      '-c',
+      'echo "${AGENT_CONFIG-unset} $UNRELATED" > "$0.tmp" && mv "$0.tmp" "$0"',
+      path,
+    ]);
+    host.agent.configure({
+      ...hostConfig,
+      checks: [{ name: 'environment', args: check, interval: '1s' }],
+      watches: [{ type: 'nodes', args: watch }],
+    });
+    expect((await host.agent.put('/v1/agent/reload')).status).toBe(200);
+    await waitUntil('both scripts to run', () => paths.every((path) => existsSync(path)));
+    for (const path of paths) expect(readFileSync(path, 'utf8')).toBe('unset inherited\n');
   });
 
   test('-hcl-env overrides all other configuration sources before and after a reload, and its values never appear in warnings', async () => {
