@@ -11,8 +11,8 @@ export interface FileStore {
    * 0600.
    */
   write(path: string, text: string, options: { readonly sync: boolean }): Promise<void>;
-  /** Removes the file. A missing file is not an error. */
-  remove(path: string): Promise<void>;
+  /** Removes the file. A missing file is not an error. With `sync`, the removal survives a power failure. */
+  remove(path: string, options?: { readonly sync: boolean }): Promise<void>;
   /** Returns the sorted file names in a directory, or an empty list if it does not exist. */
   list(directory: string): Promise<readonly string[]>;
 }

@@ -57,7 +57,7 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   const confirm = async (): Promise<void> => {
     if (!isUnconfirmed) return;
     isUnconfirmed = false;
-    await files?.remove(unconfirmedMarkerPath);
+    await files?.remove(unconfirmedMarkerPath, { sync: true });
   };
   const opened = (keyring: Keyring): PoolKeyring => ({
     keyring,

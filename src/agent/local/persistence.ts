@@ -105,7 +105,7 @@ export class Persistence {
 
   /** @throws PersistenceError */
   async removeService(id: string): Promise<void> {
-    await this.#remove(`services/${fileName(id)}`);
+    await this.#remove(`services/${fileName(id)}`, { sync: true });
   }
 
   /** @throws PersistenceError, in which case the file is unchanged. */
@@ -130,7 +130,7 @@ export class Persistence {
    * @throws PersistenceError
    */
   async removeCheckRegistration(id: string): Promise<void> {
-    await this.#remove(`checks/${fileName(id)}`);
+    await this.#remove(`checks/${fileName(id)}`, { sync: true });
   }
 
   /** Repeats the last write or removal of a service's file if it failed. @throws PersistenceError */
@@ -294,8 +294,9 @@ export class Persistence {
     );
   }
 
-  async #remove(path: string): Promise<void> {
-    await this.#runOrThrow('a registration could not be removed', path, () => this.#files.remove(path));
+  /** Registration files are removed with `sync`, so that they do not return after a power failure. */
+  async #remove(path: string, options = { sync: false }): Promise<void> {
+    await this.#runOrThrow('a registration could not be removed', path, () => this.#files.remove(path, options));
   }
 
   async #runOrThrow(failure: string, path: string, operation: () => Promise<void>): Promise<void> {

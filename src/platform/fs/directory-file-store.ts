@@ -92,17 +92,16 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
         await rm(temporary, { force: true }).catch(() => undefined);
         throw error;
       }
-      if (sync) {
-        const handle = await open(directory, 'r');
-        try {
-          await handle.sync();
-        } finally {
-          await handle.close();
-        }
-      }
+      if (sync) await syncDirectory(directory);
     },
-    async remove(path) {
-      await rm(join(root, path), { force: true });
+    async remove(path, options) {
+      const target = join(root, path);
+      await rm(target, { force: true });
+      if (!options?.sync) return;
+      // The directory is synced even if the file was missing, because an earlier removal may have failed to sync it.
+      await syncDirectory(dirname(target)).catch((error: unknown) => {
+        if (!isMissing(error)) throw error;
+      });
     },
     async list(directory) {
       try {
@@ -117,6 +116,15 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
       }
     },
   };
+}
+
+async function syncDirectory(directory: string): Promise<void> {
+  const handle = await open(directory, 'r');
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }
 
 /** Removes the temporary files that a crash left. Failures are ignored, because the files are harmless. */

@@ -1,8 +1,12 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { openDataDirectory } from '../../../../src/platform/fs/directory-file-store.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 let root: string;
 beforeEach(() => {
@@ -20,6 +24,22 @@ describe('the data directory', () => {
     await files.remove('services/b');
     expect(await files.read('services/b')).toBeUndefined();
     expect(await files.list('nothing')).toEqual([]);
+  });
+
+  test('removing a persisted service or check syncs its directory once', async () => {
+    const files = await openDataDirectory(root);
+    const persistence = new Persistence({ files, clock: new VirtualClock(), logger: recordingLogger().logger });
+    // A removal succeeds if the directory does not exist yet.
+    await persistence.removeService('web');
+    for (const directory of ['services', 'checks/state']) mkdirSync(join(root, directory), { recursive: true });
+    const handle = await open(root);
+    const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync');
+    onTestFinished(() => sync.mockRestore());
+    await handle.close();
+    await persistence.removeService('web');
+    expect(sync).toHaveBeenCalledTimes(1);
+    await persistence.removeCheck('web');
+    expect(sync).toHaveBeenCalledTimes(2);
   });
 
   test('the data directory removes only leftover temporary files when it is opened', async () => {
