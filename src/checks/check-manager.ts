@@ -7,6 +7,7 @@ import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from
 import { Limiter, redactUrlPasswords } from '../lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../model/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
+import { ContainerSlots } from './container-slots.ts';
 import { IntervalCheck } from './interval-check.ts';
 import { outputBytesDefault, outputLimit } from './output-limit.ts';
 import type { CheckRunner } from './runner.ts';
@@ -32,10 +33,10 @@ import { TtlCheck } from './ttl.ts';
  */
 export const runsMaxPerType = 64;
 /**
- * The limit of concurrent runs for each check type of one container. A container can have thousands of checks. If they
- * hang, half of the slots remain available to other checks.
+ * The number of slots of each check type that all containers share for their second and further concurrent runs. A
+ * container can have thousands of checks. If they hang, they use only one slot of the other half.
  */
-const runsMaxPerContainer = runsMaxPerType / 2;
+const sharedContainerSlots = runsMaxPerType / 2;
 
 /**
  * How long a stop waits for running commands to end, in ms. A hung engine must not block the agent's shutdown, because
@@ -132,8 +133,8 @@ class CheckManager implements Checks {
     { readonly definition: CheckDefinition; readonly token: string; readonly running: RunningCheck }
   >();
   readonly #limiters = new Map<string, Limiter>();
-  /** The limiters of containers with running or waiting checks, by check type and container ID. */
-  readonly #containerLimiters = new Map<string, Limiter>();
+  /** The slots of containers, by check type. */
+  readonly #containerSlots = new Map<string, ContainerSlots>();
   readonly #tls: CheckTls;
   /** The unfinished runs of removed checks. */
   readonly #ending = new Set<Promise<void>>();
@@ -262,14 +263,9 @@ class CheckManager implements Checks {
   async #runLimited<T>(type: string, container: string | undefined, task: () => Promise<T>): Promise<T> {
     const shared = this.#limiter(type);
     if (container === undefined) return await shared.run(task);
-    const key = `${type} ${container}`;
-    const own = this.#containerLimiters.get(key) ?? new Limiter(runsMaxPerContainer);
-    this.#containerLimiters.set(key, own);
-    try {
-      return await own.run(() => shared.run(task));
-    } finally {
-      if (own.isIdle) this.#containerLimiters.delete(key);
-    }
+    const slots = this.#containerSlots.get(type) ?? new ContainerSlots(sharedContainerSlots);
+    this.#containerSlots.set(type, slots);
+    return await slots.run(container, () => shared.run(task));
   }
 
   /**

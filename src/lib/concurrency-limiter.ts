@@ -9,11 +9,6 @@ export class Limiter {
     this.#runsMax = runsMax;
   }
 
-  /** Whether no task is running or waiting. */
-  get isIdle(): boolean {
-    return this.#running === 0;
-  }
-
   /** Runs `task` when a slot is free. */
   async run<T>(task: () => Promise<T>, { urgent = false } = {}): Promise<T> {
     const queue = urgent ? this.#urgent : this.#waiting;

@@ -1,7 +1,10 @@
 // Tests that the labels of a running container do not change the records of other owners, add lines to the log, or
 // create an unlimited number of services.
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ContainerHost } from '../../helpers/agents/container-host.ts';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 /** The time that a busy machine may need to register 4096 services, in ms. */
@@ -14,7 +17,11 @@ beforeAll(async () => {
   // Without a data directory, the agent does not write a file for each service.
   host = await ContainerHost.start({
     mode: 'dev',
-    config: { data_dir: '', services: [{ id: 'from-file', ...billing }] },
+    config: {
+      data_dir: '',
+      registrator: { ...registratorConfig, loopback: true },
+      services: [{ id: 'from-file', ...billing }],
+    },
   });
 });
 afterAll(() => host?.close());
@@ -50,6 +57,30 @@ test('SERVICE_ID does not take over the numbered check of another container', as
   await run({ SERVICE_ID: 'web', SERVICE_CHECK_2_TTL: '1h' });
   await run({ SERVICE_ID: 'web:2', SERVICE_CHECK_TTL: '1h' });
   expect((await host.checks())['service:web:2']).toMatchObject({ ServiceID: 'web' });
+});
+
+test('the hanging checks of several containers do not block the check of another container', async () => {
+  const server = createServer((request, response) => {
+    if (request.url === '/health') response.end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const ports = { 80: `127.0.0.1:${(server.address() as AddressInfo).port}` };
+  const names = ['hanging-1', 'hanging-2', 'hanging-3', 'hanging-4', 'hanging-5', 'hanging-6'];
+  onTestFinished(async () => {
+    for (const name of [...names, 'healthy']) host.engine.remove(name);
+    await host.settle();
+    server.closeAllConnections();
+    server.close();
+  });
+  const labels: Record<string, string> = {};
+  for (let index = 1; index <= 40; index++) {
+    labels[`SERVICE_CHECK_${index}_HTTP`] = '/hang';
+    labels[`SERVICE_CHECK_${index}_TIMEOUT`] = '1h';
+  }
+  for (const name of names) await host.register(`host:${name}:80`, { name, ports, labels });
+  const healthy = { SERVICE_CHECK_HTTP: '/health' };
+  await host.register('host:healthy:80', { name: 'healthy', ports, labels: healthy });
+  await waitUntil('the check', async () => (await host.checks())['service:host:healthy:80']?.Status === 'passing');
 });
 
 test('a line feed in a label does not start a new log line', async () => {

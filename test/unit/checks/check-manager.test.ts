@@ -309,6 +309,30 @@ describe('the schedule', () => {
     expect(statuses).toContain('c999 passing: ');
   });
 
+  test.each([2, 30])('the hanging checks of %i containers do not delay the checks of other owners', async (count) => {
+    const definition = { scriptArgs: ['x'], intervalMs: 10_000 };
+    const initial = { ...critical, runsEagerly: true };
+    programs.plan = () => ({ durationMs: 60_000 });
+    for (let i = 0; i < count * 64; i++) checks.add(`c${i}`, definition, { ...initial, container: `a${i % count}` });
+    await clock.advance(1000);
+    programs.plan = () => ({});
+    checks.add('api', definition, initial);
+    for (const id of ['first', 'second']) checks.add(id, definition, { ...initial, container: 'b' });
+    await clock.advance(0);
+    expect(statuses.toSorted()).toEqual(['api passing: ', 'first passing: ', 'second passing: ']);
+  });
+
+  test('a released slot goes to the container with the fewest runs in progress', async () => {
+    programs.plan = () => ({ durationMs: 5000 });
+    for (const container of ['a', 'b']) {
+      const initial = { ...critical, runsEagerly: true, container };
+      for (let i = 0; i < 100; i++) checks.add(container + i, { scriptArgs: [container], intervalMs: 60_000 }, initial);
+    }
+    await clock.advance(6000);
+    const secondRound = programs.starts.filter((start) => start.atMs === 5000).map(({ argv }) => argv[0]);
+    expect([secondRound.length, secondRound.filter((container) => container === 'b').length]).toEqual([34, 17]);
+  });
+
   test('concurrent runs of one check type do not exceed the limit', async () => {
     checks = create({ options: { runsMax: 4 } });
     programs.plan = () => ({ durationMs: 2000 });
