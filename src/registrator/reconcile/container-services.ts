@@ -9,6 +9,8 @@ import { notPublished } from '../mapping/ports/unpublished-reasons.ts';
 import { SharedNames } from '../mapping/compose-name-collisions.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { BackendUnavailableError, type BackendWriter } from './backend-writer.ts';
+import { DefaultIdPriority, usesAnyId } from './default-id-priority.ts';
+import { ownershipOf } from './ownership-metadata.ts';
 import { Claims } from './service-id-claims.ts';
 import type { ContainerRecord } from './container-record.ts';
 import type { Verdict } from './container-lifecycle.ts';
@@ -29,6 +31,7 @@ export class ContainerServices {
   readonly #deps: ContainerServicesDeps;
   readonly #writer: BackendWriter;
   readonly #claims = new Claims();
+  readonly #defaultIds = new DefaultIdPriority();
   readonly #sharedNames = new SharedNames((id) => this.#deps.enqueue(id, false));
 
   constructor(deps: ContainerServicesDeps) {
@@ -62,6 +65,7 @@ export class ContainerServices {
     }
     this.#writer.pruneCheckUpdates(record.id, []);
     this.#sharedNames.remove(record.id);
+    this.#defaultIds.update(record.id, []);
   }
 
   /**
@@ -80,16 +84,24 @@ export class ContainerServices {
     const found: string[] = [];
     const wanted = new Map<string, DesiredService>();
     const awaited = new Set<string>();
+    let hasConflict = false;
     for (const service of mapping.services) {
+      const owner = this.#isDefaultId(record, service) ? undefined : this.#defaultIds.waitingFor(service, record.id);
+      if (owner !== undefined) {
+        hasConflict = true;
+        found.push(
+          `service ID ${service.id} conflicts with a default ID of container ${this.#nameOf(owner)}; set a different SERVICE_ID on the container`,
+        );
+        continue;
+      }
       const holder = this.claim(record, service.id, weak);
       if (holder === undefined) {
         wanted.set(service.id, service);
         continue;
       }
       awaited.add(service.id);
-      const other = this.#deps.nameOf(holder) ?? shortId(holder);
       found.push(
-        `service ID ${service.id} is already used by container ${other}; set a different SERVICE_ID on one of them`,
+        `service ID ${service.id} is already used by container ${this.#nameOf(holder)}; set a different SERVICE_ID on one of them`,
       );
     }
     const writeContext = {
@@ -108,7 +120,6 @@ export class ContainerServices {
     // writes in a row could block the event loop.
     const yieldIfDue = pacer(this.#deps.clock);
     let failure: Error | undefined;
-    let hasConflict = false;
     for (const service of wanted.values()) {
       await yieldIfDue();
       try {
@@ -127,6 +138,8 @@ export class ContainerServices {
         failure ??= error as Error;
       }
     }
+    const blocked = mapping.services.filter((each) => !wanted.has(each.id) && this.#isDefaultId(record, each));
+    this.#requestDefaultIds(record, weak ? [] : blocked);
     // Old services are removed last, so that after an ID change the new service exists before the old one is removed.
     for (const id of this.idsOf(record)) {
       if (wanted.has(id) || awaited.has(id)) continue;
@@ -150,6 +163,28 @@ export class ContainerServices {
     if (failure !== undefined) throw failure;
     record.writtenRun = startedAt;
     return { hasConflict };
+  }
+
+  /** Returns whether the service has a default ID of the container, including those of aliases and further bindings. */
+  #isDefaultId(record: ContainerRecord, service: DesiredService): boolean {
+    return service.hasDefaultId || service.id.startsWith(`${this.#deps.options.hostname}:${record.name}:`);
+  }
+
+  /** Schedules a step for each container that uses an ID of the blocked services. That step releases the ID. */
+  #requestDefaultIds(record: ContainerRecord, blocked: readonly DesiredService[]): void {
+    const ids = this.#defaultIds.update(record.id, blocked);
+    if (ids.size === 0) return;
+    // A container can hold a claim before its service is in the cache.
+    const holders = new Set(blocked.map(({ id }) => this.#claims.holder(id)));
+    for (const service of this.#writer.cache.all()) {
+      const owner = usesAnyId(service, ids) ? ownershipOf(service) : undefined;
+      if (owner !== undefined && this.#deps.engineIds.has(owner.engine)) holders.add(owner.container);
+    }
+    for (const holder of holders) if (holder !== undefined && holder !== record.id) this.#deps.enqueue(holder, true);
+  }
+
+  #nameOf(container: string): string {
+    return this.#deps.nameOf(container) ?? shortId(container);
   }
 
   /** Logs skipped ports and problems once, and again only if they change. */

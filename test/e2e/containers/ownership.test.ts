@@ -122,6 +122,18 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     },
   );
 
+  test.each([
+    ['its service ID', 'same', { SERVICE_ID: 'host:same:80' }],
+    ['its service ID in another case', 'upper', { SERVICE_ID: 'HOST:upper:80' }],
+    ['its check ID', 'check', { SERVICE_ID: 'host:check:80:2', ...ttl }],
+  ])('a container gets its default ID although the label of another container uses %s', async (_, name, labels) => {
+    await host.register(labels.SERVICE_ID, { name: `${name}-other`, ports: { 80: 8011 }, labels });
+    await host.register(`host:${name}:80`, { name, ports: { 80: 8012 }, labels: { SERVICE_CHECK_2_TTL: '1h' } });
+    await logged(`service ID ${labels.SERVICE_ID} conflicts with a default ID of container ${name};`);
+    await remove(`${name}-other`);
+    expect((await host.services())[`host:${name}:80`]).toMatchObject({ Port: 8012 });
+  });
+
   test('a label cannot take over the ID of a node check', async () => {
     host.engine.run({ name: 'disk', ports: { 80: 8006 }, labels: { SERVICE_ID: 'disk', ...ttl } });
     await logged('check ID service:disk is already used by the node');
