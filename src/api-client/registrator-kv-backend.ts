@@ -7,6 +7,7 @@
  * host wrote.
  */
 import { createHash } from 'node:crypto';
+import type { ServiceDefinition } from '../model/index.ts';
 import { ownershipOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 import { asBackendError, RegistrationRejectedError } from './registrator-http-backend.ts';
@@ -42,6 +43,17 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
    */
   const writing = new Set<string>();
   const keyOf = ({ name, id }: RegisteredService): string => `${prefix}/${name}/${id}`;
+  const validKeyOf = (service: RegisteredService): string => {
+    const key = keyOf(service);
+    if (key.split('/').some((segment) => ['', '.', '..'].includes(segment))) {
+      throw new RegistrationRejectedError(400, `the key ${key} is invalid; set another SERVICE_NAME or SERVICE_ID`);
+    }
+    return key;
+  };
+  /** Slashes can give two services the same key: the name `a/b` with the ID `c`, and the name `a` with the ID `b/c`. */
+  const isKeyOfOtherService = (key: string, { name, id }: RegisteredService): boolean =>
+    `${name}${id}`.includes('/') &&
+    (writing.has(key) || [...services.values()].some((other) => other.id !== id && keyOf(other) === key));
   const read = async (key: string, recurse: boolean, signal: AbortSignal | undefined): Promise<readonly KvPair[]> => {
     try {
       return await client.json<KvPair[]>('GET', `/v1/kv/${key}`, { query: { recurse }, signal });
@@ -62,7 +74,7 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
   const deleteOwnKey = async (service: RegisteredService, signal: AbortSignal | undefined): Promise<void> => {
     const key = keyOf(service);
     const [pair] = await read(key, false, signal);
-    if (pair === undefined || pair.Flags !== flagsOf(ownershipOf(service)?.engine ?? '')) return;
+    if (pair === undefined || pair.Flags !== ownFlagsOf(service)) return;
     await write('DELETE', `/v1/kv/${key}`, { query: { cas: pair.ModifyIndex }, signal });
   };
   return {
@@ -74,7 +86,7 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
       // again.
       return new Map(
         [...services].map(([id, service]) => {
-          const isIntact = values.get(keyOf(service)) === Buffer.from(valueOf(service)).toString('base64');
+          const isIntact = values.get(keyOf(service)) === encodedValueOf(service);
           return [id, isIntact ? service : { ...service, address: '' }];
         }),
       );
@@ -84,14 +96,25 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
       return { service: services.get(serviceId), checks: new Map() };
     },
 
-    async register({ name, id = name, address = '', port = 0, tags = [], meta = {}, checks = [] }, signal) {
-      const statuses = checks.map(({ id = '', status = '' }) => [id, { status, output: '', type: '' }] as const);
-      const service = { id, name, address, port, tags: tags ?? [], meta: meta ?? {}, checks: new Map(statuses) };
-      const key = keyOf(service);
-      if (key.split('/').some((segment) => ['', '.', '..'].includes(segment))) {
-        throw new RegistrationRejectedError(400, `the key ${key} is invalid; set another SERVICE_NAME or SERVICE_ID`);
+    async foreignKey(definition, signal) {
+      const service = serviceOf(definition);
+      const key = validKeyOf(service);
+      const [pair] = await read(key, false, signal);
+      // The previous registration has other flags if the ID of the engine has changed since then.
+      const previous = services.get(service.id) ?? service;
+      if (pair === undefined || [service, previous].some((own) => pair.Flags === ownFlagsOf(own))) return undefined;
+      return { key, hasSameValue: pair.Value === encodedValueOf(service) };
+    },
+
+    async register(definition, signal) {
+      const service = serviceOf(definition);
+      const { id } = service;
+      const key = validKeyOf(service);
+      if (isKeyOfOtherService(key, service)) {
+        const message = `key ${key} is already used by another service; set another SERVICE_NAME or SERVICE_ID`;
+        throw new RegistrationRejectedError(409, message);
       }
-      const query = { flags: flagsOf(ownershipOf(service)?.engine ?? '') };
+      const query = { flags: ownFlagsOf(service) };
       const previous = services.get(id);
       writing.add(key);
       try {
@@ -127,8 +150,23 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
   };
 }
 
+function serviceOf(definition: ServiceDefinition): RegisteredService {
+  const { name, id = name, address = '', port = 0, tags, meta, checks = [] } = definition;
+  const statuses = checks.map(({ id = '', status = '' }) => [id, { status, output: '', type: '' }] as const);
+  return { id, name, address, port, tags: tags ?? [], meta: meta ?? {}, checks: new Map(statuses) };
+}
+
 function valueOf({ address, port }: RegisteredService): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+/** Returns the value as the key-value API reports it. */
+function encodedValueOf(service: RegisteredService): string {
+  return Buffer.from(valueOf(service)).toString('base64');
+}
+
+function ownFlagsOf(service: RegisteredService): number {
+  return flagsOf(ownershipOf(service)?.engine ?? '');
 }
 
 function flagsOf(engineId: string): number {

@@ -37,6 +37,13 @@ export interface IdOwners {
   readonly checks: ReadonlyMap<string, string>;
 }
 
+/** An existing key of the key-value store that another host or an API client has written. */
+export interface ForeignKey {
+  readonly key: string;
+  /** Whether the key already contains the address and port of the service. */
+  readonly hasSameValue: boolean;
+}
+
 /** The registered checks of a service that are not in its new definition, and how to treat them. */
 interface OtherChecks {
   /** The IDs of the checks to keep, which a configuration file or the API has added. */
@@ -64,6 +71,11 @@ export interface RegistrationBackend {
   list(signal?: AbortSignal): Promise<ReadonlyMap<string, RegisteredService>>;
   /** Reads one service and the owners of some checks. It is called before every write, so it must be cheap. */
   holders(serviceId: string, checkIds: readonly string[], signal?: AbortSignal): Promise<IdOwners>;
+  /**
+   * Returns the key that registering the service would overwrite, if this host has not written that key. Only the
+   * backend for the key-value store has this method, because all hosts share its keys.
+   */
+  foreignKey?(definition: ServiceDefinition, signal?: AbortSignal): Promise<ForeignKey | undefined>;
   /**
    * Creates or replaces a service. Afterwards it has exactly the checks in the definition and in `others.keep`. A check
    * that already exists keeps its status.

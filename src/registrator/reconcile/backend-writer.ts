@@ -11,7 +11,7 @@ import { isObsoleteDrain } from '../drain-reason.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import { BackendCache } from './backend-cache.ts';
-import { conflictOf, type WriterIdentity } from './id-conflicts.ts';
+import { conflictOf, keyConflictOf, type WriterIdentity } from './id-conflicts.ts';
 import { ownershipOf, withDigest } from './ownership-metadata.ts';
 import { withRequestTimeout } from './request-timeout.ts';
 
@@ -95,6 +95,8 @@ export class BackendWriter {
     if (this.#cache.isUpToDate(service) && !service.managed.some(isDue) && !mayHaveObsoleteDrain) return undefined;
     const checkIds = (service.definition.checks ?? []).map(({ id }) => id!);
     return await this.#exclusively([service.id, ...checkIds], async () => {
+      const keyConflict = await this.#keyConflict(service);
+      if (keyConflict !== undefined) return keyConflict;
       // The current owners of the IDs are read from the backend, because the cache may be a minute old and files or API
       // clients can change services at any time.
       const holders = await this.#holders(service.id, checkIds, context.container);
@@ -139,6 +141,13 @@ export class BackendWriter {
     });
     for (const key of keys) this.#writesInProgress.set(key, writing);
     return await writing;
+  }
+
+  async #keyConflict(service: DesiredService): Promise<string | undefined> {
+    const { backend } = this.#deps;
+    if (backend.foreignKey === undefined) return undefined;
+    const foreign = await this.#request('key lookup', (signal) => backend.foreignKey!(service.definition, signal));
+    return keyConflictOf(service, foreign);
   }
 
   async #holders(serviceId: string, checkIds: readonly string[], container: string | undefined): Promise<IdOwners> {

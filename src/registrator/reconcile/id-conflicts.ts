@@ -2,7 +2,7 @@
  * Decides whether a container may write a service. Service IDs and check IDs are shared with configuration files, the
  * API and other containers, and an agent silently replaces whatever has the same ID.
  */
-import type { RegisteredService, IdOwners } from '../backend-interface.ts';
+import type { ForeignKey, RegisteredService, IdOwners } from '../backend-interface.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import { ownershipOf } from './ownership-metadata.ts';
 
@@ -37,6 +37,16 @@ export function conflictOf(service: DesiredService, holders: IdOwners, writer: W
     if (serviceId !== undefined && !ownIds.includes(serviceId)) return checkConflict(id!, serviceId);
   }
   return undefined;
+}
+
+/**
+ * Returns a note if the service may not overwrite a key that this host has not written. The key is a leftover of the
+ * same container if the service has its default ID, or if the key contains the container's own address and port.
+ */
+export function keyConflictOf(service: DesiredService, foreign: ForeignKey | undefined): string | undefined {
+  if (foreign === undefined || service.hasDefaultId) return undefined;
+  if (foreign.hasSameValue && service.hasOwnAddress && service.hasOwnPort) return undefined;
+  return `key ${foreign.key} is already used by another host or an API client; set a different SERVICE_ID on the container, or delete the key`;
 }
 
 /** @param serviceId "" for a node check. */

@@ -78,6 +78,39 @@ test('the consulkv:// backend writes, repairs and deletes its own keys, also aft
   expect((await agent.get('/v1/kv/?keys')).json).toEqual(Object.keys(foreign));
 });
 
+test('the consulkv:// backend does not let labels overwrite the key of another host, client or container', async () => {
+  const foreign = { 'services/app/other:web:80': '192.0.2.99:80', 'services/app/by-hand': '192.0.2.99:8002' };
+  await agent.put('/v1/kv/services/app/other:web:80?flags=7', '192.0.2.99:80');
+  await agent.put('/v1/kv/services/app/by-hand', '192.0.2.99:8002');
+  // gliderlabs/registrator has left these two keys, which the same containers may take over.
+  await agent.put('/v1/kv/services/app/custom', `${hostAddress}:8003`);
+  await agent.put('/v1/kv/services/app/host:web:80', `${hostAddress}:1`);
+  engine.run({ name: 'other-host', ports: { 80: 8001 }, labels: { SERVICE_ID: 'other:web:80' } });
+  engine.run({ name: 'same-value', ports: { 80: 8002 }, labels: { SERVICE_ID: 'by-hand', SERVICE_IP: '192.0.2.99' } });
+  engine.run({ name: 'custom', ports: { 80: 8003 }, labels: { SERVICE_ID: 'custom' } });
+  engine.run({ name: 'web', ports: { 80: 8004 } });
+  engine.run({ name: 'first', ports: { 80: 8005 }, labels: { SERVICE_NAME: 'a/b', SERVICE_ID: 'c' } });
+  startRegistrator(`consulkv://${address}/services`);
+  const expected = {
+    ...foreign,
+    'services/app/custom': `${hostAddress}:8003`,
+    'services/app/host:web:80': `${hostAddress}:8004`,
+    'services/a/b/c': `${hostAddress}:8005`,
+  };
+  await waitForKeys(expected);
+  await waitUntil('the flags of the custom key', async () => {
+    const [pair] = (await agent.get('/v1/kv/services/app/custom')).json as { Flags: number }[];
+    return pair!.Flags !== 0;
+  });
+  engine.run({ name: 'second', ports: { 80: 8006 }, labels: { SERVICE_NAME: 'a', SERVICE_ID: 'b/c' } });
+  for (const key of [...Object.keys(foreign), 'services/a/b/c']) {
+    await waitUntil(`the warning about ${key}`, () => log.includes(`key ${key} is already used by`));
+  }
+  await waitForKeys(expected);
+  for (const name of ['second', 'other-host', 'same-value', 'custom', 'web', 'first']) engine.remove(name);
+  await waitForKeys(foreign);
+});
+
 test('the registrator with the URI "consul:" registers script checks, reports its health in the status file, and supports drain', async () => {
   const statusFile = join(agent.directory, 'status');
   const waitForStatus = (pattern: RegExp): Promise<unknown> =>
