@@ -6,7 +6,8 @@
  * methods, the cache stores the last result, and the caller sets a maximum age.
  *
  * With ACLs, an entry is valid only for the permissions that it was fetched with. Every read resolves its token, and a
- * blocking read resolves it again after waiting.
+ * blocking read resolves it again after waiting. A prepared query can store its own token, which only the servers know,
+ * so its result is fetched again after the token TTL.
  */
 import { Backoff, type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import {
@@ -19,6 +20,7 @@ import {
   type CallReply,
   type CallRequest,
   type NamedCaller,
+  queryNotFound,
   type QueryOptions,
 } from '../model/index.ts';
 import { isServerFault } from '../router/index.ts';
@@ -62,6 +64,11 @@ const retryMsMax = 60_000;
 const outageRetryMsMax = 3_000;
 /** The delay before the next refresh if a blocking query returned no change, in ms. It prevents a busy loop. */
 const idlePauseMs = 1_000;
+/**
+ * The time that a read waits for the servers to authorize a cached result again, in ms. It is shorter than the timeout
+ * of a DNS client, so that the client still gets the cached result during an outage.
+ */
+const reauthorizeWaitMs = 1_000;
 const nsPerMs = 1e6;
 
 /** The limits from the `cache` block of the configuration. A reload may change them. */
@@ -75,6 +82,8 @@ export interface AgentCacheOptions {
   readonly caller: NamedCaller;
   /** Returns a token's current permissions, or null while the servers have ACLs disabled. Omitted without ACLs. */
   readonly resolveToken?: (secret: string) => Promise<Authorizer | null>;
+  /** The time after which the servers must authorize a cached prepared query result again, in ms. */
+  readonly tokenTtlMs: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
@@ -112,6 +121,8 @@ interface Entry {
   /** The time at which the entry lost contact with the servers, or null while its refresh query is open. */
   lostContactMs: number | null;
   lastReadMs: number;
+  /** The time at which the servers last returned the value, or failed to respond when asked to authorize it again. */
+  authorizedMs: number;
   /** The time at which the token bucket that limits the entry's fetch rate is full again. */
   bucketFullMs: number;
 }
@@ -257,6 +268,7 @@ export class AgentCache implements CachedCaller {
         fetching: null,
         lostContactMs: null,
         lastReadMs: nowMs,
+        authorizedMs: nowMs,
         bucketFullMs: nowMs,
       };
       for (const oldest of this.#entries.values()) {
@@ -290,7 +302,8 @@ export class AgentCache implements CachedCaller {
     const ageMs = value === null ? Infinity : this.#options.clock.monotonicMs() - value.fetchedMs;
     const revalidate = control.mustRevalidate === true || control.maxAgeMs === 0;
     if (value !== null && !revalidate && ageMs <= (control.maxAgeMs ?? Infinity)) {
-      return { reply: value.reply, hit: true, ageMs };
+      const isDue = this.#options.clock.monotonicMs() - entry.authorizedMs > this.#options.tokenTtlMs;
+      return entry.token !== null && isDue ? await this.#reauthorize(entry) : { reply: value.reply, hit: true, ageMs };
     }
     try {
       await this.#fetch(entry, {});
@@ -300,6 +313,28 @@ export class AgentCache implements CachedCaller {
       else if (ageMs < (control.staleIfErrorMs ?? 0)) return { reply: value.reply, hit: true, ageMs };
       throw error;
     }
+  }
+
+  /**
+   * Fetches a cached prepared query result again, because the token that is stored in the query may have been revoked.
+   * If the servers fail or do not respond in time, the cached result stays valid for another token TTL.
+   * @throws if the servers reject the token or the query no longer exists.
+   */
+  async #reauthorize(entry: Entry): Promise<CachedReply<CachedCall>> {
+    const { clock } = this.#options;
+    const fetched = this.#fetch(entry, {}).catch((error: Error) => {
+      if (isAclDenial(error) || error.message.includes(queryNotFound)) this.#drop(entry, error);
+    });
+    await new Promise<void>((resolve) => {
+      const timer = clock.after(reauthorizeWaitMs, resolve);
+      void fetched.then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+    entry.dropped.signal.throwIfAborted();
+    entry.authorizedMs = clock.monotonicMs();
+    return { reply: entry.value!.reply, hit: true, ageMs: entry.authorizedMs - entry.value!.fetchedMs };
   }
 
   async #readRefreshed(
@@ -379,6 +414,7 @@ export class AgentCache implements CachedCaller {
   #store(entry: Entry, reply: Reply): void {
     const index = 'Index' in reply ? Math.max(1, reply.Index) : 0;
     entry.value = { reply, index, fetchedMs: this.#options.clock.monotonicMs() };
+    entry.authorizedMs = entry.value.fetchedMs;
     entry.lostContactMs = null;
     wake(entry);
   }

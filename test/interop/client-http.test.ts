@@ -76,6 +76,7 @@ async function startApi(
   } as unknown as AgentApi;
   const cache = new AgentCache({
     caller,
+    tokenTtlMs: 30_000,
     clock,
     random,
     metrics,

@@ -170,6 +170,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const cache = new AgentCache({
     caller: role.watchCaller,
     ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
+    tokenTtlMs: config.acl.tokenTtlMs,
     clock,
     random,
     metrics,

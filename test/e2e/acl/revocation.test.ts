@@ -121,6 +121,24 @@ describe.each([
       expect((await agent().dns('db.service.consul', 'A')).answers).toEqual([]);
     });
 
+    // Only the client has a short token TTL.
+    test.runIf(role === 'client')(
+      'a cached prepared query returns no instances after its stored token is revoked',
+      async () => {
+        const [stored, caller] = [await createToken(server, rules), await createToken(server, baseRules)];
+        const Name = `stored-${serial++}`;
+        await manage(server, 'POST', '/v1/query', { Name, Token: stored.secret, Service: { Service: 'db' } });
+        await manage(agent(), 'PUT', '/v1/agent/token/dns', { Token: caller.secret });
+        const overHttp = async () =>
+          (await agent().get(`/v1/query/${Name}/execute?cached`, caller.secret)).text.includes('10.0.0.1');
+        const overDns = async () => (await agent().dns(`${Name}.query.consul`, 'A')).answers?.length === 1;
+        expect([await overHttp(), await overDns()]).toEqual([true, true]);
+        await revoke(stored);
+        await waitUntil('the HTTP result to expire', async () => !(await overHttp()));
+        await waitUntil('the DNS result to expire', async () => !(await overDns()));
+      },
+    );
+
     test('queries that block in the agent return no data after their token is revoked', async () => {
       const token = await createToken(server, rules);
       const Name = `local-${serial++}`;

@@ -47,6 +47,7 @@ beforeEach(() => {
   cache = new AgentCache({
     caller,
     resolveToken: () => Promise.resolve(rights),
+    tokenTtlMs: 30_000,
     clock,
     random: new SeededRandom(1),
     metrics: { count: () => undefined, gauge: () => undefined, sample: () => undefined },
@@ -322,6 +323,42 @@ describe('an entry with an ACL token', () => {
     await health();
     rights = new Authorizer([], 'allow');
     expect((await health()).hit).toBe(true);
+  });
+
+  const execute = () =>
+    cache.read('PreparedQuery.Execute', {
+      Datacenter: 'dc1',
+      QueryIDOrName: 'q',
+    } as CallRequest<'PreparedQuery.Execute'>);
+
+  test.each(['ACL not found', 'Query not found'])(
+    'a prepared query result is evicted after the token TTL if the servers respond with "%s"',
+    async (message) => {
+      await execute();
+      immediateReply = () => {
+        throw new CallError(message);
+      };
+      await clock.advance(30_000);
+      expect((await execute()).hit).toBe(true);
+      await clock.advance(1);
+      await expect(execute()).rejects.toThrow(message);
+      expect(cache.size).toBe(0);
+    },
+  );
+
+  test.each([
+    ['fail', () => Promise.reject(new CallError('No cluster leader'))],
+    ['do not respond', () => new Promise(() => undefined)],
+  ])('a prepared query result stays valid for another token TTL if the servers %s', async (_, respond) => {
+    const { reply } = await execute();
+    immediateReply = respond;
+    await clock.advance(31_000);
+    const reading = execute();
+    await tick();
+    await clock.advance(1_000);
+    expect((await reading).reply).toBe(reply);
+    expect((await execute()).reply).toBe(reply);
+    expect(calls).toHaveLength(2);
   });
 
   test('stale-if-error does not serve a cached entry when the servers reject its ACL token', async () => {
