@@ -16,6 +16,8 @@ import { mergeValue, type SourcePositions } from './source-positions.ts';
 
 /** Deepest nesting of objects and lists. */
 const depthMax = 128;
+/** The number of nested entries and list elements between two yields. A yield costs more at a greater depth. */
+const nestedStepsPerYield = 64;
 
 export type HclValue = string | number | boolean | HclValue[] | HclObject;
 export interface HclObject {
@@ -301,6 +303,7 @@ class Parser {
   /** The end offset of the last consumed token. */
   #end = 0;
   #depth = 0;
+  #nestedSteps = 0;
 
   constructor(text: string, positions?: SourcePositions) {
     // Like hashicorp/hcl, normalize Windows line endings so that they do not affect values.
@@ -335,10 +338,14 @@ class Parser {
     while (!this.#is('EOF') && !this.#is('RBRACE')) {
       yield* this.#entry(object);
       if (this.#is('COMMA')) this.#advance();
-      yield;
+      if (this.#depth === 1 || this.#isYieldDue()) yield;
     }
     this.#depth--;
     return object;
+  }
+
+  #isYieldDue(): boolean {
+    return ++this.#nestedSteps % nestedStepsPerYield === 0;
   }
 
   *#entry(object: HclObject): Generator<void, void> {
@@ -354,7 +361,7 @@ class Parser {
       if (labels.length > 0) throw this.#error(`nested object expected: LBRACE got: ${this.#token.kind}`);
       this.#advance();
       const { at, kind, text } = this.#token;
-      const value = kind === 'LBRACK' ? yield* this.#list() : this.#value();
+      const value = yield* this.#value();
       // If a key is assigned twice, the first value determines its type. A number that replaces a string is therefore
       // stored as a string.
       const before = object[key.text];
@@ -370,7 +377,7 @@ class Parser {
       if (object[key.text] !== undefined && typeof object[key.text] !== 'object') {
         throw this.#error(`key '${key.text}' is defined twice, and only one definition is a list or block`);
       }
-      const inner = this.#object();
+      const inner = yield* this.#object();
       const block = labels.reduceRight<HclObject>((within, { text, at }) => {
         const labelled = emptyObject();
         labelled[text] = this.#listOf(within, at);
@@ -390,9 +397,9 @@ class Parser {
     return list;
   }
 
-  #object(): HclObject {
+  *#object(): Generator<void, HclObject> {
     this.#advance();
-    const object = runSync(this.#entries());
+    const object = yield* this.#entries();
     if (!this.#is('RBRACE')) {
       // At EOF, hashicorp/hcl reports this error one column further to the right, so add 1 to match it.
       const at = this.#token.at + (this.#is('EOF') ? 1 : 0);
@@ -402,7 +409,7 @@ class Parser {
     return object;
   }
 
-  #value(): HclValue {
+  *#value(): Generator<void, HclValue> {
     switch (this.#token.kind) {
       case 'STRING':
       case 'HEREDOC':
@@ -414,10 +421,10 @@ class Parser {
         return this.#advance().text === 'true';
       case 'LBRACE': {
         const from = this.#token.at;
-        return this.#listOf(this.#object(), from);
+        return this.#listOf(yield* this.#object(), from);
       }
       case 'LBRACK':
-        return runSync(this.#list());
+        return yield* this.#list();
       default:
         throw this.#error(`unknown token: ${this.#token.kind} ${this.#token.text}`.trimEnd());
     }
@@ -431,12 +438,12 @@ class Parser {
       while (this.#is('COMMA')) this.#advance();
       if (this.#is('RBRACK')) break;
       const from = this.#token.at;
-      list.push(this.#is('LBRACE') ? this.#object() : this.#value());
+      list.push(yield* this.#is('LBRACE') ? this.#object() : this.#value());
       this.#positions?.note(list, list.length - 1, from, this.#end);
       if (!this.#is('COMMA') && !this.#is('RBRACK')) {
         throw this.#error(`error parsing list, expected comma or list end, got: ${this.#token.kind}`);
       }
-      yield;
+      if (this.#depth === 2 || this.#isYieldDue()) yield;
     }
     this.#advance();
     this.#depth--;

@@ -189,13 +189,14 @@ class Resolver implements RemoteResolver {
       if (isTokenRejection(error) || textOf(error) === rpcRateLimitExceeded) throw error;
       return this.#downPolicyAuthorizer();
     }
-    return token === undefined ? null : this.#authorizerOf(token);
+    return token === undefined ? null : await this.#authorizerOf(token);
   }
 
   async resolveWithExpiry(secret: string): ReturnType<RemoteResolver['resolveWithExpiry']> {
     const token = await this.#load(secret);
     if (token === undefined) return { authorizer: null, expiresAtMs: Number.POSITIVE_INFINITY };
-    return { authorizer: this.#authorizerOf(token), expiresAtMs: expiryMs(this.#tokens.get(token)!) };
+    const expiresAtMs = expiryMs(this.#validToken(token));
+    return { authorizer: await this.#authorizerOf(token), expiresAtMs };
   }
 
   /**
@@ -242,10 +243,15 @@ class Resolver implements RemoteResolver {
   }
 
   /** @throws CallError `ACL not found`. */
-  #authorizerOf(secret: string): Authorizer {
+  #validToken(secret: string): ACLToken {
     const token = this.#tokens.get(secret);
     if (token === undefined || token === null || expiryMs(token) <= this.#clock.wallMs()) throw tokenNotFound();
-    return this.#authorizers.of(token, {
+    return token;
+  }
+
+  /** @throws CallError `ACL not found`. */
+  #authorizerOf(secret: string): Authorizer | Promise<Authorizer> {
+    return this.#authorizers.ofSliced(this.#clock, this.#validToken(secret), {
       policy: (id) => this.#policies.getFor(secret, id),
       role: (id) => this.#roles.getFor(secret, id),
     });

@@ -140,12 +140,22 @@ export class AclResolver {
   }
 
   /**
-   * Fetches a remote token so that {@link resolve} can return its authorizer synchronously.
-   * @returns undefined if no fetch is needed.
+   * Fetches a remote token, or builds a local token's authorizer in time slices, so that {@link resolve} can return the
+   * authorizer immediately.
+   * @returns undefined if there is nothing to wait for.
    */
   prefetch(secret: string): Promise<void> | undefined {
-    if (!this.settings.enabled || this.#remoteTokens?.isActive() !== true || rootSecrets.has(secret)) return undefined;
-    return this.#prefetch(secret, this.#remoteTokens);
+    if (!this.settings.enabled || rootSecrets.has(secret)) return undefined;
+    if (this.#remoteTokens?.isActive() === true) return this.#prefetch(secret, this.#remoteTokens);
+    const { acl } = this.#store;
+    const { grantsIndex } = acl;
+    const token = acl.tokenRecord(secret === '' ? anonymousTokenSecret : secret);
+    if (token === undefined || this.#resolved.get(token)?.grantsIndex === grantsIndex) return undefined;
+    const authorizer = this.#authorizers.ofSliced(this.clock, token, this.#grants);
+    // The token or its policies can change during the build, so they are looked up again afterwards.
+    if (authorizer instanceof Promise) return authorizer.then(() => this.prefetch(secret));
+    this.#resolved.set(token, { grantsIndex, authorizer, expiresAtMs: expiryMs(token) });
+    return undefined;
   }
 
   async #prefetch(secret: string, remoteTokens: RemoteTokenSource): Promise<void> {

@@ -2,6 +2,7 @@
  * Builds a token's authorizer from its policies, its roles' policies, its service and node identities and its templated
  * policies. Tokens with the same grants share one authorizer.
  */
+import { type Clock, runSliced, runSync } from '../../../interfaces/index.ts';
 import {
   type ACLGrants,
   type ACLNodeIdentity,
@@ -15,7 +16,7 @@ import {
 } from '../../../model/index.ts';
 import { Authorizer, type DefaultPolicy } from './authorizer.ts';
 import { nodeIdentityRules, serviceIdentityRules } from './identity-rules.ts';
-import { parseStoredRules, type PolicyRules } from './rule-parser.ts';
+import { parseStoredRulesSliced, type PolicyRules } from './rule-parser.ts';
 import { templatedRules } from './templated-policies.ts';
 import type { UnsupportedGrantLog } from './unsupported-grants.ts';
 
@@ -34,10 +35,23 @@ export function policyIdsOf({ Policies, Type }: Pick<ACLToken, 'Policies' | 'Typ
   return Type === 'management' ? [...ids, globalManagementPolicyId] : ids;
 }
 
+/** The grants of a token that apply in this datacenter. */
+interface EffectiveGrants {
+  /** The cache key. Tokens with the same grants have the same key. */
+  readonly key: string;
+  readonly policies: readonly ACLPolicy[];
+  readonly services: readonly string[];
+  readonly nodes: readonly string[];
+  readonly templated: readonly ACLTemplatedPolicy[];
+  readonly legacyRules: string;
+}
+
 export class AuthorizerCache {
   readonly #datacenter: string;
   readonly #defaultPolicy: DefaultPolicy;
   readonly #authorizers = new Map<string, Authorizer>();
+  /** The authorizers that are being built in time slices. Concurrent callers share one build. */
+  readonly #building = new Map<string, Promise<Authorizer>>();
   readonly #unsupported: UnsupportedGrantLog | undefined;
 
   constructor(datacenter: string, defaultPolicy: DefaultPolicy, unsupported?: UnsupportedGrantLog) {
@@ -46,7 +60,29 @@ export class AuthorizerCache {
     this.#defaultPolicy = defaultPolicy;
   }
 
+  /** Returns the token's authorizer. Building it blocks the event loop, so prefer {@link ofSliced}. */
   of(token: ACLToken, grants: GrantLookup): Authorizer {
+    const effective = this.#effectiveGrants(token, grants);
+    return this.#authorizers.get(effective.key) ?? runSync(this.#build(effective));
+  }
+
+  /**
+   * Works like {@link of}, but builds the authorizer in time slices, from the grants at the time of the call.
+   * @returns a promise only if the build takes more than one slice.
+   */
+  ofSliced(clock: Clock, token: ACLToken, grants: GrantLookup): Authorizer | Promise<Authorizer> {
+    const effective = this.#effectiveGrants(token, grants);
+    const { key } = effective;
+    const known = this.#authorizers.get(key) ?? this.#building.get(key);
+    if (known !== undefined) return known;
+    const result = runSliced(clock, this.#build(effective));
+    if (result instanceof Authorizer) return result;
+    const building = result.finally(() => this.#building.delete(key));
+    this.#building.set(key, building);
+    return building;
+  }
+
+  #effectiveGrants(token: ACLToken, grants: GrantLookup): EffectiveGrants {
     const policies = new Map<string, ACLPolicy>();
     const services = new Map<string, ACLServiceIdentity>();
     const nodes = new Map<string, ACLNodeIdentity>();
@@ -85,30 +121,44 @@ export class AuthorizerCache {
       [...templated.keys()],
       token.Rules,
     ]);
-    const cached = this.#authorizers.get(key);
-    if (cached !== undefined) return cached;
+    return {
+      key,
+      policies: [...policies.values()],
+      services: [...services.keys()],
+      nodes: [...nodes.keys()],
+      templated: [...templated.values()],
+      legacyRules: token.Rules,
+    };
+  }
+
+  *#build({ key, policies, services, nodes, templated, legacyRules }: EffectiveGrants): Generator<void, Authorizer> {
+    const policyRules: PolicyRules[] = [];
+    for (const policy of policies) policyRules.push(yield* this.#rulesOf(policy));
     const rules = [
-      ...[...policies.values()].map((policy) => this.#rulesOf(policy)),
-      ...[...services.keys()].map(serviceIdentityRules),
-      ...[...nodes.keys()].map(nodeIdentityRules),
-      ...(token.Rules === '' ? [] : [parseStoredRules(token.Rules, aclSyntax.legacy)]),
+      ...policyRules,
+      ...services.map(serviceIdentityRules),
+      ...nodes.map(nodeIdentityRules),
+      ...(legacyRules === '' ? [] : [yield* parseStoredRulesSliced(legacyRules, aclSyntax.legacy)]),
     ];
-    const templateRules = [...templated.values()].flatMap((policy) => {
+    const templateRules = templated.flatMap((policy) => {
       const found = templatedRules(policy);
       if (found === undefined) this.#unsupported?.unknownTemplate(policy.TemplateName || policy.TemplateID);
       return found ?? [];
     });
-    const authorizer = new Authorizer(
-      [...rules, ...preserveIntentionWrites(templateRules, rules)],
+    const authorizer = yield* Authorizer.buildSliced(
+      [...rules, ...(yield* preserveIntentionWrites(templateRules, rules))],
       this.#defaultPolicy,
     );
+    // A synchronous build may have finished in the meantime. Its result is kept, because callers compare by identity.
+    const cached = this.#authorizers.get(key);
+    if (cached !== undefined) return cached;
     if (this.#authorizers.size >= authorizersMax) this.#authorizers.clear();
     this.#authorizers.set(key, authorizer);
     return authorizer;
   }
 
-  #rulesOf({ Name, Rules, Syntax }: ACLPolicy): PolicyRules {
-    const rules = parseStoredRules(Rules, Syntax);
+  *#rulesOf({ Name, Rules, Syntax }: ACLPolicy): Generator<void, PolicyRules> {
+    const rules = yield* parseStoredRulesSliced(Rules, Syntax);
     if (rules.ignoredBlocks !== undefined) this.#unsupported?.ignoredBlocks(Name, rules.ignoredBlocks);
     return rules;
   }
@@ -123,12 +173,12 @@ export class AuthorizerCache {
  * implies read-only access to that service's intentions. This rule would override a prefix rule that grants write
  * access. Consul 1.8 ignores templates and keeps the write access, so this server must keep it too.
  */
-function preserveIntentionWrites(
+function* preserveIntentionWrites(
   templates: readonly PolicyRules[],
   others: readonly PolicyRules[],
-): readonly PolicyRules[] {
+): Generator<void, readonly PolicyRules[]> {
   if (templates.length === 0) return templates;
-  const withoutTemplates = new Authorizer(others, 'deny');
+  const withoutTemplates = yield* Authorizer.buildSliced(others, 'deny');
   return templates.map(({ names, singles }) => ({
     singles,
     names: names.map((rule) =>

@@ -3,7 +3,7 @@
  * then the longest prefix, then the default policy. If policies conflict on the same name or prefix, the order of
  * precedence is deny, write, list, read.
  */
-import { filterSliced } from '../../../interfaces/index.ts';
+import { filterSliced, runSync } from '../../../interfaces/index.ts';
 import type { ByteString } from '../../../lib/index.ts';
 import type { Access, NamedResource, PolicyRules, SingleResource } from './rule-parser.ts';
 
@@ -47,13 +47,17 @@ class NameRules {
 
   /** The same rules with lower-case names. If two names differ only in case, the more permissive rule applies. */
   get lowerCased(): NameRules {
-    if (this.#lowerCased !== undefined) return this.#lowerCased;
+    return this.#lowerCased ?? runSync(this.buildLowerCased());
+  }
+
+  *buildLowerCased(): Generator<void, NameRules> {
     const rules = new NameRules();
     for (const match of ['exact', 'prefixes'] as const) {
       for (const [name, access] of this[match]) {
         const key = name.toLowerCase();
         const other = rules[match].get(key);
         if (other === undefined || (access !== 'deny' && !includes(other, access))) rules[match].set(key, access);
+        yield;
       }
     }
     return (this.#lowerCased = rules.seal());
@@ -94,6 +98,18 @@ export class Authorizer {
 
   constructor(policies: readonly PolicyRules[], defaultPolicy: DefaultPolicy) {
     this.#default = defaultPolicy === 'allow';
+    runSync(this.#addPolicies(policies));
+  }
+
+  /** Works like the constructor, but yields after each rule, so that the caller can let the event loop run. */
+  static *buildSliced(policies: readonly PolicyRules[], defaultPolicy: DefaultPolicy): Generator<void, Authorizer> {
+    const authorizer = new Authorizer([], defaultPolicy);
+    yield* authorizer.#addPolicies(policies);
+    for (const [kind, rules] of authorizer.#kinds) if (caseInsensitiveKinds.has(kind)) yield* rules.buildLowerCased();
+    return authorizer;
+  }
+
+  *#addPolicies(policies: readonly PolicyRules[]): Generator<void, void> {
     const intentions = new Map<string, { given: Access | undefined; access: Access }>();
     for (const { names, singles } of policies) {
       for (const rule of names) {
@@ -101,6 +117,7 @@ export class Authorizer {
         const map = rule.match === 'exact' ? kind.exact : kind.prefixes;
         const access = stronger<Access>(map.get(rule.name) ?? rule.access, rule.access);
         map.set(rule.name, access);
+        yield;
         if (rule.resource !== 'service') continue;
         const key = `${rule.match}:${rule.name}`;
         intentions.set(key, { access, given: stronger(intentions.get(key)?.given, rule.intentions) });
@@ -113,6 +130,7 @@ export class Authorizer {
       const kind = this.#rulesOf('intention');
       const map = key.startsWith('exact:') ? kind.exact : kind.prefixes;
       map.set(key.slice(key.indexOf(':') + 1), granted ?? (access === 'deny' ? 'deny' : 'read'));
+      yield;
     }
     for (const rules of this.#kinds.values()) rules.seal();
   }

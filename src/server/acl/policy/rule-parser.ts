@@ -93,7 +93,12 @@ function* parseSubmittedText(text: string, positions?: SourcePositions): Generat
  * @throws CallError
  */
 export function parseStoredRules(text: string, syntax: number): PolicyRules {
-  return runSync(rulesOf(runSync(parseText(text, true)), syntax, lastValueOf));
+  return runSync(parseStoredRulesSliced(text, syntax));
+}
+
+/** Works like {@link parseStoredRules}, but yields after each rule. */
+export function* parseStoredRulesSliced(text: string, syntax: number): Generator<void, PolicyRules> {
+  return yield* rulesOf(yield* parseText(text, true), syntax, lastValueOf);
 }
 
 function* rulesOf(document: Fields, syntax: number, valueOf: ValueReader): Generator<void, PolicyRules> {
@@ -106,6 +111,7 @@ function* rulesOf(document: Fields, syntax: number, valueOf: ValueReader): Gener
         names.push(nameRule(resource, legacy ? 'prefix' : match, block, name, fields, valueOf));
         yield;
       }
+      yield;
     }
   }
   const singles: Partial<Record<SingleResource, Access>> = {};
