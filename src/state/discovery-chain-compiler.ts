@@ -51,10 +51,17 @@ const splitterDepthMax = 256;
 /** The maximum number of splits that flattening may create. The number can double with each level of splitters. */
 const flattenedSplitsMax = 250_000;
 /**
- * The maximum number of references to targets in a chain. Each subset repeats a wildcard failover, so two entries can
- * describe millions of targets. The limit does not apply to committed Raft entries, which older versions accepted.
+ * The maximum number of references to targets and nested splitters in a chain. Each subset repeats a wildcard failover,
+ * so two entries can describe millions of targets. The limit does not apply to committed Raft entries, which older
+ * versions accepted.
  */
 const targetReferencesMax = 10_000;
+/**
+ * The maximum numbers of references and flattened splits in all chains that one write affects. Applying the write
+ * compiles all of these chains without yielding. The limits do not apply to committed Raft entries either.
+ */
+const writeReferencesMax = 25_000;
+const writeSplitsMax = 500_000;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Target = Mutable<DiscoveryTarget>;
@@ -78,9 +85,29 @@ export function compileDiscoveryChain(find: FindEntry, request: ChainRequest): C
   return new Compiler(find, request).compile();
 }
 
-/** @throws CallError if the chain has too many targets. Other problems of the chain are ignored. */
-export function requireChainWithinLimit(find: FindEntry, request: ChainRequest): void {
-  new Compiler(find, { ...request, limitsTargets: true }).checkTargets();
+/** Throws the same errors as {@link compileDiscoveryChain}, but does not build the result, which costs the most. */
+export function validateDiscoveryChain(find: FindEntry, request: ChainRequest): void {
+  new Compiler(find, request).validate();
+}
+
+/**
+ * Checks the size of the chains that one write affects. Other problems of the chains are ignored.
+ * @throws CallError if a chain has too many targets, or if the chains are too large in total.
+ */
+export function requireChainSizesWithinLimit(find: FindEntry, requests: readonly ChainRequest[]): void {
+  let references = 0;
+  let splits = 0;
+  for (const request of requests) {
+    const size = new Compiler(find, { ...request, limitsTargets: true }).measure();
+    references += size.references;
+    splits += size.splits;
+    if (references <= writeReferencesMax && splits <= writeSplitsMax) continue;
+    const limit = splits > writeSplitsMax ? `${writeSplitsMax} splits` : `${writeReferencesMax} targets`;
+    throw new CallError(
+      `the ${requests.length} discovery chains that use this config entry have more than ${limit} in total; ` +
+        'remove routes, splits or failover targets from them first',
+    );
+  }
 }
 
 class Compiler {
@@ -93,24 +120,32 @@ class Compiler {
   #protocol = '';
   #advanced = false;
   #targetReferences = 0;
+  #flattenedSplits = 0;
 
   constructor(find: FindEntry, request: ChainRequest) {
     this.#find = find;
     this.#request = request;
   }
 
-  compile(): CompiledChain {
-    const { service, datacenter, overrideProtocol } = this.#request;
+  /** Builds and checks the graph, and returns its start node. */
+  validate(): string {
+    const { service } = this.#request;
     const startNode = this.#assemble();
-    this.#rejectCycles(startNode, []);
+    this.#rejectCycles(startNode);
     this.#flattenSplitters();
-    this.#removeUnused(startNode);
     if (this.#advanced && !httpLike.includes(this.#protocol)) {
       throw new CallError(
         `discovery chain "${service}" uses a protocol "${this.#protocol}" ` +
           'that does not permit advanced routing or splitting behavior',
       );
     }
+    return startNode;
+  }
+
+  compile(): CompiledChain {
+    const { service, datacenter, overrideProtocol } = this.#request;
+    const startNode = this.validate();
+    this.#removeUnused(startNode);
     if (overrideProtocol && overrideProtocol !== this.#protocol) {
       this.#protocol = overrideProtocol;
       this.#customized.protocol = true;
@@ -130,12 +165,14 @@ class Compiler {
     };
   }
 
-  checkTargets(): void {
+  /** @throws CallError if the chain has too many targets. After any other error, it returns the size up to that error. */
+  measure(): { readonly references: number; readonly splits: number } {
     try {
-      this.#assemble();
+      this.validate();
     } catch (error) {
       if (!(error instanceof CallError) || this.#targetReferences > targetReferencesMax) throw error;
     }
+    return { references: this.#targetReferences, splits: this.#flattenedSplits };
   }
 
   /** Builds the graph and returns its start node. Only the router of the chain's own service is used. */
@@ -198,6 +235,7 @@ class Compiler {
       const to = split.Service || service;
       const subset = split.ServiceSubset ?? '';
       const further = to !== service && subset === '' ? this.#splitter(to, depth + 1) : undefined;
+      if (further !== undefined) this.#countReference();
       const NextNode = further ?? this.#resolver(this.#target(to, subset));
       splits.push({ Weight: split.Weight ?? 0, NextNode });
     }
@@ -228,15 +266,15 @@ class Compiler {
   }
 
   #redirected(wanted: Target): { readonly target: Target; readonly resolver: ServiceResolver | undefined } {
-    const history: string[] = [];
+    const history = new Set<string>();
     let target = wanted;
     for (;;) {
       this.#recordProtocol(target.Service);
       const resolver = this.#find('service-resolver', target.Service);
-      if (history.includes(target.ID)) {
+      if (history.has(target.ID)) {
         throw new CallError(`detected circular resolver redirect: [${[...history, target.ID].join(' -> ')}]`);
       }
-      history.push(target.ID);
+      history.add(target.ID);
       const next = resolver?.Redirect === undefined ? target : this.#rewritten(target, resolver.Redirect);
       if (next.ID !== target.ID) {
         target = next;
@@ -323,12 +361,16 @@ class Compiler {
     return this.#target(service, subset ?? '', to.Datacenter || target.Datacenter);
   }
 
-  #target(service: string, subset: string, datacenter = this.#request.datacenter): Target {
+  #countReference(): void {
     if (this.#request.limitsTargets === true && ++this.#targetReferences > targetReferencesMax) {
       throw new CallError(
         `discovery chain "${this.#request.service}" refers to more than ${targetReferencesMax} targets`,
       );
     }
+  }
+
+  #target(service: string, subset: string, datacenter = this.#request.datacenter): Target {
+    this.#countReference();
     const prefix = subset === '' ? '' : `${subset}.`;
     const ID = `${prefix}${service}.${defaultNamespace}.${datacenter}`;
     const known = this.#targets.get(ID);
@@ -365,34 +407,41 @@ class Compiler {
     return key;
   }
 
-  #rejectCycles(key: string, path: readonly string[], acyclic = new Set<string>()): void {
+  #rejectCycles(key: string, path = new Set<string>(), acyclic = new Set<string>()): void {
     if (acyclic.has(key)) return;
-    if (path.includes(key)) throw new CallError(`detected circular reference: [${[...path, key].join(' -> ')}]`);
-    for (const next of nextNodes(this.#nodes.get(key))) this.#rejectCycles(next, [...path, key], acyclic);
+    if (path.has(key)) throw new CallError(`detected circular reference: [${[...path, key].join(' -> ')}]`);
+    path.add(key);
+    for (const next of nextNodes(this.#nodes.get(key))) this.#rejectCycles(next, path, acyclic);
+    path.delete(key);
     acyclic.add(key);
   }
 
   /** Flattens nested splitters into one level. Cycles have already been rejected. */
   #flattenSplitters(): void {
-    let created = 0;
-    const flat = (split: DiscoverySplit, depth: number): readonly DiscoverySplit[] => {
+    const append = (splits: Mutable<DiscoverySplit>[], split: DiscoverySplit, depth: number): void => {
       const inner = this.#nodes.get(split.NextNode)?.Splits;
-      if (inner === undefined) return [split];
+      if (inner === undefined) {
+        splits.push({ Weight: split.Weight, NextNode: split.NextNode });
+        return;
+      }
       this.#limitDepth(depth);
-      const splits = inner.flatMap((next) => flat(next, depth + 1));
-      created += splits.length;
-      if (created > flattenedSplitsMax) {
+      const start = splits.length;
+      for (const next of inner) append(splits, next, depth + 1);
+      this.#flattenedSplits += splits.length - start;
+      if (this.#flattenedSplits > flattenedSplitsMax) {
         throw new CallError(
           `discovery chain "${this.#request.service}" expands to more than ${flattenedSplitsMax} splits`,
         );
       }
-      return splits.map(({ Weight, NextNode }) => ({
-        Weight: normalizeSplitWeight((split.Weight * Weight) / 100),
-        NextNode,
-      }));
+      for (let at = start; at < splits.length; at++) {
+        splits[at]!.Weight = normalizeSplitWeight((split.Weight * splits[at]!.Weight) / 100);
+      }
     };
     for (const node of this.#nodes.values()) {
-      if (node.Splits !== undefined) node.Splits = node.Splits.flatMap((split) => flat(split, 2));
+      if (node.Splits === undefined) continue;
+      const splits: DiscoverySplit[] = [];
+      for (const split of node.Splits) append(splits, split, 2);
+      node.Splits = splits;
     }
   }
 

@@ -12,10 +12,10 @@ import {
 } from '../../model/index.ts';
 import {
   type ChainRequest,
-  compileDiscoveryChain,
   type FindEntry,
   protocolOf,
-  requireChainWithinLimit,
+  requireChainSizesWithinLimit,
+  validateDiscoveryChain,
 } from '../discovery-chain-compiler.ts';
 import type { IndexedResult } from '../indexed-result.ts';
 import { joinKey } from '../composite-key.ts';
@@ -98,14 +98,14 @@ export class ConfigEntryTable {
 
   /**
    * Checks a write before it is proposed, because applying it compiles the affected chains without a limit on targets.
-   * @throws CallError if a chain would have too many targets.
+   * @throws CallError if a chain would have too many targets, or the affected chains would be too large in total.
    */
   requireChainsWithinLimit({ Op, Entry }: Pick<ConfigEntryRequest, 'Op' | 'Entry'>): void {
     const { Kind, Name } = Entry;
     if (Op === 'delete' && this.find(Kind, Name) === undefined) return;
     const next: ConfigEntry | undefined = Op === 'delete' ? undefined : { ...Entry, CreateIndex: 0, ModifyIndex: 0 };
     const find = this.#findAfterChange(Kind, Name, next);
-    for (const service of this.#affectedChains(Kind, Name)) requireChainWithinLimit(find, requestForChecks(service));
+    requireChainSizesWithinLimit(find, this.#affectedChains(Kind, Name).map(requestForChecks));
   }
 
   /** Returns the services whose chains are compiled when a write of this entry is applied. */
@@ -114,10 +114,18 @@ export class ConfigEntryTable {
     return this.#chainsOf(kind === 'proxy-defaults' ? undefined : name);
   }
 
+  /** Returns a lookup for one write. It caches its results, because chains look up the same entries many times. */
   #findAfterChange(kind: ConfigEntryKind, name: string, next: ConfigEntry | undefined): FindEntry {
     const changed = keyOf(kind, name);
-    return <K extends ConfigEntryKind>(ofKind: K, ofName: string) =>
-      keyOf(ofKind, ofName) === changed ? (next as ConfigEntryOf<K> | undefined) : this.find(ofKind, ofName);
+    const cache: Partial<Record<ConfigEntryKind, Map<string, ConfigEntry | undefined>>> = {};
+    return <K extends ConfigEntryKind>(ofKind: K, ofName: string) => {
+      const byName = (cache[ofKind] ??= new Map<string, ConfigEntry | undefined>());
+      if (!byName.has(ofName)) {
+        const key = keyOf(ofKind, ofName);
+        byName.set(ofName, key === changed ? next : this.#table.get(key));
+      }
+      return byName.get(ofName) as ConfigEntryOf<K> | undefined;
+    };
   }
 
   /** @throws CallError if replacing the entry with `next` would make the configuration inconsistent. */
@@ -126,7 +134,7 @@ export class ConfigEntryTable {
     if (kind === 'terminating-gateway') return;
     const find = this.#findAfterChange(kind, name, next);
     const everywhere = kind === 'proxy-defaults';
-    for (const service of this.#affectedChains(kind, name)) compileDiscoveryChain(find, requestForChecks(service));
+    for (const service of this.#affectedChains(kind, name)) validateDiscoveryChain(find, requestForChecks(service));
     const gateways =
       next?.Kind === 'ingress-gateway'
         ? [next]

@@ -99,6 +99,42 @@ test('every write that would compile a chain with too many targets is rejected b
   expect(await apply(webDefaults)).toBe(true);
 });
 
+const httpDefaults = { Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'http' } };
+const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+/** Writes a splitter that sends all traffic to the first service and none to the others. */
+const split = (Name: string, services: readonly string[]) =>
+  apply({
+    Kind: 'service-splitter',
+    Name,
+    Splits: services.map((Service, at) => ({ Service, Weight: at === 0 ? 100 : 0 })),
+  });
+
+test('a write is rejected if the chains that it affects have too many splits in total', async () => {
+  await apply(httpDefaults);
+  for (const name of numbered('top', 12)) await split(name, ['shared']);
+  await split('leaves', numbered('leaf', 200));
+  for (const name of numbered('middle', 100)) await split(name, ['leaves']);
+  const { lastIndex } = single.store;
+  await expect(split('shared', numbered('middle', 100))).rejects.toThrow(
+    'the 13 discovery chains that use this config entry have more than 500000 splits in total',
+  );
+  expect(single.store.lastIndex).toBe(lastIndex);
+  expect(await split('shared', numbered('middle', 10))).toBe(true);
+});
+
+test('a write is rejected if the chains that it affects have too many targets in total', async () => {
+  await apply(httpDefaults);
+  for (const name of numbered('top', 30)) await split(name, ['shared']);
+  await expect(split('shared', numbered('leaf', 1000))).rejects.toThrow('more than 25000 targets in total');
+});
+
+test('references to nested splitters count towards the limit on targets', async () => {
+  await apply(httpDefaults);
+  for (const name of numbered('lower', 101)) await split(name, ['leaf']);
+  for (const name of numbered('upper', 100)) await split(name, numbered('lower', 101));
+  await expect(split('web', numbered('upper', 100))).rejects.toThrow('refers to more than 10000 targets');
+});
+
 /** Applies config entries asynchronously, as the Raft log does. */
 class DelayedLog extends MemoryLog {
   override async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
