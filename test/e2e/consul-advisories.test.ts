@@ -14,7 +14,7 @@ import { encodeShape, shapes } from '../../src/codec/index.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { createPolicy, createToken, manage, managementSecret, primaryAcl, waitForStatus } from './support/tokens.ts';
+import { createPolicy, createToken, manage, managementToken, primaryAcl, waitForStatus } from './support/acl.ts';
 
 const recoverySecret = '0b6f5d0e-8a51-4c0c-b1d7-2f3e4a5b6c7d';
 const markup = '<script>alert(1)</script>';
@@ -23,7 +23,7 @@ let agent: TestAgent;
 beforeAll(async () => {
   const acl = { ...primaryAcl, tokens: { ...primaryAcl.tokens, agent_master: recoverySecret } };
   agent = await TestAgent.start({ config: { acl, connect: { enabled: true }, log_level: 'debug' } });
-  await waitForStatus(agent, '/v1/acl/tokens', managementSecret, 200);
+  await waitForStatus(agent, '/v1/acl/tokens', managementToken, 200);
 });
 afterAll(() => agent?.close());
 
@@ -68,7 +68,7 @@ describe('filter expressions', () => {
   test.each(['Services.Meta.key matches "^abab"', 'Checks.Notes matches "^abab"'])(
     'the filter %s does not match a hidden record on a visible node',
     async (filter) => {
-      expect((await get('/v1/internal/ui/nodes', filter, managementSecret)).text).toContain('"n1"');
+      expect((await get('/v1/internal/ui/nodes', filter, managementToken)).text).toContain('"n1"');
       expect((await get('/v1/internal/ui/nodes', filter, nodeReader)).text).not.toContain('"n1"');
     },
   );
@@ -90,7 +90,7 @@ describe('filter expressions', () => {
 
   // The tests above assume that evaluating this filter on a hidden record causes an error.
   test('the expensive filter expression fails for a token that can read the hidden records', async () => {
-    expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('too expensive');
+    expect((await get('/v1/health/checks/db', expensive('Notes'), managementToken)).text).toContain('too expensive');
   });
 
   test.each([
@@ -115,7 +115,7 @@ describe('filter expressions', () => {
 describe('content types', () => {
   test('a raw value is served as sandboxed plain text', async () => {
     await manage(agent, 'PUT', '/v1/kv/page.html', markup);
-    expect((await agent.get('/v1/kv/page.html?raw', managementSecret)).headers).toMatchObject({
+    expect((await agent.get('/v1/kv/page.html?raw', managementToken)).headers).toMatchObject({
       'content-type': 'text/plain',
       'x-content-type-options': 'nosniff',
       'content-security-policy': 'sandbox',
@@ -128,7 +128,7 @@ describe('content types', () => {
     ['PUT', '/v1/agent/check/pass/'],
     ['PUT', '/v1/kv/a?flags='],
   ])('the error response of %s %s is not HTML, even if the client requests HTML', async (method, path) => {
-    const headers = { 'X-Consul-Token': managementSecret, Accept: 'text/html', 'Content-Type': 'text/html' };
+    const headers = { 'X-Consul-Token': managementToken, Accept: 'text/html', 'Content-Type': 'text/html' };
     const url = `http://127.0.0.1:${agent.ports.http}${path}${encodeURIComponent(markup)}`;
     const response = await fetch(url, { method, headers });
     expect(await response.text()).toContain('alert(1)');
@@ -145,16 +145,16 @@ describe('keys with dot segments', () => {
       const token = await tokenWith('key_prefix "app/" { policy = "write" }');
       expect((await agent.get(`/v1/kv/${key}?raw`, token)).text).not.toContain('classified');
       await agent.put(`/v1/kv/${key}`, 'changed', token);
-      expect((await agent.get('/v1/kv/private?raw', managementSecret)).text).toBe('classified');
+      expect((await agent.get('/v1/kv/private?raw', managementToken)).text).toBe('classified');
     },
   );
 
   test('the CLI does not resolve a key with dot segments to another endpoint', async () => {
     const { AccessorID } = await createToken(agent, {});
-    const connection = [`-http-addr=127.0.0.1:${agent.ports.http}`, `-token=${managementSecret}`];
+    const connection = [`-http-addr=127.0.0.1:${agent.ports.http}`, `-token=${managementToken}`];
     const argv = [bundle, 'kv', 'delete', ...connection, `../acl/token/${AccessorID}`];
     await expect(promisify(execFile)(process.execPath, argv)).rejects.toThrow('301');
-    expect((await agent.get(`/v1/acl/token/${AccessorID}`, managementSecret)).status).toBe(200);
+    expect((await agent.get(`/v1/acl/token/${AccessorID}`, managementToken)).status).toBe(200);
   });
 });
 
@@ -195,7 +195,7 @@ describe('certificate signing requests', () => {
 
 test('the CA does not generate an RSA key with fewer than 2048 bits', async () => {
   const configuration = { Provider: 'consul', Config: { PrivateKeyType: 'rsa', PrivateKeyBits: 1024 } };
-  const response = await agent.put('/v1/connect/ca/configuration', configuration, managementSecret);
+  const response = await agent.put('/v1/connect/ca/configuration', configuration, managementToken);
   expect(response.text).toContain('RSA key length must be 2048 or 4096 bits');
 });
 
@@ -216,7 +216,7 @@ describe('repeated keys in ACL rules', () => {
     ['{"key": {"a": {"policy": "deny", "policy": "write"}}}', '"policy" is already set'],
   ])('a policy or legacy token with the rules %j is rejected', async (Rules, message) => {
     for (const path of ['/v1/acl/policy', '/v1/acl/create']) {
-      const response = await agent.put(path, { Name: 'repeated', Rules }, managementSecret);
+      const response = await agent.put(path, { Name: 'repeated', Rules }, managementToken);
       expect(response.text).toContain(message);
     }
   });
@@ -274,11 +274,11 @@ test('malformed transaction operations do not crash the server', async () => {
   const kinds = ['KV', 'Node', 'Service', 'Check', 'Session', 'Intention'];
   const operations = [null, {}, ...kinds.flatMap((kind) => [null, {}, { Verb: 'set' }].map((op) => ({ [kind]: op })))];
   for (const method of ['Txn.Apply', 'Txn.Read']) {
-    for (const Token of ['', managementSecret]) {
+    for (const Token of ['', managementToken]) {
       for (const operation of operations) expect(await rpc(method, { Token, Ops: [operation] })).toContain(method);
     }
   }
-  expect((await agent.put('/v1/kv/alive', '1', managementSecret)).status).toBe(200);
+  expect((await agent.put('/v1/kv/alive', '1', managementToken)).status).toBe(200);
 });
 
 test('a server can restart with these stored records: a route that has no destination, and a proxy for an ingress gateway', async () => {
@@ -293,7 +293,7 @@ test('a server can restart with these stored records: a route that has no destin
   const Service = { Kind: 'connect-proxy', Service: 'edge-proxy', Port: 82, Proxy };
   await manage(agent, 'PUT', '/v1/catalog/register', { Node: 'n2', Address: '192.0.2.2', Service });
   await agent.restart();
-  await waitForStatus(agent, '/v1/discovery-chain/api', managementSecret, 200);
+  await waitForStatus(agent, '/v1/discovery-chain/api', managementToken, 200);
   expect(await manage(agent, 'GET', '/v1/catalog/connect/edge')).toHaveLength(1);
 });
 
@@ -321,6 +321,6 @@ test('the agent logs a warning if remote script checks are enabled without ACLs'
 });
 
 test('an oversized event is rejected with status 413', async () => {
-  const response = await agent.put('/v1/event/fire/deploy', Buffer.alloc(2 * 1024 * 1024), managementSecret);
+  const response = await agent.put('/v1/event/fire/deploy', Buffer.alloc(2 * 1024 * 1024), managementToken);
   expect(response.status).toBe(413);
 });

@@ -10,7 +10,7 @@ import { serverMethods } from '../../src/rpc/server-methods.ts';
 import { callPermissions, type Permission } from '../../src/server/index.ts';
 import { TestAgent, type TestResponse } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { createToken, denyByDefault, manage, managementToken, waitForAcls } from './support/acl.ts';
+import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from './support/acl.ts';
 import { connectRpc, type TestRpc } from './support/rpc.ts';
 
 /** The name given to every protected test object, so that a leak can be found by searching a response for it. */
@@ -32,7 +32,7 @@ const ends = `?source=${name}&destination=${name}`;
 
 beforeAll(async () => {
   agent = await TestAgent.start({
-    config: { node_name: agentNode, acl: denyByDefault, connect: { enabled: true }, ui: true },
+    config: { node_name: agentNode, acl: primaryAcl, connect: { enabled: true }, ui: true },
     args: ['-encrypt', gossipKey, `-hcl=acl { tokens { replication = "${hclSecret}" } }`],
   });
   rpc = connectRpc(agent);
@@ -100,7 +100,7 @@ function rulesFor(accessTo: (resource: string) => string): string {
 
 const tokens = new Map<string, string>();
 async function tokenWith(rules: string): Promise<string> {
-  if (!tokens.has(rules)) tokens.set(rules, (await createToken(agent, rules)).secret);
+  if (!tokens.has(rules)) tokens.set(rules, (await createTokenWithRules(agent, rules)).secret);
   return tokens.get(rules)!;
 }
 

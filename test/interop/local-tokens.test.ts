@@ -5,10 +5,10 @@ import {
   createPolicy,
   createToken,
   denyByDefault,
-  managementSecret,
+  managementToken,
   primaryAcl,
   waitForStatus,
-} from '../e2e/support/tokens.ts';
+} from '../e2e/support/acl.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
 import { waitUntil } from '../helpers/wait.ts';
@@ -19,7 +19,7 @@ describeWith('local tokens', { consul: realConsul() }, ({ consul }) => {
   test('a Consul client enforces the permissions of a local token that a Portolan server created', async () => {
     const server = await TestAgent.start({ config: { acl: primaryAcl, primary_datacenter: 'dc1' } });
     onTestFinished(() => server.close());
-    await waitForStatus(server, '/v1/acl/tokens', managementSecret, 200);
+    await waitForStatus(server, '/v1/acl/tokens', managementToken, 200);
     const policy = await createPolicy(server, 'service "web" { policy = "write" }');
     const writer = await createToken(server, { Local: true, Policies: [policy] });
     const unprivileged = await createToken(server, { Local: true });
@@ -32,7 +32,7 @@ describeWith('local tokens', { consul: realConsul() }, ({ consul }) => {
     const client = await cluster.startClient('consul-client', '127.0.0.1', { retry_join });
     // Wait until the Consul client has left legacy ACL mode, because it cannot resolve any of these tokens before that.
     await waitUntil('the client to resolve a global token', async () => {
-      const response = await fetch(`${client.http}/v1/agent/self`, { headers: { 'X-Consul-Token': managementSecret } });
+      const response = await fetch(`${client.http}/v1/agent/self`, { headers: { 'X-Consul-Token': managementToken } });
       return response.ok;
     });
 

@@ -2,7 +2,7 @@
 // connections from one address, so discovery works only if the queries share HTTP/2 connections.
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { managementSecret } from '../e2e/support/tokens.ts';
+import { managementToken } from '../e2e/support/acl.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { testMs, ToolCluster } from './support/cluster.ts';
@@ -115,7 +115,7 @@ describeTool(['Prometheus'], () => {
 
   test('other local clients can still use the agent while Prometheus holds its blocking queries open', async () => {
     const peers = await cluster.run([process.execPath, bundle, 'operator', 'raft', 'list-peers'], {
-      CONSUL_HTTP_TOKEN: managementSecret,
+      CONSUL_HTTP_TOKEN: managementToken,
     });
     expect(peers).toMatchObject({ code: 0, output: expect.stringContaining('leader') as string });
   });

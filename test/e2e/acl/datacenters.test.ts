@@ -7,11 +7,11 @@ import {
   createToken,
   denyByDefault,
   manage,
-  managementSecret,
+  managementToken,
   primaryAcl,
   type Token,
   waitForStatus,
-} from '../support/tokens.ts';
+} from '../support/acl.ts';
 
 const management = { Policies: [{ Name: 'global-management' }] };
 const self = '/v1/agent/self';
@@ -31,7 +31,7 @@ async function startDatacenters(secondaryAcl: object): Promise<[TestAgent, TestA
     acl: { ...denyByDefault, ...secondaryAcl },
     retry_join_wan: [`127.0.0.1:${primary.ports.serf_wan}`],
   });
-  await waitForStatus(secondary, self, managementSecret, 200);
+  await waitForStatus(secondary, self, managementToken, 200);
   return [primary, secondary];
 }
 
@@ -45,7 +45,7 @@ describe('without token replication', () => {
     [primary, secondary] = await startDatacenters(acl);
     const retry_join = [`127.0.0.1:${secondary.ports.serf_lan}`];
     client = await start({ datacenter: 'branch', acl, retry_join }, 'client');
-    await waitForStatus(client, self, managementSecret, 200);
+    await waitForStatus(client, self, managementToken, 200);
   });
 
   test('a secondary datacenter rejects a local token of the primary', async () => {
@@ -84,7 +84,7 @@ describe('with token replication', () => {
   let global: Token;
 
   beforeAll(async () => {
-    [primary, secondary] = await startDatacenters({ ...acl, tokens: { replication: managementSecret } });
+    [primary, secondary] = await startDatacenters({ ...acl, tokens: { replication: managementToken } });
     await waitForReplication(secondary);
     global = await createToken(primary, management);
     await waitForStatus(secondary, self, global.SecretID, 200);
@@ -102,7 +102,7 @@ describe('with token replication', () => {
     await waitForStatus(secondary, self, local.SecretID, 200);
     expect((await secondary.put('/v1/kv/a', '1', global.SecretID)).status).toBe(200);
     await primary.start();
-    await manage(secondary, 'PUT', '/v1/agent/token/replication', { Token: managementSecret });
+    await manage(secondary, 'PUT', '/v1/agent/token/replication', { Token: managementToken });
     await manage(secondary, 'PUT', `/v1/agent/join/127.0.0.1:${primary.ports.serf_wan}?wan=1`);
     await waitForStatus(secondary, self, recreated.SecretID, 200);
     expect((await secondary.get(self, global.SecretID)).status).toBe(403);
@@ -111,7 +111,7 @@ describe('with token replication', () => {
 
 test('a follower without the replication token accepts the local tokens of its datacenter', async () => {
   const acl = { ...denyByDefault, enable_token_replication: true };
-  const [, leader] = await startDatacenters({ ...acl, tokens: { replication: managementSecret } });
+  const [, leader] = await startDatacenters({ ...acl, tokens: { replication: managementToken } });
   await waitForReplication(leader);
   const { SecretID } = await createToken(leader, { ...management, Local: true });
   const retry_join = [`127.0.0.1:${leader.ports.serf_lan}`];

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { createPolicy, createToken, manage, managementSecret, primaryAcl, waitForStatus } from '../support/tokens.ts';
+import { createPolicy, createToken, manage, managementToken, primaryAcl, waitForStatus } from '../support/acl.ts';
 
 const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const Config = {
@@ -17,7 +17,7 @@ let agent: TestAgent;
 
 beforeAll(async () => {
   agent = await TestAgent.start({ mode: 'dev', config: { acl: primaryAcl } });
-  await waitForStatus(agent, '/v1/acl/tokens', managementSecret, 200);
+  await waitForStatus(agent, '/v1/acl/tokens', managementToken, 200);
 });
 afterAll(() => agent?.close());
 
@@ -48,7 +48,7 @@ describe('the selector "is not empty" on a list claim', () => {
 
 describe('acl update commands', () => {
   async function update(kind: string, ...flags: string[]): Promise<unknown> {
-    const connection = [`-http-addr=127.0.0.1:${agent.ports.http}`, `-token=${managementSecret}`, '-format=json'];
+    const connection = [`-http-addr=127.0.0.1:${agent.ports.http}`, `-token=${managementToken}`, '-format=json'];
     const argv = [bundle, 'acl', kind, 'update', ...connection, ...flags];
     return JSON.parse((await promisify(execFile)(process.execPath, argv)).stdout);
   }

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { encodeUserEvent } from '../../../src/codec/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { createToken, manage } from '../support/acl.ts';
+import { createTokenWithRules, manage } from '../support/acl.ts';
 import { connectRpc } from '../support/rpc.ts';
 
 test('an RPC client cannot fire an event whose payload has a name that its token may not write', async () => {
@@ -13,7 +13,7 @@ test('an RPC client cannot fire an event whose payload has a name that its token
   onTestFinished(() => agent.close());
   const rpc = connectRpc(agent);
   onTestFinished(() => rpc.close());
-  const { secret } = await createToken(agent, 'event "deploy" { policy = "write" }');
+  const { secret } = await createTokenWithRules(agent, 'event "deploy" { policy = "write" }');
   const fire = (nameInPayload: string): Promise<unknown> => {
     const filters = { NodeFilter: '', ServiceFilter: '', TagFilter: '' };
     const Payload = encodeUserEvent({ ID: randomUUID(), Name: nameInPayload, Payload: null, Version: 1, ...filters });

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { makeCertificate } from '../../../src/codec/index.ts';
 import { TestAgent, type TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { manage, managementSecret, primaryAcl, waitForStatus } from '../support/tokens.ts';
+import { manage, managementToken, primaryAcl, waitForStatus } from '../support/acl.ts';
 
 const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 const key = newKey();
@@ -24,7 +24,7 @@ beforeAll(async () => {
   await once(provider.listen(0, '127.0.0.1'), 'listening');
   origin = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
   agent = await TestAgent.start({ mode: 'dev', config: { acl: primaryAcl } });
-  await waitForStatus(agent, '/v1/acl/tokens', managementSecret, 200);
+  await waitForStatus(agent, '/v1/acl/tokens', managementToken, 200);
 });
 afterAll(async () => {
   await agent?.close();
@@ -80,7 +80,7 @@ test('redirects of a JWKS URL are followed, and a redirect loop is rejected', as
   expect((await (await createMethod('redirect', { JWKSURL: `${origin}/old` }))(tokenOf())).status).toBe(200);
   routes.set('/loop', (response) => response.writeHead(307, { Location: '/loop' }).end());
   const method = { Name: 'loop', Type: 'jwt', Config: { JWKSURL: `${origin}/loop` } };
-  expect((await agent.put('/v1/acl/auth-method', method, managementSecret)).text).toContain(
+  expect((await agent.put('/v1/acl/auth-method', method, managementToken)).text).toContain(
     'stopped after 10 redirects',
   );
 });

@@ -4,12 +4,12 @@ import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { denyByDefault, managementToken } from '../support/acl.ts';
+import { managementToken, primaryAcl } from '../support/acl.ts';
 
 test('an exhausted RPC rate limit does not apply the down policy to unknown tokens', async () => {
   const server = await startAclAgent('server', 'server');
   onTestFinished(() => server.close());
-  const acl = { ...denyByDefault, down_policy: 'allow', tokens: { agent: managementToken } };
+  const acl = { ...primaryAcl, down_policy: 'allow', tokens: { agent: managementToken } };
   const client = await TestAgent.start({
     mode: 'client',
     config: { acl, limits: { rpc_rate: 2, rpc_max_burst: 10 }, retry_join: [`127.0.0.1:${server.ports.serf_lan}`] },

@@ -7,11 +7,11 @@ import {
   createToken,
   denyByDefault,
   manage,
-  managementSecret,
+  managementToken,
   primaryAcl,
   type Token,
   waitForStatus,
-} from '../support/tokens.ts';
+} from '../support/acl.ts';
 
 const management = { Policies: [{ Name: 'global-management' }] };
 let primary: TestAgent;
@@ -19,12 +19,12 @@ let secondary: TestAgent;
 
 beforeAll(async () => {
   primary = await TestAgent.start({ config: { datacenter: 'main', primary_datacenter: 'main', acl: primaryAcl } });
-  await waitForStatus(primary, '/v1/acl/tokens', managementSecret, 200);
+  await waitForStatus(primary, '/v1/acl/tokens', managementToken, 200);
   secondary = await TestAgent.start({
     config: {
       datacenter: 'branch',
       primary_datacenter: 'main',
-      acl: { ...denyByDefault, enable_token_replication: true, tokens: { replication: managementSecret } },
+      acl: { ...denyByDefault, enable_token_replication: true, tokens: { replication: managementToken } },
       retry_join_wan: [`127.0.0.1:${primary.ports.serf_wan}`],
     },
   });
@@ -35,7 +35,7 @@ afterAll(() => Promise.all([secondary?.close(), primary?.close()]));
 async function createReplicatedToken(): Promise<Token> {
   const token = await createToken(primary, management);
   await waitUntil('the secondary to replicate a new token', async () =>
-    (await secondary.get('/v1/acl/tokens', managementSecret)).text.includes(token.AccessorID),
+    (await secondary.get('/v1/acl/tokens', managementToken)).text.includes(token.AccessorID),
   );
   return token;
 }

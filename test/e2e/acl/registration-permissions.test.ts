@@ -2,7 +2,7 @@ import { request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { createToken, managementToken } from '../support/acl.ts';
+import { createTokenWithRules, managementToken } from '../support/acl.ts';
 
 const otherNodeId = '0000000a-0000-4000-8000-000000000000';
 const ttl = { TTL: '10h', Status: 'passing' };
@@ -25,7 +25,7 @@ const readState = async (): Promise<string[]> => {
 beforeAll(async () => {
   agent = await startAclAgent('agent');
   const rules = ['service_prefix "web"', 'node "mine"', 'node "EXT"', 'session "EXT"'];
-  web = (await createToken(agent, rules.map((rule) => `${rule} { policy = "write" }`).join('\n'))).secret;
+  web = (await createTokenWithRules(agent, rules.map((rule) => `${rule} { policy = "write" }`).join('\n'))).secret;
   const services = [
     { Name: 'web', Check: { CheckID: 'web-check', ...ttl } },
     { Name: 'db', Check: { CheckID: 'db-check', ...ttl } },
@@ -112,7 +112,7 @@ describe('a token that may write only its own services and nodes', () => {
 
 test('a rule that denies a service also denies its name in different letter case', async () => {
   const rules = 'service_prefix "" { policy = "write" }\nservice "db" { policy = "deny" }';
-  const { secret } = await createToken(agent, rules);
+  const { secret } = await createTokenWithRules(agent, rules);
   expect((await agent.put(...service({ ID: 'x', Name: 'DB' }), secret)).status).toBe(403);
   expect((await agent.put(...service({ ID: 'x', Name: 'Other' }), secret)).status).toBe(200);
 });
@@ -150,7 +150,7 @@ test.each([
 });
 
 test('a deny rule for the sessions of a node matches the node name case-insensitively', async () => {
-  const { secret } = await createToken(
+  const { secret } = await createTokenWithRules(
     agent,
     'session_prefix "" { policy = "write" }\nsession "ext" { policy = "deny" }',
   );

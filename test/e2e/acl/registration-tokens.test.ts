@@ -5,7 +5,7 @@ import type { HealthCheck } from '../../../src/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { aclConfig, startAclAgent } from '../support/acl-agent.ts';
-import { createToken, managementToken, type TestToken, waitForAcls } from '../support/acl.ts';
+import { createTokenWithRules, managementToken, type TestToken, waitForAcls } from '../support/acl.ts';
 
 let agent: TestAgent;
 beforeAll(async () => {
@@ -14,7 +14,7 @@ beforeAll(async () => {
 afterAll(() => agent?.close());
 
 const newToken = (prefix = ''): Promise<TestToken> =>
-  createToken(agent, `service_prefix "${prefix}" { policy = "write" }`);
+  createTokenWithRules(agent, `service_prefix "${prefix}" { policy = "write" }`);
 const setDefault = (token: TestToken) => agent.put('/v1/agent/token/default', { Token: token.secret }, managementToken);
 
 async function register(Name: string, token?: TestToken): Promise<void> {

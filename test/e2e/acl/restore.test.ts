@@ -1,18 +1,18 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { createPolicy, createToken, manage, managementSecret, primaryAcl, waitForStatus } from '../support/tokens.ts';
+import { createPolicy, createToken, manage, managementToken, primaryAcl, waitForStatus } from '../support/acl.ts';
 
 const writeKeys = 'key_prefix "" { policy = "write" }';
 let server: TestAgent;
 
 beforeAll(async () => {
   server = await TestAgent.start({ config: { acl: primaryAcl } });
-  await waitForStatus(server, '/v1/acl/tokens', managementSecret, 200);
+  await waitForStatus(server, '/v1/acl/tokens', managementToken, 200);
 });
 afterAll(() => server?.close());
 
 async function saveSnapshot(): Promise<Buffer> {
-  const headers = { 'X-Consul-Token': managementSecret };
+  const headers = { 'X-Consul-Token': managementToken };
   const response = await fetch(`http://127.0.0.1:${server.ports.http}/v1/snapshot`, { headers });
   return Buffer.from(await response.arrayBuffer());
 }
@@ -57,5 +57,5 @@ test('a new server that receives its state as a Raft snapshot enforces the polic
   await waitForStatus(joined, '/v1/agent/self', SecretID, 200);
   await manage(server, 'DELETE', `/v1/acl/policy/${policy.ID}`);
   await waitForStatus(joined, '/v1/agent/self', SecretID, 403);
-  expect((await joined.get('/v1/agent/self', managementSecret)).status).toBe(200);
+  expect((await joined.get('/v1/agent/self', managementToken)).status).toBe(200);
 });

@@ -5,7 +5,7 @@ import type { HealthCheck } from '../../../src/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { createToken, manage, managementToken } from '../support/acl.ts';
+import { createTokenWithRules, manage, managementToken } from '../support/acl.ts';
 
 let agent: TestAgent;
 /** This token may access everything except the service `db`, the node `vault` and the prepared query `db`. */
@@ -16,7 +16,7 @@ beforeAll(async () => {
   const rules = Object.entries({ service: 'db', node: 'vault', session: 'vault', query: 'db' }).map(
     ([resource, name]) => `${resource}_prefix "" { policy = "write" } ${resource} "${name}" { policy = "deny" }`,
   );
-  token = (await createToken(agent, rules.join('\n'))).secret;
+  token = (await createTokenWithRules(agent, rules.join('\n'))).secret;
   const Check = { CheckID: 'c', Name: 'c', ServiceID: 'DB', Status: 'passing' };
   await manage(agent, 'PUT', '/v1/catalog/register', {
     Node: 'n',
@@ -64,7 +64,10 @@ test.each([
   ['a redirect', 'service-resolver', (Service: string) => ({ Redirect: { Service } })],
   ['a failover', 'service-resolver', (Service: string) => ({ Failover: { '*': { Service } } })],
 ])('%s to another service requires service:read on that service', async (_, Kind, fields) => {
-  const { secret } = await createToken(agent, 'service "web" { policy = "write" } service "api" { policy = "read" }');
+  const { secret } = await createTokenWithRules(
+    agent,
+    'service "web" { policy = "write" } service "api" { policy = "read" }',
+  );
   const write = (target: string) => agent.put('/v1/config', { Kind, Name: 'web', ...fields(target) }, secret);
   expect((await write('db')).status).toBe(403);
   expect((await write('api')).status).toBe(200);
@@ -82,7 +85,10 @@ test('an alias check of another node becomes critical after its token is deleted
       const { alias } = await manage<Record<string, HealthCheck>>(agent, 'GET', '/v1/agent/checks');
       return alias?.Status === status && alias;
     });
-  const owner = await createToken(agent, 'node "agent" { policy = "write" } node "target" { policy = "read" }');
+  const owner = await createTokenWithRules(
+    agent,
+    'node "agent" { policy = "write" } node "target" { policy = "read" }',
+  );
   await setTarget('passing');
   await agent.put('/v1/agent/check/register', { Name: 'alias', AliasNode: 'target' }, owner.secret);
   await waitForStatus('passing');
@@ -94,7 +100,7 @@ test('an alias check of another node becomes critical after its token is deleted
 
 test('a service-intentions request changes nothing if the token may write only one spelling of the destination', async () => {
   const rules = 'service_prefix "" { policy = "read" } service "shop" { policy = "read" intentions = "write" }';
-  const { secret } = await createToken(agent, rules);
+  const { secret } = await createTokenWithRules(agent, rules);
   await manage(agent, 'POST', '/v1/connect/intentions', { SourceName: 'a', DestinationName: 'shop', Action: 'deny' });
   await manage(agent, 'POST', '/v1/connect/intentions', { SourceName: '*', DestinationName: 'SHOP', Action: 'allow' });
   const path = '/v1/config/service-intentions/shop';

@@ -6,7 +6,14 @@ import { type IncomingMessage, request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestAgent, type TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createToken, denyByDefault, manage, managementToken, type TestToken, waitForAcls } from '../support/acl.ts';
+import {
+  createTokenWithRules,
+  manage,
+  managementToken,
+  primaryAcl,
+  type TestToken,
+  waitForAcls,
+} from '../support/acl.ts';
 import { connectRpc } from '../support/rpc.ts';
 
 const baseRules = 'node_prefix "" { policy = "read" }';
@@ -23,8 +30,8 @@ beforeAll(async () => {
     dns_config: { use_cache: true },
     telemetry: { prometheus_retention_time: '1h', disable_hostname: true },
   };
-  server = await TestAgent.start({ config: { ...shared, acl: denyByDefault, connect: { enabled: true } } });
-  const acl = { ...denyByDefault, tokens: { agent: managementToken }, token_ttl: '1ms', policy_ttl: '1ms' };
+  server = await TestAgent.start({ config: { ...shared, acl: primaryAcl, connect: { enabled: true } } });
+  const acl = { ...primaryAcl, tokens: { agent: managementToken }, token_ttl: '1ms', policy_ttl: '1ms' };
   const retry_join = [`127.0.0.1:${server.ports.serf_lan}`];
   client = await TestAgent.start({ mode: 'client', config: { ...shared, acl, retry_join } });
   await waitForAcls(server);
@@ -72,7 +79,7 @@ describe.each([
     const agent = (): TestAgent => (role === 'server' ? server : client);
 
     test('a blocking query whose token was revoked is denied after the next write, and does not return the new value', async () => {
-      const token = await createToken(server, rules);
+      const token = await createTokenWithRules(server, rules);
       await manage(server, 'PUT', '/v1/kv/a', 'old');
       const index = indexOf(await agent().get('/v1/kv/a', token.secret));
       const { result } = await blockOnServer(() => agent().get(`/v1/kv/a?raw&index=${index}`, token.secret));
@@ -89,7 +96,7 @@ describe.each([
       ['/v1/discovery-chain/db?cached', 'StartNode'],
       ['/v1/agent/connect/ca/leaf/db', 'PRIVATE KEY'],
     ])('a revoked token gets no cached response from %s', async (path, content) => {
-      const token = await createToken(server, rules);
+      const token = await createTokenWithRules(server, rules);
       await agent().get(path, token.secret);
       const hit = await agent().get(path, token.secret);
       expect(hit.headers['x-cache']).toBe('HIT');
@@ -102,7 +109,7 @@ describe.each([
       const path = '/v1/health/service/db?cached';
       // On a slow machine the query can time out before the revocation. The test then repeats with a longer wait time.
       for (let waitMs = 1000; ; waitMs *= 2) {
-        const token = await createToken(server, rules);
+        const token = await createTokenWithRules(server, rules);
         const index = indexOf(await agent().get(path, token.secret));
         const startedMs = performance.now();
         const { result } = await blockOnAgent(agent(), `${path}&index=${index}&wait=${waitMs}ms`, token);
@@ -114,7 +121,7 @@ describe.each([
     });
 
     test('cached DNS records are not returned after the DNS token is revoked', async () => {
-      const token = await createToken(server, rules);
+      const token = await createTokenWithRules(server, rules);
       await manage(agent(), 'PUT', '/v1/agent/token/dns', { Token: token.secret });
       expect((await agent().dns('db.service.consul', 'A')).answers).toHaveLength(1);
       await revoke(token);
@@ -125,7 +132,10 @@ describe.each([
     test.runIf(role === 'client')(
       'a cached prepared query returns no instances after its stored token is revoked',
       async () => {
-        const [stored, caller] = [await createToken(server, rules), await createToken(server, baseRules)];
+        const [stored, caller] = [
+          await createTokenWithRules(server, rules),
+          await createTokenWithRules(server, baseRules),
+        ];
         const Name = `stored-${serial++}`;
         await manage(server, 'POST', '/v1/query', { Name, Token: stored.secret, Service: { Service: 'db' } });
         await manage(agent(), 'PUT', '/v1/agent/token/dns', { Token: caller.secret });
@@ -140,7 +150,7 @@ describe.each([
     );
 
     test('queries that block in the agent return no data after their token is revoked', async () => {
-      const token = await createToken(server, rules);
+      const token = await createTokenWithRules(server, rules);
       const Name = `local-${serial++}`;
       await manage(agent(), 'PUT', '/v1/agent/service/register', { Name });
       const { headers } = await agent().get(`/v1/agent/service/${Name}`, token.secret);
@@ -162,7 +172,7 @@ describe.each([
     });
 
     test('revoking the token ends its open log stream before another line is sent', async () => {
-      const token = await createToken(server, rules);
+      const token = await createTokenWithRules(server, rules);
       const path = `/v1/agent/monitor?loglevel=debug&token=${token.secret}`;
       const outgoing = request({ host: '127.0.0.1', port: agent().ports.http, path, agent: false }).end();
       const [stream] = (await once(outgoing, 'response')) as [IncomingMessage];
@@ -178,7 +188,7 @@ describe.each([
   });
 
   test('a check update is denied if its token is revoked while the request body is still being sent', async () => {
-    const token = await createToken(server, rules);
+    const token = await createTokenWithRules(server, rules);
     const Name = `ttl-${serial++}`;
     await manage(server, 'PUT', '/v1/agent/service/register', { Name, Check: { TTL: '1h' } });
     const path = `/v1/agent/check/update/service:${Name}?token=${token.secret}`;
@@ -193,7 +203,7 @@ describe.each([
   });
 
   test('a blocking ACL.TokenBatchRead fails and returns no token secrets after its token is revoked', async () => {
-    const token = await createToken(server, rules);
+    const token = await createTokenWithRules(server, rules);
     const rpc = connectRpc(server);
     const { AccessorID } = await manage<{ AccessorID: string }>(server, 'GET', '/v1/acl/token/self');
     const read = { Token: token.secret, AccessorIDs: [AccessorID] };
@@ -203,7 +213,7 @@ describe.each([
         rpc.call('ACL.TokenBatchRead', { ...read, MinQueryIndex: Index }).then(JSON.stringify, String),
       );
       await revoke(token);
-      await createToken(server, '');
+      await createTokenWithRules(server, '');
       expect(await result).toMatch(/Permission denied|ACL not found/);
     } finally {
       rpc.close();
@@ -212,7 +222,7 @@ describe.each([
 });
 
 test('a blocking query on a local service is denied if the service ID is re-registered with a name that the token may not read', async () => {
-  const token = await createToken(server, 'service "mine" { policy = "read" }');
+  const token = await createTokenWithRules(server, 'service "mine" { policy = "read" }');
   await manage(server, 'PUT', '/v1/agent/service/register', { ID: 'shared', Name: 'mine' });
   const { headers } = await server.get('/v1/agent/service/shared', token.secret);
   const path = `/v1/agent/service/shared?hash=${String(headers['x-consul-contenthash'])}`;

@@ -11,11 +11,11 @@ import {
   createToken,
   denyByDefault,
   manage,
-  managementSecret,
+  managementToken,
   primaryAcl,
   type Token,
   waitForStatus,
-} from '../support/tokens.ts';
+} from '../support/acl.ts';
 import { createCredentials, type Credentials } from '../write-fuzz/credentials.ts';
 
 const service = (name: string) => ({ TemplateName: 'builtin/service', TemplateVariables: { name } });
@@ -31,7 +31,7 @@ beforeAll(async () => {
   const acl = { ...denyByDefault, token_ttl: '1ms', role_ttl: '1ms' };
   const retry_join = [`127.0.0.1:${server.ports.serf_lan}`];
   client = await TestAgent.start({ mode: 'client', config: { primary_datacenter: 'dc1', acl, retry_join } });
-  await waitForStatus(client, '/v1/acl/tokens', managementSecret, 200);
+  await waitForStatus(client, '/v1/acl/tokens', managementToken, 200);
   await manage(client, 'PUT', '/v1/catalog/register', { Node: 'n', Address: '127.0.0.1' });
 });
 afterAll(() => Promise.all([client?.close(), server?.close()]));
@@ -46,7 +46,7 @@ async function register(Name: string, { SecretID }: Token): Promise<readonly num
 }
 
 async function cli(...args: readonly string[]): Promise<string> {
-  const env = { CONSUL_HTTP_ADDR: `127.0.0.1:${client.ports.http}`, CONSUL_HTTP_TOKEN: managementSecret };
+  const env = { CONSUL_HTTP_ADDR: `127.0.0.1:${client.ports.http}`, CONSUL_HTTP_TOKEN: managementToken };
   return (await promisify(execFile)(process.execPath, [bundle, 'acl', ...args], { env })).stdout;
 }
 
@@ -102,7 +102,7 @@ test.each([
     ['token', {}],
     ['role', { Name: 'rejected' }],
   ] as const) {
-    const response = await client.put(`/v1/acl/${path}`, { ...fields, TemplatedPolicies: [policy] }, managementSecret);
+    const response = await client.put(`/v1/acl/${path}`, { ...fields, TemplatedPolicies: [policy] }, managementToken);
     expect(response.text).toContain(message);
   }
 });
@@ -119,7 +119,7 @@ test('the CLI creates, appends, replaces and removes the templated policies of a
 });
 
 test('a secondary datacenter replicates a token update that changes only the variable of a templated policy', async () => {
-  const acl = { ...denyByDefault, enable_token_replication: true, tokens: { replication: managementSecret } };
+  const acl = { ...denyByDefault, enable_token_replication: true, tokens: { replication: managementToken } };
   const retry_join_wan = [`127.0.0.1:${server.ports.serf_wan}`];
   const secondary = await TestAgent.start({
     config: { datacenter: 'dc2', primary_datacenter: 'dc1', acl, retry_join_wan },
@@ -163,7 +163,7 @@ describe('binding rules', () => {
     );
     const before = (await login('Web')).json as Token;
 
-    const snapshot = await fetch(`http://127.0.0.1:${server.ports.http}/v1/snapshot?token=${managementSecret}`);
+    const snapshot = await fetch(`http://127.0.0.1:${server.ports.http}/v1/snapshot?token=${managementToken}`);
     await manage(server, 'PUT', '/v1/snapshot', Buffer.from(await snapshot.arrayBuffer()));
     for (const token of [before, (await login('web')).json as Token]) {
       expect([await register('app-web', token), await register('web', token)]).toEqual([allowed, denied]);
@@ -190,7 +190,7 @@ describe('binding rules', () => {
     [{ BindType: 'service', BindName: 'web', BindVars: { Name: 'web' } }, 'BindVars requires the BindType'],
     [{ BindType: 'policy', BindName: 'a b' }, 'invalid BindName'],
   ])('the rule %j is rejected', async (rule, message) => {
-    const response = await client.put('/v1/acl/binding-rule', { AuthMethod: 'unused', ...rule }, managementSecret);
+    const response = await client.put('/v1/acl/binding-rule', { AuthMethod: 'unused', ...rule }, managementToken);
     expect(response.text).toContain(message);
   });
 });

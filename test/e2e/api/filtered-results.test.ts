@@ -3,7 +3,7 @@ import { Agent, get } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createToken, manage, managementToken } from '../support/acl.ts';
+import { createTokenWithRules, manage, managementToken } from '../support/acl.ts';
 import {
   createObjects,
   registerInstance,
@@ -22,7 +22,7 @@ let limited: string;
 beforeAll(async () => {
   agents = await startServerAndClient();
   const rules = resources.map((resource) => `${resource}_prefix "open" { policy = "read" }`).join('\n');
-  limited = (await createToken(agents.server, rules)).secret;
+  limited = (await createTokenWithRules(agents.server, rules)).secret;
   const names = ['open', 'secret'];
   await createObjects(agents, names);
   await waitForNames(agents.server, '/v1/internal/federation-states/mesh-gateways', names);

@@ -1,7 +1,7 @@
 /** Starts a server and a client whose ACLs deny by default, and fills them with test data. */
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { denyByDefault, manage, managementToken, waitForAcls } from '../support/acl.ts';
+import { manage, managementToken, primaryAcl, waitForAcls } from '../support/acl.ts';
 
 export interface ServerAndClient {
   readonly server: TestAgent;
@@ -10,7 +10,7 @@ export interface ServerAndClient {
 
 export async function startServerAndClient(): Promise<ServerAndClient> {
   const server = await TestAgent.start({
-    config: { node_name: 'server', acl: denyByDefault, connect: { enabled: true } },
+    config: { node_name: 'server', acl: primaryAcl, connect: { enabled: true } },
   });
   try {
     await waitForAcls(server);
@@ -18,7 +18,7 @@ export async function startServerAndClient(): Promise<ServerAndClient> {
       mode: 'client',
       config: {
         node_name: 'client',
-        acl: { ...denyByDefault, tokens: { agent: managementToken } },
+        acl: { ...primaryAcl, tokens: { agent: managementToken } },
         retry_join: [`127.0.0.1:${server.ports.serf_lan}`],
       },
     });

@@ -5,14 +5,14 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { denyByDefault, manage, waitForAcls } from '../support/acl.ts';
+import { manage, primaryAcl, waitForAcls } from '../support/acl.ts';
 
 /** In a serialized log line, the end of this text looks like the JSON key of a secret. */
 const output = 'missing "Token":';
 let agent: TestAgent;
 
 beforeAll(async () => {
-  agent = await TestAgent.start({ mode: 'dev', config: { acl: denyByDefault, log_level: 'debug' } });
+  agent = await TestAgent.start({ mode: 'dev', config: { acl: primaryAcl, log_level: 'debug' } });
   await waitForAcls(agent);
 });
 afterAll(() => agent?.close());

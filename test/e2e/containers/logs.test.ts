@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { ContainerLogs } from '../../../src/interfaces/index.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createToken, managementToken, waitForAcls } from '../support/acl.ts';
+import { createTokenWithRules, managementToken, waitForAcls } from '../support/acl.ts';
 
 const acl = { enabled: true, default_policy: 'allow', tokens: { master: managementToken } };
 let host: ContainerHost;
@@ -54,7 +54,7 @@ test.each(['', 'web?lines=0', 'web?lines=1001', 'web?lines=all'])('the request "
 });
 
 test('a token with only agent:read cannot read container logs', async () => {
-  const { secret } = await createToken(host.agent, 'agent_prefix "" { policy = "read" }');
+  const { secret } = await createTokenWithRules(host.agent, 'agent_prefix "" { policy = "read" }');
   expect((await logs('web', secret)).status).toBe(403);
 });
 

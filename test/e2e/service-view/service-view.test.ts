@@ -11,7 +11,7 @@ import { ContainerHost, hostAddress, registratorConfig } from '../../helpers/age
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { sizeOf } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createToken, denyByDefault, manage, managementToken, waitForAcls } from '../support/acl.ts';
+import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from '../support/acl.ts';
 
 const outageMs = sizeOf({ quick: 0, soak: 600_000 });
 /**
@@ -29,12 +29,12 @@ let clientConfig: object;
 
 beforeAll(async () => {
   server = await TestAgent.start({
-    config: { telemetry, acl: { ...denyByDefault, tokens: { ...tokens, master: managementToken } } },
+    config: { telemetry, acl: { ...primaryAcl, tokens: { ...tokens, master: managementToken } } },
   });
   await waitForAcls(server);
   clientConfig = {
     telemetry,
-    acl: { ...denyByDefault, tokens, token_ttl: '3s' },
+    acl: { ...primaryAcl, tokens, token_ttl: '3s' },
     registrator: registratorConfig,
     retry_join: [`127.0.0.1:${server.ports.serf_lan}`],
     retry_interval: '1s',
@@ -113,7 +113,10 @@ test("a lookup on a client agent reflects that agent's own registrations and der
 });
 
 test('a deleted token loses access to a watched service', async () => {
-  const token = await createToken(server, 'node_prefix "" { policy = "read" } service "db" { policy = "read" }');
+  const token = await createTokenWithRules(
+    server,
+    'node_prefix "" { policy = "read" } service "db" { policy = "read" }',
+  );
   const read = () => client.get('/v1/health/service/db?stale', token.secret);
   for (let count = 0; count < 5; count++) expect((await read()).text).toContain('10.0.0.2');
   await token.delete();

@@ -1,10 +1,10 @@
 /** Starts agents whose ACLs deny by default, for tests of registrations. */
 import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { denyByDefault, managementToken } from './acl.ts';
+import { managementToken, primaryAcl } from './acl.ts';
 
 export function aclConfig(nodeName: string, tokens: object = {}): object {
-  return { node_name: nodeName, acl: { ...denyByDefault, tokens: { ...denyByDefault.tokens, ...tokens } } };
+  return { node_name: nodeName, acl: { ...primaryAcl, tokens: { ...primaryAcl.tokens, ...tokens } } };
 }
 
 /** Resolves when the management token works and the leader has registered the node. */

@@ -3,14 +3,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { entriesWithProxySettings } from '../../e2e/support/config-entries.ts';
-import { managementSecret, primaryAcl, type Token } from '../../e2e/support/tokens.ts';
+import { managementToken, primaryAcl, type Token } from '../../e2e/support/acl.ts';
 import { createCredentials, type Credentials } from '../../e2e/write-fuzz/credentials.ts';
 import { Cluster, type HttpResponse, type Kind, type Member, ports } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 const needs = clusterPrerequisites('interop');
-const headers = { 'X-Consul-Token': managementSecret };
+const headers = { 'X-Consul-Token': managementToken };
 const TemplatedPolicies = [{ TemplateName: 'builtin/service', TemplateVariables: { Name: 'web' } }];
 /** The timeout of a setup or of a wait on a busy machine, in ms. */
 const timeoutMs = 180_000;

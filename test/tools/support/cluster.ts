@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { managementSecret, denyByDefault, primaryAcl, type Token } from '../../e2e/support/tokens.ts';
+import { denyByDefault, managementToken, primaryAcl, type Token } from '../../e2e/support/acl.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { Member, type MemberOptions } from '../../helpers/agents/cluster.ts';
 import { Host } from '../../helpers/agents/namespaces.ts';
@@ -28,7 +28,7 @@ const logTailLength = 4000;
  * end the sessions of the programs under test.
  */
 const slowProbes = { probe_interval: '30s', probe_timeout: '15s' };
-const asManagement = { 'X-Consul-Token': managementSecret };
+const asManagement = { 'X-Consul-Token': managementToken };
 
 interface CommandOutput {
   readonly code: number;

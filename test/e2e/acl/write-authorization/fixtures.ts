@@ -1,6 +1,6 @@
 /** Creates the tokens and other objects that exist before the first random write. */
 import type { TestAgent } from '../../../helpers/agents/test-agent.ts';
-import { createToken } from '../../support/acl.ts';
+import { createTokenWithRules } from '../../support/acl.ts';
 import { createCredentials, type Credentials } from '../../write-fuzz/credentials.ts';
 import type { Choices } from './choices.ts';
 import type { Client } from './client.ts';
@@ -31,9 +31,12 @@ export async function createFixtures(agent: TestAgent, client: Client, c: Choice
   const callers = [];
   while (callers.length < tokenCount) {
     const policy = randomPolicy(c);
-    callers.push({ ...policy, secret: (await createToken(agent, policy.rules)).secret });
+    callers.push({ ...policy, secret: (await createTokenWithRules(agent, policy.rules)).secret });
   }
-  const defaultTokens = [(await createToken(agent, '')).secret, (await createToken(agent, '')).secret];
+  const defaultTokens = [
+    (await createTokenWithRules(agent, '')).secret,
+    (await createTokenWithRules(agent, '')).secret,
+  ];
   await client.manage('PUT', '/v1/agent/token/default', { Token: defaultTokens[0] });
   const [trustedKeys, untrustedKeys] = [await createCredentials(), await createCredentials()];
   await client.manage('PUT', '/v1/acl/auth-method', {
