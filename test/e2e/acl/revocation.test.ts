@@ -75,6 +75,22 @@ describe.each([
   ['deleted', (token: TestToken) => token.delete()],
   ['restricted', (token: TestToken) => token.setRules(baseRules)],
 ])('after a token is %s', (_, revoke) => {
+  // This test uses the client, because only the client has a short token TTL.
+  test('a cached prepared query returns no instances after its stored token is revoked', async () => {
+    const stored = await createTokenWithRules(server, rules);
+    const caller = await createTokenWithRules(server, baseRules);
+    const Name = `stored-${serial++}`;
+    await manage(server, 'POST', '/v1/query', { Name, Token: stored.secret, Service: { Service: 'db' } });
+    await manage(client, 'PUT', '/v1/agent/token/dns', { Token: caller.secret });
+    const overHttp = async () =>
+      (await client.get(`/v1/query/${Name}/execute?cached`, caller.secret)).text.includes('10.0.0.1');
+    const overDns = async () => (await client.dns(`${Name}.query.consul`, 'A')).answers?.length === 1;
+    expect([await overHttp(), await overDns()]).toEqual([true, true]);
+    await revoke(stored);
+    await waitUntil('the HTTP result to expire', async () => !(await overHttp()));
+    await waitUntil('the DNS result to expire', async () => !(await overDns()));
+  });
+
   describe.each(['server', 'client'])('on a %s', (role) => {
     const agent = (): TestAgent => (role === 'server' ? server : client);
 
@@ -127,27 +143,6 @@ describe.each([
       await revoke(token);
       expect((await agent().dns('db.service.consul', 'A')).answers).toEqual([]);
     });
-
-    // Only the client has a short token TTL.
-    test.runIf(role === 'client')(
-      'a cached prepared query returns no instances after its stored token is revoked',
-      async () => {
-        const [stored, caller] = [
-          await createTokenWithRules(server, rules),
-          await createTokenWithRules(server, baseRules),
-        ];
-        const Name = `stored-${serial++}`;
-        await manage(server, 'POST', '/v1/query', { Name, Token: stored.secret, Service: { Service: 'db' } });
-        await manage(agent(), 'PUT', '/v1/agent/token/dns', { Token: caller.secret });
-        const overHttp = async () =>
-          (await agent().get(`/v1/query/${Name}/execute?cached`, caller.secret)).text.includes('10.0.0.1');
-        const overDns = async () => (await agent().dns(`${Name}.query.consul`, 'A')).answers?.length === 1;
-        expect([await overHttp(), await overDns()]).toEqual([true, true]);
-        await revoke(stored);
-        await waitUntil('the HTTP result to expire', async () => !(await overHttp()));
-        await waitUntil('the DNS result to expire', async () => !(await overDns()));
-      },
-    );
 
     test('queries that block in the agent return no data after their token is revoked', async () => {
       const token = await createTokenWithRules(server, rules);
