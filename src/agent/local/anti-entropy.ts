@@ -51,6 +51,11 @@ const serversChangedMs = 3_000;
  */
 const syncWaitMs = 2_000;
 /**
+ * The same limit while the servers are presumed to be down, in ms. It is short so that an outage does not delay each
+ * request much. It is not zero because the servers may have recovered since the last sync.
+ */
+const outageSyncWaitMs = 100;
+/**
  * The limit of concurrent RPCs for services and checks. Concurrency is faster because servers batch concurrent writes
  * into one disk write. The limit is half of the multiplexed streams that an RPC connection keeps open, which leaves
  * streams for other calls.
@@ -107,6 +112,8 @@ export class AntiEntropy {
   #serversChanged = false;
   /** The number of consecutive failed syncs. */
   #failures = 0;
+  /** Whether the last sync could not reach a leader, and no new server or leader has been seen since. */
+  #areServersDown = false;
   /** The rejections that have been logged, with their reasons, so that each is logged once. */
   readonly #loggedRejections = new Map<string, string>();
   readonly #failedItems = new FailedItems();
@@ -192,6 +199,7 @@ export class AntiEntropy {
   /** Schedules an early full sync after a server returns or the leader changes, because the catalog may differ. */
   serversChanged(): void {
     this.#serversChanged = true;
+    this.#areServersDown = false;
     if (this.#timer !== undefined) this.#schedule();
   }
 
@@ -221,15 +229,11 @@ export class AntiEntropy {
     return this.#run();
   }
 
-  /**
-   * Like {@link syncChanges}, but for API requests: it waits for a limited time, and not at all while syncs are
-   * failing.
-   */
+  /** Like {@link syncChanges}, but for API requests: it waits for a limited time. */
   async waitForSync(): Promise<void> {
     const sent = this.syncChanges();
-    if (this.#failures > 0) return;
     await new Promise<void>((resolve) => {
-      const timer = this.#clock.after(syncWaitMs, resolve);
+      const timer = this.#clock.after(this.#areServersDown ? outageSyncWaitMs : syncWaitMs, resolve);
       void sent.then(() => {
         timer.cancel();
         resolve();
@@ -264,6 +268,7 @@ export class AntiEntropy {
         if (full) await this.#compareWithServers();
         await this.#sendChanges();
         this.#failures = 0;
+        this.#areServersDown = false;
         if (full) {
           this.#blocked.endFullSync();
           this.#schedule();
@@ -276,6 +281,7 @@ export class AntiEntropy {
         // because the servers then reject the catalog read of a full sync.
         if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');
         this.#failures++;
+        this.#areServersDown = !isRejection(error);
         this.#schedule();
       }
     }
@@ -602,7 +608,7 @@ export class AntiEntropy {
       return undefined;
     } catch (error) {
       if (error instanceof MsgpackError) return new CallError(error.message, { cause: error });
-      if (error instanceof CallError && !isServerFault(error)) return error;
+      if (isRejection(error)) return error;
       throw error;
     }
   }
@@ -650,6 +656,11 @@ export class AntiEntropy {
   #agentToken(): string {
     return this.#acl?.agent() ?? '';
   }
+}
+
+/** Returns whether the servers have processed a request and refused it. */
+function isRejection(error: unknown): error is CallError {
+  return error instanceof CallError && !isServerFault(error);
 }
 
 /**

@@ -634,41 +634,58 @@ describe('anti-entropy', () => {
     expect([...servers.services.keys()]).toEqual(['web-1']);
   });
 
-  test('a registration waits for its sync for at most 2 s, and not at all while syncs are failing', async () => {
-    const { clock, servers, antiEntropy, addService } = setUp();
-    antiEntropy.start();
-    await clock.advance(1);
-    const settled = (id: string) => {
-      const seen = { done: false };
-      addService(id);
-      void antiEntropy.waitForSync().then(() => (seen.done = true));
-      return seen;
-    };
-    let release = (): void => undefined;
-    servers.beforeResponse = () => new Promise((resolve) => (release = resolve));
-    const acknowledged = settled('web-1');
-    await clock.advance(1_000);
-    expect(acknowledged.done).toBe(false);
-    release();
-    await clock.advance(0);
-    expect(acknowledged.done).toBe(true);
+  describe('the wait of a registration for its sync', () => {
+    /** Registers a service while the servers need `responseMs` per call. Returns how long the request waits, in ms. */
+    async function waitMs({ clock, servers, antiEntropy, addService }: ReturnType<typeof setUp>, responseMs: number) {
+      servers.down = false;
+      servers.beforeResponse = () => sleep(clock, responseMs);
+      const startedMs = clock.monotonicMs();
+      addService('web');
+      const waited = antiEntropy.waitForSync().then(() => clock.monotonicMs() - startedMs);
+      await clock.advance(2_000);
+      return await waited;
+    }
 
-    const unacknowledged = settled('web-2');
-    await clock.advance(1_999);
-    expect(unacknowledged.done).toBe(false);
-    await clock.advance(1);
-    expect(unacknowledged.done).toBe(true);
+    async function started() {
+      const setup = setUp();
+      setup.antiEntropy.start();
+      await setup.clock.advance(1);
+      return setup;
+    }
 
-    servers.down = true;
-    release();
-    servers.beforeResponse = async () => undefined;
-    settled('web-3');
-    await clock.advance(0);
-    servers.down = false;
-    servers.beforeResponse = () => new Promise(() => undefined);
-    const duringOutage = settled('web-4');
-    await clock.advance(0);
-    expect(duringOutage.done).toBe(true);
+    async function afterOutage() {
+      const setup = await started();
+      setup.servers.down = true;
+      await setup.antiEntropy.sendAndCompare();
+      return setup;
+    }
+
+    test('ends when the servers respond, or after 2 s', async () => {
+      expect(await waitMs(await started(), 1_000)).toBe(1_000);
+      expect(await waitMs(await started(), 60_000)).toBe(2_000);
+    });
+
+    test('ends after 100 ms during an outage', async () => {
+      expect(await waitMs(await afterOutage(), 60_000)).toBe(100);
+    });
+
+    test('covers the sync if the servers have recovered without notice and respond quickly', async () => {
+      expect(await waitMs(await afterOutage(), 10)).toBe(10);
+    });
+
+    test('has its full length as soon as a server is found, before the failed sync is retried', async () => {
+      const setup = await afterOutage();
+      setup.antiEntropy.serversChanged();
+      expect(await waitMs(setup, 60_000)).toBe(2_000);
+    });
+
+    test('has its full length after a sync that the servers rejected', async () => {
+      const setup = await started();
+      setup.servers.reject = (method) => (method === 'Health.NodeChecks' ? 'ACL not found' : undefined);
+      await setup.antiEntropy.sendAndCompare();
+      expect(setup.lines.join()).toContain('failed to sync remote state');
+      expect(await waitMs(setup, 1_000)).toBe(1_000);
+    });
   });
 
   test('nothing is sent or logged after stop', async () => {
