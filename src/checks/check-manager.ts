@@ -29,7 +29,7 @@ import { TtlCheck } from './ttl.ts';
 /**
  * The limit of concurrent runs for each check type. Further runs are queued, for example when 200 containers start
  * together. 64 Docker checks are enough to keep a Docker daemon busy, because each takes three requests, one process
- * and about 50 ms of daemon time.
+ * and about 50 ms of daemon time. Slow checks have a second limit of the same size.
  */
 export const runsMaxPerType = 64;
 /**
@@ -133,7 +133,7 @@ class CheckManager implements Checks {
     { readonly definition: CheckDefinition; readonly token: string; readonly running: RunningCheck }
   >();
   readonly #limiters = new Map<string, Limiter>();
-  /** The slots of containers, by check type. */
+  /** The slots of containers, by pool. */
   readonly #containerSlots = new Map<string, ContainerSlots>();
   readonly #tls: CheckTls;
   /** The unfinished runs of removed checks. */
@@ -249,7 +249,8 @@ class CheckManager implements Checks {
     const runsEagerly = initial.restored === true || initial.runsEagerly === true;
     const schedule = new Schedule({ intervalMs, runsEagerly, random });
     const { container } = initial;
-    const runLimited = <T>(task: () => Promise<T>): Promise<T> => this.#runLimited(type, container, task);
+    const runLimited = <T>(isSlow: boolean, task: () => Promise<T>): Promise<T> =>
+      this.#runLimited(isSlow ? `slow ${type}` : type, container, task);
     const deps = { checkId, type, schedule, runner, timeoutMs, thresholds, runLimited, clock, logger, metrics };
     const check = new IntervalCheck({
       ...deps,
@@ -259,22 +260,22 @@ class CheckManager implements Checks {
     return { kind: 'interval', check };
   }
 
-  /** Runs a task within the limit of its check type and the limit of its container. */
-  async #runLimited<T>(type: string, container: string | undefined, task: () => Promise<T>): Promise<T> {
-    const shared = this.#limiter(type);
+  /**
+   * Runs a task within the limit of its pool and the limit of its container. Each check type has one pool for its slow
+   * checks and one for the others, so that hanging checks do not starve the checks of healthy services.
+   */
+  async #runLimited<T>(pool: string, container: string | undefined, task: () => Promise<T>): Promise<T> {
+    const shared = this.#limiter(pool);
     if (container === undefined) return await shared.run(task);
-    const slots = this.#containerSlots.get(type) ?? new ContainerSlots(sharedContainerSlots);
-    this.#containerSlots.set(type, slots);
+    const slots = this.#containerSlots.get(pool) ?? new ContainerSlots(sharedContainerSlots);
+    this.#containerSlots.set(pool, slots);
     return await slots.run(container, () => shared.run(task));
   }
 
-  /**
-   * Returns the concurrency limiter of a check type. It prevents 200 containers that start together from causing 200
-   * simultaneous execs. Each type has its own limiter, so that hung checks of one type do not starve the others.
-   */
-  #limiter(type: string): Limiter {
-    const limiter = this.#limiters.get(type) ?? new Limiter(this.#deps.options?.runsMax ?? runsMaxPerType);
-    this.#limiters.set(type, limiter);
+  /** Returns a pool's limiter. It prevents 200 containers that start together from causing 200 simultaneous execs. */
+  #limiter(pool: string): Limiter {
+    const limiter = this.#limiters.get(pool) ?? new Limiter(this.#deps.options?.runsMax ?? runsMaxPerType);
+    this.#limiters.set(pool, limiter);
     return limiter;
   }
 

@@ -11,6 +11,8 @@ import type { Thresholds } from './thresholds.ts';
  * so that checks with very long timeouts cannot keep other checks waiting.
  */
 export const slotHoldMsMax = 30_000;
+/** A check counts as slow if its last run took at least this long, in ms. Most healthy targets respond much sooner. */
+const slowRunMs = 1_000;
 /** How long the next run waits for the process of a timed-out run to exit, in ms. */
 export const cleanupWaitMsMax = 60_000;
 
@@ -23,8 +25,8 @@ export interface IntervalCheckDeps {
   readonly thresholds: Thresholds;
   /** The status from before the agent restarted. */
   readonly restoredStatus?: CheckStatus | undefined;
-  /** Runs a task as soon as the concurrency limits allow it. */
-  readonly runLimited: <T>(task: () => Promise<T>) => Promise<T>;
+  /** Runs a task as soon as the concurrency limits allow it. Slow checks have limits of their own. */
+  readonly runLimited: <T>(isSlow: boolean, task: () => Promise<T>) => Promise<T>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -37,6 +39,7 @@ export class IntervalCheck {
   #timer: Timer;
   #running: Promise<void> = Promise.resolve();
   #passed = false;
+  #isSlow = false;
   #status: CheckStatus | undefined;
 
   constructor(options: IntervalCheckDeps) {
@@ -75,7 +78,7 @@ export class IntervalCheck {
     const { checkId, runLimited, runner, timeoutMs, clock, logger, metrics, type } = this.#options;
     const { signal } = this.#abort;
     const onResult = (result: CheckResult): void => this.#report(result);
-    const run = await runLimited(async () => {
+    const run = await runLimited(this.#isSlow, async () => {
       if (signal.aborted) return undefined;
       const startMs = clock.monotonicMs();
       const started = superviseRun({ checkId, runner, timeoutMs, clock, logger, signal, onResult });
@@ -84,6 +87,7 @@ export class IntervalCheck {
     });
     if (run === undefined) return;
     await run.settled;
+    this.#isSlow = clock.monotonicMs() - run.startMs >= slowRunMs;
     // The next run waits at most `cleanupWaitMsMax` for this run's cleanup. If the check was removed, there is no next
     // run, so the wait is unlimited. It cannot block the agent's shutdown, which has its own timeout.
     await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));

@@ -265,6 +265,36 @@ describe('the schedule', () => {
     expect(statuses[0]).toBe('next passing: ');
   });
 
+  test('after their first run, the hanging checks of 200 containers do not delay a quick check', async () => {
+    const hanging = new FakeProcessRunner(clock);
+    hanging.plan = () => ({ durationMs: 9_000 });
+    const run: ProcessRunner['run'] = (argv, options) => (argv[0] === 'hangs' ? hanging : programs).run(argv, options);
+    checks = create({ processRunner: { run } });
+    for (let at = 0; at < 200; at++) {
+      checks.add(`c${at}`, { scriptArgs: ['hangs'], intervalMs: 1000 }, { ...critical, container: `c${at}` });
+    }
+    await clock.advance(60_000);
+    const hangingRuns = hanging.starts.length;
+    checks.add('quick', { scriptArgs: ['x'], intervalMs: 1000 }, { ...critical, container: 'quick' });
+    await clock.advance(18_000);
+    expect(programs.starts.length).toBeGreaterThanOrEqual(17);
+    expect(hanging.starts.length - hangingRuns).toBe(2 * runsMaxPerType);
+  });
+
+  test('a check that has become quick again no longer waits behind slow checks', async () => {
+    const hanging = new FakeProcessRunner(clock);
+    hanging.plan = () => ({ durationMs: 9_000 });
+    programs.plan = (run) => ({ durationMs: run === 1 ? 2_000 : 0 });
+    const run: ProcessRunner['run'] = (argv, options) => (argv[0] === 'hangs' ? hanging : programs).run(argv, options);
+    checks = create({ processRunner: { run }, options: { runsMax: 1 } });
+    checks.add('hangs', { scriptArgs: ['hangs'], intervalMs: 1000 }, critical);
+    checks.add('recovers', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
+    await clock.advance(30_000);
+    const runs = programs.starts.length;
+    await clock.advance(18_000);
+    expect(programs.starts.length - runs).toBeGreaterThanOrEqual(17);
+  });
+
   test('exceptions of a runner and of the status callback are logged, and the check runs again', async () => {
     const run = (): never => {
       throw new Error('runner');
