@@ -2,7 +2,6 @@
 import { type ShapeOf, shapes } from '../../codec/index.ts';
 import { type Clock, runSliced } from '../../interfaces/index.ts';
 import {
-  type ACLGrants,
   type ACLHash,
   type ACLPolicy,
   type ACLPolicyListStub,
@@ -36,11 +35,6 @@ const recordsPerRequest = 128;
 const commandBytesMax = 256 * 1024;
 /** The maximum number of IDs that one command deletes. */
 const deletedPerCommand = 1024;
-/**
- * Size estimates in bytes: `recordBytes` for a record without its strings, and `linkBytes` for each link or identity.
- */
-const recordBytes = 300;
-const linkBytes = 60;
 /** The number of tokens in a new cluster: the anonymous token and the initial management token. */
 const initialTokens = 2;
 
@@ -177,10 +171,7 @@ function policyReplicator(deps: AclReplicationDeps, reports: ProgressCallbacks):
           const PolicyIDs = batch.map(({ ID }) => ID);
           return primary.call('ACL.PolicyBatchRead', { ...baseRequest, PolicyIDs }, signal);
         });
-        for await (const { Policies } of responses) {
-          const sizeOf = ({ Rules, Description }: ACLPolicy): number => recordBytes + Rules.length + Description.length;
-          yield* writes(Policies, sizeOf, write);
-        }
+        for await (const { Policies } of responses) yield* writes(Policies, write);
       },
     },
     deps,
@@ -214,7 +205,7 @@ function roleReplicator(deps: AclReplicationDeps, reports: ProgressCallbacks): R
           temporaryRenames(changed, (name) => store.acl.roleByName(name).result),
         );
         if (renames.length > 0) yield () => write(renames);
-        yield* writes(changed, grantsBytes, write);
+        yield* writes(changed, write);
       },
     },
     deps,
@@ -265,7 +256,7 @@ function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicato
           }
           const { obsolete, writable, localConflicts } = planTokenWrite(store, Tokens);
           yield* remove(obsolete);
-          yield* writes(writable, grantsBytes, write);
+          yield* writes(writable, write);
           conflict ??= localConflicts[0];
         }
         if (conflict !== undefined) {
@@ -315,15 +306,6 @@ function isSameTime(a: string, b: string): boolean {
   return a === b || Date.parse(a) === Date.parse(b);
 }
 
-function grantsBytes(record: ACLGrants & { readonly Description: string }): number {
-  const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, Description } = record as ACLToken;
-  const links = [Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies].reduce(
-    (sum, batch) => sum + (batch?.length ?? 0),
-    0,
-  );
-  return recordBytes + Description.length + links * linkBytes;
-}
-
 /** Splits the records lazily, so that the first request can start immediately. */
 function* chunks<T>(records: readonly T[]): Generator<readonly T[], void> {
   for (let at = 0; at < records.length; at += recordsPerRequest) yield records.slice(at, at + recordsPerRequest);
@@ -351,11 +333,9 @@ function* deletions<T>(
   for (const batch of batches(removed, deletedPerCommand, () => 1)) yield () => remove(batch.map(idOf));
 }
 
-function* writes<T>(
-  records: readonly T[],
-  sizeOf: (record: T) => number,
-  write: (records: readonly T[]) => Promise<unknown>,
-): Generator<Command> {
+function* writes<T>(records: readonly T[], write: (records: readonly T[]) => Promise<unknown>): Generator<Command> {
+  // The size of a record's JSON is close to its size in a command, and it covers every field.
+  const sizeOf = (record: T): number => Buffer.byteLength(JSON.stringify(record));
   for (const batch of batches(records, commandBytesMax, sizeOf)) yield () => write(batch);
 }
 

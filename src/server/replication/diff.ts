@@ -37,18 +37,23 @@ export function* difference<LocalRecord, RemoteRecord>(
   return { changed, removed: [...unmatched.values()] };
 }
 
-/** Splits the records into ordered batches of at most `sizeMax`. A larger record gets its own batch. */
-export function batches<T>(records: readonly T[], sizeMax: number, sizeOf: (record: T) => number): readonly T[][] {
-  const all: T[][] = [];
-  let size = Number.POSITIVE_INFINITY;
+/** Splits the records lazily into ordered batches of at most `sizeMax`. A larger record gets its own batch. */
+export function* batches<T>(
+  records: readonly T[],
+  sizeMax: number,
+  sizeOf: (record: T) => number,
+): Generator<readonly T[], void> {
+  let batch: T[] = [];
+  let size = 0;
   for (const record of records) {
     const recordSize = sizeOf(record);
-    if (size + recordSize > sizeMax) {
-      all.push([]);
+    if (batch.length > 0 && size + recordSize > sizeMax) {
+      yield batch;
+      batch = [];
       size = 0;
     }
-    all.at(-1)!.push(record);
+    batch.push(record);
     size += recordSize;
   }
-  return all;
+  if (batch.length > 0) yield batch;
 }

@@ -86,6 +86,21 @@ test('many tokens are replicated in Raft commands of at most 128 tokens each', a
   expect(shared(branch)).toEqual(shared(main));
 });
 
+test('the size of a batch of policies or tokens includes their lists of datacenters', async () => {
+  const apply = vi.spyOn(branch.store, 'apply');
+  const Datacenters = Array.from({ length: 3000 }, (_, number) => `dc${number}`.padEnd(60, 'x'));
+  const ids = ['1', '2', '3'].map((digit) => `0000000-0000-4000-8000-00000000000${digit}`);
+  const Policies = ids.map((id) => ({ ...emptyPolicy, ID: `a${id}`, Name: id, Datacenters }));
+  const ServiceIdentities = [{ ServiceName: 'web', Datacenters }];
+  const Tokens = ids.map((id) => ({ ...emptyToken, AccessorID: `b${id}`, SecretID: `c${id}`, ServiceIdentities }));
+  main.store.apply(main.store.lastIndex + 1, { type: 'ACLPolicySet', request: { Policies } });
+  main.store.apply(main.store.lastIndex + 1, { type: 'ACLTokenSet', request: { Tokens } });
+  await all.clock.advance(5 * second);
+  const sizes = apply.mock.calls.map(([, { request }]) => JSON.stringify(request).length);
+  expect(Math.max(...sizes)).toBeLessThan(256 * 1024);
+  expect(shared(branch)).toEqual(shared(main));
+});
+
 test('intentions are replicated even if their total size exceeds the limit of a Raft command', async () => {
   await createIntention('a', 'b');
   const [first] = main.store.intentions.list().result;
