@@ -12,7 +12,7 @@ export {
 export { AclResolver, type AclSettings, aclSettingsOff } from './resolver.ts';
 export { policyFromTemplate, policyTemplates } from './policy/templated-policies.ts';
 export { policyIdsOf } from './policy/authorizer-cache.ts';
-export { type NameRule, parseStoredRules, translateRulesSliced } from './policy/rule-parser.ts';
+export { type NameRule, parseStoredRulesSliced, translateRulesSliced } from './policy/rule-parser.ts';
 export {
   createRemoteResolver,
   type DownPolicy,

@@ -74,7 +74,7 @@ export function createReplicator<LocalRecord, RemoteRecord>(
     failed: () => spec.failed?.(),
     replicate: async (after, signal) => {
       const checkRights = async (): Promise<Error | undefined> =>
-        spec.right && (await findMissingRight(primary, baseRequest(), spec.right, signal));
+        spec.right && (await findMissingRight(deps, baseRequest(), spec.right, signal));
       // ACLs may filter the list if the token lacks its permission, so the permission is checked after each fetch. That
       // check cannot show whether the permission was granted only after the fetch, so an earlier check is needed too.
       // The previous round normally provides it. The first round and each retry perform it here.

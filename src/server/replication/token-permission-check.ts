@@ -2,14 +2,20 @@
  * Checks that the replication token can read all records of a kind. The primary omits unreadable records from its
  * lists, and they would otherwise be mistaken for deleted records.
  */
+import { type Clock, runSliced } from '../../interfaces/index.ts';
 import { type ACLPolicy, aclSyntax, anonymousTokenSecret, CallError, type DCRequest } from '../../model/index.ts';
-import { type NameRule, parseStoredRules, policyIdsOf } from '../acl/index.ts';
+import { type NameRule, parseStoredRulesSliced, policyIdsOf } from '../acl/index.ts';
 import type { Primary } from '../primary/routing.ts';
 
 export interface ReadRight {
   readonly Resource: 'service' | 'intention';
   /** The rule that grants the right, for the error message. */
   readonly rule: string;
+}
+
+interface Deps {
+  readonly primary: Primary;
+  readonly clock: Clock;
 }
 
 export const serviceRight: ReadRight = { Resource: 'service', rule: 'service_prefix "" { policy = "read" }' };
@@ -23,7 +29,7 @@ export const intentionRight: ReadRight = {
  * @returns an error that names the missing permission, or undefined if no records are hidden.
  */
 export async function findMissingRight(
-  primary: Primary,
+  { primary, clock }: Deps,
   baseRequest: DCRequest,
   { Resource, rule }: ReadRight,
   signal: AbortSignal,
@@ -39,7 +45,7 @@ export async function findMissingRight(
     if (error instanceof CallError && error.message.includes('ACL support disabled')) return undefined;
     throw error;
   }
-  const denial = (await rulesOfToken(primary, baseRequest, signal)).find(
+  const denial = (await rulesOfToken({ primary, clock }, baseRequest, signal)).find(
     ({ resource, access, intentions = access }) =>
       resource === 'service' && (Resource === 'service' ? access : intentions) === 'deny',
   );
@@ -53,7 +59,11 @@ export async function findMissingRight(
  * Returns the ACL rules that the token has in the primary datacenter. The function calls the same RPC methods as an
  * agent that resolves a token, because those methods require no permission.
  */
-async function rulesOfToken(primary: Primary, baseRequest: DCRequest, signal: AbortSignal): Promise<NameRule[]> {
+async function rulesOfToken(
+  { primary, clock }: Deps,
+  baseRequest: DCRequest,
+  signal: AbortSignal,
+): Promise<NameRule[]> {
   const secret = baseRequest.Token || anonymousTokenSecret;
   const request = { ...baseRequest, Token: secret };
   const { Token } = await primary.call('ACL.TokenRead', { ...request, TokenID: secret, TokenIDType: 'secret' }, signal);
@@ -64,10 +74,17 @@ async function rulesOfToken(primary: Primary, baseRequest: DCRequest, signal: Ab
   const ofRoles = Roles.flatMap(({ Policies }) => Policies ?? []).map(({ ID }) => ID);
   const PolicyIDs = [...new Set([...policyIdsOf(Token), ...ofRoles])];
   const Policies = PolicyIDs.length > 0 ? await resolvePolicies(primary, request, PolicyIDs, signal) : [];
-  return [
+  const sources = [
     ...Policies.filter(({ Datacenters }) => !Datacenters?.length || Datacenters.includes(primary.datacenter)),
     { Rules: Token.Rules, Syntax: aclSyntax.legacy },
-  ].flatMap(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax).names);
+  ];
+  return await runSliced(clock, nameRulesOf(sources));
+}
+
+function* nameRulesOf(sources: readonly Pick<ACLPolicy, 'Rules' | 'Syntax'>[]): Generator<void, NameRule[]> {
+  const rules: (readonly NameRule[])[] = [];
+  for (const { Rules, Syntax } of sources) rules.push((yield* parseStoredRulesSliced(Rules, Syntax)).names);
+  return rules.flat();
 }
 
 /**

@@ -89,14 +89,9 @@ function* parseSubmittedText(text: string, positions?: SourcePositions): Generat
 
 /**
  * Parses stored rules, which a Consul server may have written. Like Consul, it ignores text after the closing brace of
- * JSON and uses the last value of a repeated key.
+ * JSON and uses the last value of a repeated key. The generator yields after each rule.
  * @throws CallError
  */
-export function parseStoredRules(text: string, syntax: number): PolicyRules {
-  return runSync(parseStoredRulesSliced(text, syntax));
-}
-
-/** Works like {@link parseStoredRules}, but yields after each rule. */
 export function* parseStoredRulesSliced(text: string, syntax: number): Generator<void, PolicyRules> {
   return yield* rulesOf(yield* parseText(text, true), syntax, lastValueOf);
 }

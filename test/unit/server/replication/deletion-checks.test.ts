@@ -1,9 +1,10 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { CallError, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
 import type { Primary } from '../../../../src/server/primary/routing.ts';
 import { requireEstablishedPrimary } from '../../../../src/server/replication/primary-data-loss-check.ts';
 import { findMissingRight, serviceRight } from '../../../../src/server/replication/token-permission-check.ts';
 import type { StateStore } from '../../../../src/state/index.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const baseRequest = { Datacenter: 'main', Token: 'secret' };
 const { signal } = new AbortController();
@@ -37,6 +38,20 @@ test.each([
       if (PolicyIDs.includes('branch-only')) throw new CallError('rpc error making call: Permission denied');
       return { Policies: PolicyIDs.map((ID) => ({ ...emptyPolicy, ID, Rules })) };
     });
-    expect((await findMissingRight(primary, baseRequest, serviceRight, signal))?.message).toEqual(error);
+    const missing = await findMissingRight({ primary, clock: new VirtualClock() }, baseRequest, serviceRight, signal);
+    expect(missing?.message).toEqual(error);
   },
 );
+
+test("the replication token's policies are parsed in time slices, so that they do not block the event loop", async () => {
+  const Rules = Array.from({ length: 5000 }, (_, number) => `service "s${number}" { policy = "read" }`).join('\n');
+  const primary = mockPrimary((method) => {
+    if (method === 'ACL.Authorize') return [{ Allow: true }];
+    if (method === 'ACL.TokenRead') return { Token: { ...emptyToken, Policies: [{ ID: 'large' }] } };
+    return { Policies: [{ ...emptyPolicy, ID: 'large', Rules }] };
+  });
+  const clock = new VirtualClock();
+  const clockReads = vi.spyOn(clock, 'monotonicMs');
+  expect(await findMissingRight({ primary, clock }, baseRequest, serviceRight, signal)).toBeUndefined();
+  expect(clockReads.mock.calls.length).toBeGreaterThan(30);
+});

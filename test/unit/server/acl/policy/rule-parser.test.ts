@@ -2,12 +2,13 @@ import { describe, expect, test } from 'vitest';
 import { aclSyntax } from '../../../../../src/model/index.ts';
 import {
   parseRules,
-  parseStoredRules,
+  parseStoredRulesSliced,
   rulesBytesMax,
   translateRulesSliced,
 } from '../../../../../src/server/acl/policy/rule-parser.ts';
 import { runSync } from '../../../../../src/interfaces/index.ts';
 
+const parseStoredRules = (text: string, syntax: number) => runSync(parseStoredRulesSliced(text, syntax));
 const translateRules = (text: string): string => runSync(translateRulesSliced(text));
 
 describe('the policy language', () => {
