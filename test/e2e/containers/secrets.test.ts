@@ -6,10 +6,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { waitUntil } from '../../helpers/wait.ts';
+import { portolan } from '../commands/command-process.ts';
 
 const secret = 'hunter2';
 const environmentTemplate = '{{join "," .Config.Env}},{{.Config.Labels}}';
@@ -20,7 +21,7 @@ beforeAll(async () => {
   host = await ContainerHost.start({
     config: hostConfig,
     args: ['-hcl-env=AGENT_CONFIG'],
-    env: { AGENT_CONFIG: 'enable_local_script_checks = true', UNRELATED: 'inherited' },
+    env: { AGENT_CONFIG: 'enable_local_script_checks = true disable_remote_exec = false', UNRELATED: 'inherited' },
   });
 });
 afterAll(() => host?.close());
@@ -165,6 +166,12 @@ describe('PORTOLAN_LOCAL_CONFIG', () => {
     expect((await host.agent.put('/v1/agent/reload')).status).toBe(200);
     await waitUntil('both scripts to run', () => paths.every((path) => existsSync(path)));
     for (const path of paths) expect(readFileSync(path, 'utf8')).toBe('unset inherited\n');
+  });
+
+  test('the command of "portolan exec" does not inherit a variable that -hcl-env names', async () => {
+    const exec = portolan(host.agent, 'exec', '-wait=60s', 'echo "${AGENT_CONFIG-unset} $UNRELATED"');
+    onTestFinished(() => exec.signal('SIGKILL'));
+    expect((await exec.output(/: (.*) inherited/))[1]).toBe('unset');
   });
 
   test('-hcl-env overrides all other configuration sources before and after a reload, and its values never appear in warnings', async () => {

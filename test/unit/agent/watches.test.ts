@@ -144,6 +144,19 @@ test('an HTTP handler receives the result as JSON, with the index and its config
   receiver.close();
 });
 
+test("the log does not contain the password or query secrets of an HTTP handler's URL", async () => {
+  const receiver = createServer((_request, response) => void response.writeHead(500).end());
+  await new Promise<void>((resolve) => void receiver.listen(0, '127.0.0.1', resolve));
+  const url = `http://user:hunter2@127.0.0.1:${(receiver.address() as AddressInfo).port}/hook?token=hunter2`;
+  responses = [{ status: 404, index: 2, body: null }];
+  watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header: {}, tlsSkipVerify: false })]);
+  await waitUntil('the watch requests', () => requests.length === 2);
+  expect(lines.join()).toContain('/hook?token=xxxxx returned status 500');
+  expect(lines.join()).not.toContain('hunter2');
+  receiver.closeAllConnections();
+  receiver.close();
+});
+
 test('new watches replace the previous ones', async () => {
   responses = [];
   watches.replace([keyWatch(script)]);

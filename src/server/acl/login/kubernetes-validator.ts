@@ -5,7 +5,7 @@
 import { X509Certificate } from 'node:crypto';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
 import type { Clock, HttpClient } from '../../../interfaces/index.ts';
-import { redactUrl, trimTrailing } from '../../../lib/index.ts';
+import { redactUrlAndQuery, trimTrailing } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
 import { invalidMethod } from './jwt-settings.ts';
@@ -159,8 +159,10 @@ async function callApi(
       signal: abortController.signal,
     }).catch((error: unknown) => {
       const verb = method === 'GET' ? 'Get' : 'Post';
-      // The password in the URL is redacted, because unauthenticated callers receive this error.
-      throw new CallError(`${verb} ${JSON.stringify(redactUrl(url))}: ${(error as Error).message}`, { cause: error });
+      // Credentials in the URL are redacted, because unauthenticated callers receive this error.
+      throw new CallError(`${verb} ${JSON.stringify(redactUrlAndQuery(url))}: ${(error as Error).message}`, {
+        cause: error,
+      });
     });
     const document = parseDocument(response.body);
     if (status >= 200 && status <= 299) return document;

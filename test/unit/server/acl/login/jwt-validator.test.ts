@@ -305,11 +305,11 @@ describe('keys from a JWKS URL', () => {
     );
   });
 
-  test('the error of a login does not contain the password of the JWKS URL', async () => {
+  test('the error of a login does not contain the password or query secrets of the JWKS URL', async () => {
     const http: HttpClient = () => Promise.reject(new Error('connection refused'));
-    const JWKSURL = 'https://user:hunter2@issuer.example/keys';
+    const JWKSURL = 'https://user:hunter2@issuer.example/keys?api_key=hunter2';
     const login = jwtValidator({ JWKSURL }, { clock: new VirtualClock(), http }).validate(es256(validClaims), nowMs);
-    await expect(login).rejects.toThrow('@issuer.example/keys": connection refused');
+    await expect(login).rejects.toThrow('@issuer.example/keys?api_key=xxxxx": connection refused');
     await expect(login).rejects.not.toThrow('hunter2');
   });
 

@@ -117,6 +117,17 @@ describe('a login with a service account token', () => {
       );
     },
   );
+
+  test('the error of a failed login does not contain a secret from the query string of the host', async () => {
+    const http: HttpClient = () => Promise.reject(new Error('connection refused'));
+    const Host = 'https://10.0.0.1:6443/?token=s3cret';
+    const login = kubernetesValidator({ ...validConfig, Host }, { clock: new VirtualClock(), http }).validate(
+      jwt,
+      nowMs,
+    );
+    await expect(login).rejects.toThrow('connection refused');
+    await expect(login).rejects.not.toThrow('s3cret');
+  });
 });
 
 test.each([
