@@ -60,7 +60,7 @@ describe.skipIf(skip)('host page with containers', () => {
   test('a failing service shows its check output and the setting from which each registered value came', async () => {
     const check = ['-e', 'SERVICE_CHECK_DOCKER=echo no such shelf; exit 2', '-e', 'SERVICE_CHECK_INTERVAL=1s'];
     await engine.run('--name', 'stock', '-p', '8081:80', '-e', 'SERVICE_NAME=stock', ...check, 'acme/one');
-    await page.getByText('1 service is critical').waitFor();
+    await page.locator('main').getByText('1 service is critical').waitFor();
     await page.getByRole('link', { name: 'stock', exact: true }).click();
     const panel = page.getByRole('complementary', { name: 'Details' });
     await panel.getByText('no such shelf', { exact: true }).waitFor();

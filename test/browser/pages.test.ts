@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import { browserSkipReason, openBrowser, openPage } from './support.ts';
@@ -122,15 +122,19 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   test('a host with hundreds of services renders only the visible rows', async () => {
     const ids = Array.from({ length: 300 }, (_, index) => `own-${index}`);
+    onTestFinished(async () => {
+      for (const ID of ids) await api('PUT', `/v1/agent/service/deregister/${ID}`);
+    });
     for (const ID of ids) await api('PUT', '/v1/agent/service/register', { ID, Name: ID, Port: 1 });
     await logIn(master);
     await page.goto(`${base}/ui/`);
-    await page.getByText('300 services have no check.').waitFor();
+    // The live region repeats the summary after a delay, so a locator for the summary must be limited to one of them.
+    await page.getByRole('status').getByText('300 services have no check.').waitFor({ state: 'attached' });
+    await page.locator('main').getByText('300 services have no check.').waitFor();
     expect(await page.locator('.host .row').count()).toBeLessThan(100);
     await page.mouse.move(10, 300);
     await page.mouse.wheel(0, 1e6);
     await page.getByRole('link', { name: 'own-299', exact: true }).waitFor();
-    for (const ID of ids) await api('PUT', `/v1/agent/service/deregister/${ID}`);
   });
 
   test('a service without a container shows its address and how to add a check', async () => {
@@ -158,7 +162,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     });
     await logIn(master);
     await page.goto(`${base}/ui/dc1/nodes/reef`);
-    await page.getByText('1 service has a warning.').waitFor();
+    await page.locator('main').getByText('1 service has a warning.').waitFor();
     await page.getByText('This is an external node.').waitFor();
     await page.setViewportSize({ width: 360, height: 760 });
     await page.goto(`${base}/ui/dc1/nodes`);
