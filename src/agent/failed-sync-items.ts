@@ -5,7 +5,7 @@
  */
 type Send = () => Promise<void>;
 
-export class FailedItems {
+export class FailedSyncItems {
   /** The keys of the failed items, in the order of their last failure. */
   readonly #keys = new Set<string>();
   readonly #postponed = new Map<string, Send>();

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from '../interfaces/index.ts';
-import { Limiter, redactUrlPasswords } from '../lib/index.ts';
+import { ConcurrencyLimiter, redactUrlPasswords } from '../lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../model/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
 import { ContainerSlots } from './container-slots.ts';
@@ -132,7 +132,7 @@ class CheckManager implements Checks {
     string,
     { readonly definition: CheckDefinition; readonly token: string; readonly running: RunningCheck }
   >();
-  readonly #limiters = new Map<string, Limiter>();
+  readonly #limiters = new Map<string, ConcurrencyLimiter>();
   /** The slots of containers, by pool. */
   readonly #containerSlots = new Map<string, ContainerSlots>();
   readonly #tls: CheckTls;
@@ -273,8 +273,8 @@ class CheckManager implements Checks {
   }
 
   /** Returns a pool's limiter. It prevents 200 containers that start together from causing 200 simultaneous execs. */
-  #limiter(pool: string): Limiter {
-    const limiter = this.#limiters.get(pool) ?? new Limiter(this.#deps.options?.runsMax ?? runsMaxPerType);
+  #limiter(pool: string): ConcurrencyLimiter {
+    const limiter = this.#limiters.get(pool) ?? new ConcurrencyLimiter(this.#deps.options?.runsMax ?? runsMaxPerType);
     this.#limiters.set(pool, limiter);
     return limiter;
   }

@@ -2,7 +2,7 @@
 import { writeSync } from 'node:fs';
 import { goFileError } from '../api-client/index.ts';
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
-import { type LogOutput, openLogOutput } from '../platform/log/buffered-stdio.ts';
+import { type BufferedStdio, openLogOutput } from '../platform/log/buffered-stdio.ts';
 import { findInvalidArgument } from '../platform/runtime/argument-utf8-validation.ts';
 import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
 import { withSourcePositions } from '../platform/runtime/stack-trace-mapping.ts';
@@ -65,9 +65,9 @@ async function runProcess(preloadedCommands: readonly Command[], saveCodeCache: 
   process.on('uncaughtExceptionMonitor', (error: unknown) => {
     if (error instanceof Error && error.stack !== undefined) error.stack = withSourcePositions(error.stack);
   });
-  let logOutput: LogOutput | undefined;
-  let errorOutput: LogOutput | undefined;
-  const openLog = (): LogOutput => (logOutput ??= openLogOutput(process.stdout));
+  let logOutput: BufferedStdio | undefined;
+  let errorOutput: BufferedStdio | undefined;
+  const openLog = (): BufferedStdio => (logOutput ??= openLogOutput(process.stdout));
   let writeErrorExitCode: number | undefined;
   /**
    * The handler for a failed write to stdout or stderr. A command sets it if it must clean up before exiting. Without

@@ -2,7 +2,7 @@
 import { ipFamily } from '../model/index.ts';
 import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
-import type { Problems } from './conversions.ts';
+import type { Conversions } from './conversions.ts';
 import type { FilledConfig } from './schema/defaults.ts';
 import { ConfigError, type Warn } from './schema/types-and-merging.ts';
 
@@ -16,7 +16,7 @@ type AdvertiseKey =
 
 export function buildAddresses(
   c: FilledConfig,
-  problems: Problems,
+  problems: Conversions,
   host: TemplateHost,
   warn: Warn,
 ): Config['addresses'] {
@@ -97,6 +97,6 @@ function bindAddress(text: string, host: TemplateHost): string {
   return word;
 }
 
-export function joinAddresses(texts: readonly string[] | undefined, key: string, problems: Problems): string[] {
+export function joinAddresses(texts: readonly string[] | undefined, key: string, problems: Conversions): string[] {
   return (texts ?? []).flatMap((text) => (text.includes('{{') ? problems.words(key, text) : [text]));
 }

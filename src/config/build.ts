@@ -11,7 +11,7 @@ import { caSettings } from './ca-key-mapping.ts';
 import type { ClusterSecret } from './cluster-secret/format.ts';
 import { embeddedFilesOf } from './cluster-secret/settings.ts';
 import type { Config, GossipConfig } from './config.ts';
-import { Problems } from './conversions.ts';
+import { Conversions } from './conversions.ts';
 import { registratorConfig } from './registrator-config.ts';
 import {
   coordinateUpdatePeriodDevMs,
@@ -36,7 +36,7 @@ import {
   warnAboutKindsSliced,
   watchDefinition,
 } from './service-check-watch-definitions.ts';
-import type { Origins } from './sources/source-locations.ts';
+import type { SourceLocations } from './sources/source-locations.ts';
 import {
   cipherSuitesOf,
   type ConfigHost,
@@ -57,7 +57,7 @@ export interface BuildInput {
   readonly secret?: ClusterSecret | undefined;
   readonly host: ConfigHost;
   /** The source locations of the settings in `given`. */
-  readonly origins: Origins;
+  readonly origins: SourceLocations;
   readonly warn: Warn;
 }
 
@@ -76,7 +76,7 @@ export function* buildConfigSliced({
   warnAboutEnterprise(c, warn);
   rejectUnsafeSettings(c);
   warnAboutUnsupported(given, c, warn);
-  const problems = new Problems(host, given, origins);
+  const problems = new Conversions(host, given, origins);
   const ms = (key: string, text: string): number => problems.durationMs(key, text);
 
   const ports: Config['ports'] = {

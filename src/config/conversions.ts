@@ -8,7 +8,7 @@ import { ipFamily } from '../model/index.ts';
 import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
 import { parseCidr } from './ip-arithmetic.ts';
 import { ConfigError } from './schema/types-and-merging.ts';
-import type { Origins } from './sources/source-locations.ts';
+import type { SourceLocations } from './sources/source-locations.ts';
 
 const portMax = 65_535;
 
@@ -17,14 +17,14 @@ export interface SettingAt {
   readonly key?: string;
 }
 
-export class Problems {
+export class Conversions {
   readonly #found: string[] = [];
   readonly #host: TemplateHost;
   readonly #given: object;
-  readonly #origins: Origins;
+  readonly #origins: SourceLocations;
 
   /** @param given the user's settings, whose source locations are in `origins`. */
-  constructor(host: TemplateHost, given: object, origins: Origins) {
+  constructor(host: TemplateHost, given: object, origins: SourceLocations) {
     this.#host = host;
     this.#given = given;
     this.#origins = origins;

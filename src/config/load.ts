@@ -16,7 +16,7 @@ import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
 import { ecsTaskDefaults, type EcsTaskNode } from './sources/ecs-task-defaults.ts';
 import { type ConfigFile, type ConfigFormat, parseConfigFileSliced } from './sources/file-parser.ts';
 import { redactValues } from './sources/hcl-env-redaction.ts';
-import { Origins } from './sources/source-locations.ts';
+import { SourceLocations } from './sources/source-locations.ts';
 import type { ConfigHost } from './validate.ts';
 
 export interface ConfigInput {
@@ -57,7 +57,7 @@ export function* loadConfigSliced({
   host,
 }: ConfigInput): Generator<void, LoadedConfig> {
   const devMode = flags.dev ?? false;
-  const origins = new Origins();
+  const origins = new SourceLocations();
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const { lists, scalars } = settingsOfFlags(flags);

@@ -11,7 +11,7 @@ import {
   type SidecarDefinition,
   weightsProblem,
 } from '../model/index.ts';
-import type { Problems } from './conversions.ts';
+import type { Conversions } from './conversions.ts';
 import type { RawCheck, RawProxy, RawService, RawSidecar, RawWatch } from './schema/keys.ts';
 import { ConfigError, type Warn } from './schema/types-and-merging.ts';
 
@@ -58,7 +58,7 @@ function compact<T extends object>(fields: { readonly [K in keyof T]: T[K] | und
   return given as T;
 }
 
-export function checkDefinition(raw: RawCheck, problems: Problems): CheckDefinition {
+export function checkDefinition(raw: RawCheck, problems: Conversions): CheckDefinition {
   const ms = (key: keyof RawCheck, text: string | undefined): number | undefined =>
     text === undefined
       ? undefined
@@ -114,7 +114,7 @@ export function* warnAboutKindsSliced(services: readonly RawService[], warn: War
   }
 }
 
-export function serviceDefinition(raw: RawService, problems: Problems): ServiceDefinition {
+export function serviceDefinition(raw: RawService, problems: Conversions): ServiceDefinition {
   const sidecar = raw.connect?.sidecar_service;
   const definition: ServiceDefinition = {
     ...plainService(raw, problems),
@@ -140,7 +140,7 @@ export function serviceDefinition(raw: RawService, problems: Problems): ServiceD
   return definition;
 }
 
-function plainService(raw: RawService | RawSidecar, problems: Problems): SidecarDefinition {
+function plainService(raw: RawService | RawSidecar, problems: Conversions): SidecarDefinition {
   const checks = [...(raw.checks ?? []), ...(raw.check ?? [])];
   return compact<SidecarDefinition>({
     id: raw.id,
@@ -262,7 +262,7 @@ function* idsOfChecks(services: readonly ServiceDefinition[], checks: readonly C
 }
 
 /** @throws ConfigError for an unknown type or a missing handler. */
-export function watchDefinition(raw: RawWatch, problems: Problems): WatchDefinition {
+export function watchDefinition(raw: RawWatch, problems: Conversions): WatchDefinition {
   const type = watchTypes.find((known) => known === raw.type);
   if (type === undefined) {
     if (raw.type === undefined) throw new ConfigError('watches: "type" is missing');
@@ -285,7 +285,7 @@ export function watchDefinition(raw: RawWatch, problems: Problems): WatchDefinit
   };
 }
 
-function watchHandler(raw: RawWatch, problems: Problems): WatchHandler {
+function watchHandler(raw: RawWatch, problems: Conversions): WatchHandler {
   const http = raw.http_handler_config;
   const kind = raw.handler_type ?? 'script';
   if (kind === 'http') {

@@ -3,7 +3,7 @@ import { hostPort } from '../lib/index.ts';
 import { ipFamily, isAnyAddress, nodeNameDnsProblem } from '../model/index.ts';
 import type { TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
-import type { Problems } from './conversions.ts';
+import type { Conversions } from './conversions.ts';
 import type { FilledConfig } from './schema/defaults.ts';
 import { ConfigError, type Warn } from './schema/types-and-merging.ts';
 
@@ -213,7 +213,7 @@ export function warnAboutRisks(c: FilledConfig, nodeName: string, warn: Warn): v
   }
 }
 
-export function cipherSuitesOf(text: string, problems: Problems): string[] {
+export function cipherSuitesOf(text: string, problems: Conversions): string[] {
   const suites = text
     .split(',')
     .map((suite) => suite.trim())

@@ -6,7 +6,7 @@ import { BlockList, isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod } from 'fastify';
 import type { Clock, Logger } from '../interfaces/index.ts';
-import { type ByteString, byteStringToUtf8, SharedBudget } from '../lib/index.ts';
+import { type ByteString, byteStringToUtf8, SharedMemoryBudget } from '../lib/index.ts';
 import type { FastPath } from './cache/fast-path-interface.ts';
 import type { Endpoint, Handler } from './endpoint.ts';
 import { errorResponseOf } from './error-response.ts';
@@ -14,7 +14,7 @@ import type { Exchange } from './exchange.ts';
 import { methodOf, pathOf, patternAt, routeOf, routingMethod, urlOf } from './go-routing.ts';
 import type { HttpOptions } from './options.ts';
 import { OriginPolicy, type OriginDecision } from './origin-policy.ts';
-import { Query, queryParametersMax } from './query-string.ts';
+import { QueryString, queryParametersMax } from './query-string.ts';
 import { ApiRequest, type RequestContext } from './request.ts';
 import type { ResponseWriter } from './response-writer.ts';
 import { type HttpResponse, empty, type Header, text } from './response.ts';
@@ -64,7 +64,7 @@ export class Dispatcher {
       clock: deps.clock,
       onDisconnect: deps.connections.onDisconnect,
       defaultToken: deps.defaultToken,
-      unfinishedBodies: new SharedBudget(() => unfinishedBytesMax(deps.options())),
+      unfinishedBodies: new SharedMemoryBudget(() => unfinishedBytesMax(deps.options())),
     };
     this.#nodeName = deps.nodeName;
     this.#allowedWriters = blockListOf(deps.options().allowWriteHttpFrom);
@@ -87,7 +87,7 @@ export class Dispatcher {
       method: routingMethod,
       url: routeOf(endpoint),
       onRequest: (request, reply, done) => {
-        const query = request.query as Query | null;
+        const query = request.query as QueryString | null;
         const { raw } = request;
         if (endpoint.matchesHeaders?.(raw.headers) === false) {
           return this.#send(this.#begin(request, reply, null), reply, empty(404));
@@ -104,7 +104,7 @@ export class Dispatcher {
           {
             path,
             suffix: path.slice(suffixAt),
-            query: query ?? Query.empty,
+            query: query ?? QueryString.empty,
             pretty: this.#options().pretty || query?.has('pretty') === true,
           },
           context,
@@ -182,7 +182,7 @@ export class Dispatcher {
   /** Returns an early response (a rejection, or the response to OPTIONS), or null if the handler should run. */
   #precheck(endpoint: Endpoint, apiRequest: ApiRequest): HttpResponse | null {
     const { method } = apiRequest;
-    if (apiRequest.query === Query.tooLong) {
+    if (apiRequest.query === QueryString.tooLong) {
       return text(400, `The query string has more than ${queryParametersMax} parameters`);
     }
     const { blockEndpoints } = this.#options();

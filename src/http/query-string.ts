@@ -10,22 +10,22 @@ import { type ByteString, byteStringFromUtf8, byteStringToUtf8 } from '../lib/in
  */
 export const queryParametersMax = 10_000;
 
-export class Query {
+export class QueryString {
   readonly #values: ReadonlyMap<string, readonly ByteString[]>;
 
   private constructor(values: ReadonlyMap<string, readonly ByteString[]>) {
     this.#values = values;
   }
 
-  static readonly empty = new Query(new Map());
+  static readonly empty = new QueryString(new Map());
   /** The result for a query string that exceeds {@link queryParametersMax}. It has no parameters. */
-  static readonly tooLong = new Query(new Map());
+  static readonly tooLong = new QueryString(new Map());
 
   /** Parses what follows the `?`; null when an escape cannot be decoded. */
-  static parse(text: string): Query | null {
-    if (text === '') return Query.empty;
+  static parse(text: string): QueryString | null {
+    if (text === '') return QueryString.empty;
     const pairs = text.split(/[&;]/, queryParametersMax + 1);
-    if (pairs.length > queryParametersMax) return Query.tooLong;
+    if (pairs.length > queryParametersMax) return QueryString.tooLong;
     const values = new Map<string, ByteString[]>();
     for (const pair of pairs) {
       if (pair === '') continue;
@@ -38,7 +38,7 @@ export class Query {
       if (list === undefined) values.set(key, [value]);
       else list.push(value);
     }
-    return new Query(values);
+    return new QueryString(values);
   }
 
   /** Whether there are no parameters. */

@@ -2,8 +2,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../interfaces/index.ts';
-import { type ByteString, byteStringToUtf8, type SharedBudget } from '../lib/index.ts';
-import type { Query } from './query-string.ts';
+import { type ByteString, byteStringToUtf8, type SharedMemoryBudget } from '../lib/index.ts';
+import type { QueryString } from './query-string.ts';
 import type { BodyLimit } from './transport/body-limits.ts';
 import { addressOf, type OnDisconnect } from './transport/connections.ts';
 import { readBody } from './transport/read-body.ts';
@@ -36,7 +36,7 @@ export interface RequestContext {
   readonly defaultToken: () => string;
   /** Returns the body size limit of the request's route. */
   readonly bodyLimit: () => BodyLimit;
-  readonly unfinishedBodies: SharedBudget;
+  readonly unfinishedBodies: SharedMemoryBudget;
 }
 
 export class ApiRequest {
@@ -46,7 +46,7 @@ export class ApiRequest {
   readonly path: ByteString;
   /** The part of the path after the endpoint's prefix, with one character per byte. It is "" for an exact path. */
   readonly suffix: ByteString;
-  readonly query: Query;
+  readonly query: QueryString;
   readonly pretty: boolean;
   /**
    * How long the request waited for the response to an identical query before it was dispatched, in ms. The fast path

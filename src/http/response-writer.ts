@@ -19,7 +19,7 @@ import {
 } from './response.ts';
 import { remoteEndpointOf, abortResponse, type OnDisconnect } from './transport/connections.ts';
 import { respondAndClose } from './transport/lingering-close.ts';
-import { SlowReaders } from './transport/write-deadlines.ts';
+import { WriteDeadlines } from './transport/write-deadlines.ts';
 import { splitHeaderList } from './header-value-splitting.ts';
 
 /** If a stream has more unsent bytes than this, further lines are dropped. */
@@ -36,7 +36,7 @@ export class ResponseWriter {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #onDisconnect: OnDisconnect;
-  readonly #slowReaders: SlowReaders;
+  readonly #writeDeadlines: WriteDeadlines;
   #common: readonly Header[];
   #batch: (() => void)[] = [];
 
@@ -51,7 +51,7 @@ export class ResponseWriter {
     this.#logger = deps.logger;
     this.#metrics = deps.metrics;
     this.#onDisconnect = deps.onDisconnect;
-    this.#slowReaders = new SlowReaders(deps);
+    this.#writeDeadlines = new WriteDeadlines(deps);
     this.#common = commonHeaders(deps.options);
   }
 
@@ -100,7 +100,7 @@ export class ResponseWriter {
     }
     if (result.chunks !== undefined) {
       response.writeHead(result.status, headers);
-      this.#slowReaders.watch(socket, response, { length: 0 });
+      this.#writeDeadlines.watch(socket, response, { length: 0 });
       this.#writeChunks(response, result.chunks);
       return;
     }
@@ -159,7 +159,8 @@ export class ResponseWriter {
     response.writeHead(status, headers);
     const body = method === 'HEAD' ? null : fullBody;
     const isHttp2 = incoming.httpVersionMajor === 2;
-    if (body !== null && (isHttp2 || body.length >= watchedBytesMin)) this.#slowReaders.watch(socket, response, body);
+    if (body !== null && (isHttp2 || body.length >= watchedBytesMin))
+      this.#writeDeadlines.watch(socket, response, body);
     // The `close` option applies only to HTTP/1. In HTTP/2, an unread request body does not affect other streams, so
     // the connection stays open.
     if (close === true && !isHttp2)
@@ -190,7 +191,7 @@ export class ResponseWriter {
       write: (line) => {
         if (response.destroyed) return false;
         if (response.writableLength > streamBacklogBytesMax) {
-          this.#slowReaders.watch(socket, response, { length: streamBacklogBytesMax });
+          this.#writeDeadlines.watch(socket, response, { length: streamBacklogBytesMax });
           return false;
         }
         response.write(line);

@@ -15,7 +15,7 @@ import { Dispatcher } from './dispatch.ts';
 import type { EndpointContext } from './endpoint-context.ts';
 import { rewriteForRouting, unmatchedResponse } from './go-routing.ts';
 import type { HttpOptions } from './options.ts';
-import { Query } from './query-string.ts';
+import { QueryString } from './query-string.ts';
 import { ResponseWriter } from './response-writer.ts';
 import { apiPlugin, profilingPlugin, uiPlugin } from './routes/register-endpoints.ts';
 import { respondToParseError } from './transport/parse-error-response.ts';
@@ -110,7 +110,7 @@ class FastifyHttpServer implements HttpServer {
       serverFactory: listeners.createFirst,
       clientErrorHandler: listeners.onClientError,
       rewriteUrl: (incoming) => rewriteForRouting(incoming, this.#options.disableUnprintableFilter),
-      routerOptions: { querystringParser: (text) => Query.parse(text) as unknown as Record<string, unknown> },
+      routerOptions: { querystringParser: (text) => QueryString.parse(text) as unknown as Record<string, unknown> },
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       exposeHeadRoutes: false,
       // The plugin load timeout is disabled. No plugin is asynchronous, and the timeout would create a timer per route

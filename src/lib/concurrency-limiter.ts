@@ -1,5 +1,5 @@
 /** Limits the number of concurrent tasks. Waiting tasks start in FIFO order, urgent ones before all others. */
-export class Limiter {
+export class ConcurrencyLimiter {
   readonly #runsMax: number;
   readonly #urgent: (() => void)[] = [];
   readonly #waiting: (() => void)[] = [];

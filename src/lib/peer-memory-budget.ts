@@ -2,7 +2,7 @@
  * Limits the memory buffered for one peer across all its connections, such as incomplete messages and unread responses.
  * Each buffer is small, but a peer may have thousands of them.
  */
-export class PeerBudget {
+export class PeerMemoryBudget {
   readonly #bytesMax: number;
   readonly #usage = new Map<string, number>();
 

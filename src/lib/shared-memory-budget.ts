@@ -21,7 +21,7 @@ interface Account {
   readonly entries: Set<Entry>;
 }
 
-export class SharedBudget {
+export class SharedMemoryBudget {
   readonly #bytesMax: () => number;
   readonly #accounts = new Map<string, Account>();
   #bytes = 0;

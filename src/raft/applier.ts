@@ -5,7 +5,7 @@
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { type LogEntry, logTypes } from './log-entry.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { DiskMonitor } from './storage/disk-error-retry.ts';
+import type { DiskErrorRetry } from './storage/disk-error-retry.ts';
 import type { LogStore } from './storage/store-interfaces.ts';
 
 /** The size of one read from the log, in bytes. */
@@ -28,7 +28,7 @@ interface Job {
 export interface ApplierOptions {
   readonly log: LogStore;
   /** The disk monitor, which retries failed reads of the log. */
-  readonly monitor: DiskMonitor | undefined;
+  readonly monitor: DiskErrorRetry | undefined;
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   /** The last index that the state machine already contains. */

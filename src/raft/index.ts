@@ -16,7 +16,7 @@ export * from './messages.ts';
 export { type RaftOptions, raftOptions } from './options.ts';
 export { protocolViolationMessage, type RaftHealth, RaftNode } from './raft-node.ts';
 export { parsePeers, recoverFromPeersFile } from './peers-json-recovery.ts';
-export { type DiskFailure, diskFailureOf, DiskMonitor } from './storage/disk-error-retry.ts';
+export { type DiskFailure, diskFailureOf, DiskErrorRetry } from './storage/disk-error-retry.ts';
 export { openRaftDirectory } from './storage/raft-directory.ts';
 export { SegmentedLog } from './storage/segmented-log.ts';
 export { NetworkTransport } from './net/network-transport.ts';

@@ -3,7 +3,7 @@
  * its handler. As in Consul, connections that are invalid, too slow or over a limit are closed without a response.
  */
 import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
-import { HandoverStream } from './peekable-stream.ts';
+import { PeekableStream } from './peekable-stream.ts';
 import { alpnProtocols, type Protocol, selectorMax, selectors } from './protocol-selector.ts';
 import { StreamLimit } from './stream-limit.ts';
 import { YamuxSession } from './yamux.ts';
@@ -95,7 +95,7 @@ export class RpcAcceptor {
     }
     this.#perClient.set(from, count + 1);
     this.#connections.add(connection);
-    const handover = new HandoverStream(connection, () => {
+    const handover = new PeekableStream(connection, () => {
       this.#connections.delete(connection);
       const left = this.#perClient.get(from)! - 1;
       if (left === 0) this.#perClient.delete(from);
@@ -134,7 +134,7 @@ export class RpcAcceptor {
     });
   }
 
-  async #select(handover: HandoverStream): Promise<void> {
+  async #select(handover: PeekableStream): Promise<void> {
     const { tls, verifyIncoming } = this.#options;
     const isNativeTls = (byte: number): boolean => byte > selectorMax && tls?.mutual === true;
     const byte = await handover.firstByte(isNativeTls);
@@ -146,7 +146,7 @@ export class RpcAcceptor {
     this.#dispatch(handover, protocolOf(byte), null);
   }
 
-  async #acceptWrappedTls(handover: HandoverStream): Promise<void> {
+  async #acceptWrappedTls(handover: PeekableStream): Promise<void> {
     const { tls, verifyIncoming, authorizeRaft } = this.#options;
     if (tls === null) throw new Error('TLS connection attempted, server not configured for TLS');
     // If Raft connections must be authorized, every connection is asked for a client certificate, because the
@@ -156,11 +156,11 @@ export class RpcAcceptor {
       clientCertificate: verifyIncoming ? 'required' : modeUnlessRequired,
       timeoutMs: this.#handshakeTimeoutMs,
     });
-    const inner = new HandoverStream(stream);
+    const inner = new PeekableStream(stream);
     this.#dispatch(inner, protocolOf(await inner.firstByte()), stream);
   }
 
-  async #acceptNativeTls(handover: HandoverStream): Promise<void> {
+  async #acceptNativeTls(handover: PeekableStream): Promise<void> {
     const stream = await this.#options.tls!.accept(handover, {
       clientCertificate: 'required',
       alpn: Object.keys(alpnProtocols),
@@ -171,7 +171,7 @@ export class RpcAcceptor {
     this.#dispatch(stream, protocol, stream);
   }
 
-  async #acceptInsecure(handover: HandoverStream): Promise<void> {
+  async #acceptInsecure(handover: PeekableStream): Promise<void> {
     const { tls, handlers } = this.#options;
     if (tls === null || handlers.insecure === undefined) throw new Error('insecure RPC is not enabled on this server');
     handlers.insecure(

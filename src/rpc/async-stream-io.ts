@@ -10,7 +10,7 @@ const stallMs = 60_000;
 const lingerMs = 10_000;
 
 /** Takes ownership of a stream. A graceful end is reported as the end of the data, and an abrupt close as an error. */
-export class StreamBytes {
+export class AsyncStreamIo {
   readonly #stream: Stream;
   readonly #clock: Clock;
   readonly #chunks = new ByteQueue();

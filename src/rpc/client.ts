@@ -2,9 +2,9 @@
  * The net/rpc client, which makes each call on one pooled stream. Unlike in Consul, every call terminates: with a
  * response, an error, an abort or a timeout.
  */
-import { decodeShape, MsgpackStream, type Shape, type ShapeInput, type ShapeOf } from '../codec/index.ts';
+import { decodeShape, MsgpackStreamSplitter, type Shape, type ShapeInput, type ShapeOf } from '../codec/index.ts';
 import type { Clock, Stream } from '../interfaces/index.ts';
-import { PeerBudget } from '../lib/index.ts';
+import { PeerMemoryBudget } from '../lib/index.ts';
 import type { RpcServerAddress } from './dial.ts';
 import {
   decodeErrorReply,
@@ -60,7 +60,7 @@ export function createRpcClient<T extends MethodTable>(options: {
   // The sequence number for request headers. As in Consul, all connections share one counter. Nothing depends on its
   // value.
   let seq = 0n;
-  const budget = new PeerBudget(replyBytesMax);
+  const budget = new PeerMemoryBudget(replyBytesMax);
   return {
     call: async (to, method, request, { signal, timeoutMs = callTimeoutMs(request), reply } = {}) => {
       const shape = shapes[method]!;
@@ -92,7 +92,7 @@ export async function callOnce<R extends Shape<unknown, never>, S extends Shape<
   const body = await withRpcDeadline(clock, { signal, timeoutMs }, async (limits) => {
     const destroy = (): void => stream.destroy();
     const lease = { stream, release: destroy, end: destroy, destroy, lose: destroy };
-    return sendRequest(lease, message, new PeerBudget(replyBytesMax), limits);
+    return sendRequest(lease, message, new PeerMemoryBudget(replyBytesMax), limits);
   });
   return (await decodeReply(clock, method.reply, method.name, body)) as ShapeOf<S>;
 }
@@ -170,7 +170,7 @@ function withRpcDeadline<T>(
 }
 
 async function exchange(
-  { pool, to, budget }: { readonly pool: RpcPool; readonly to: RpcServerAddress; readonly budget: PeerBudget },
+  { pool, to, budget }: { readonly pool: RpcPool; readonly to: RpcServerAddress; readonly budget: PeerMemoryBudget },
   message: Uint8Array,
   onCancel: OnCancel,
 ): Promise<readonly Uint8Array[]> {
@@ -199,13 +199,13 @@ function serverErrorOf(text: string, body: Uint8Array): RpcError {
 function sendRequest(
   lease: Lease,
   message: Uint8Array,
-  budget: PeerBudget,
+  budget: PeerMemoryBudget,
   onCancel: OnCancel,
 ): Promise<readonly Uint8Array[]> {
   const { stream } = lease;
   const peer = stream.remote.address;
   return new Promise((resolve, reject) => {
-    const input = new MsgpackStream(replyBytesMax);
+    const input = new MsgpackStreamSplitter(replyBytesMax);
     let error: string | undefined;
     let done = false;
     /** The number of buffered bytes of this response that currently count toward the memory limit for this server. */

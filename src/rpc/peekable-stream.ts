@@ -5,7 +5,7 @@
  */
 import type { Endpoint, Stream, StreamEvents } from '../interfaces/index.ts';
 
-export class HandoverStream implements Stream {
+export class PeekableStream implements Stream {
   readonly #inner: Stream;
   readonly #onClosed: (() => void) | undefined;
   readonly #buffered: Uint8Array[] = [];

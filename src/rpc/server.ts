@@ -2,9 +2,9 @@
  * The net/rpc server. It handles the requests of one stream sequentially, as clients expect. Streams are independent of
  * each other.
  */
-import { decodeShape, MsgpackStream, type Shape } from '../codec/index.ts';
+import { decodeShape, MsgpackStreamSplitter, type Shape } from '../codec/index.ts';
 import { type Clock, type Endpoint, type Logger, yieldToEventLoop, type Stream } from '../interfaces/index.ts';
-import { PeerBudget, type Reservation, SharedBudget } from '../lib/index.ts';
+import { PeerMemoryBudget, type Reservation, SharedMemoryBudget } from '../lib/index.ts';
 import {
   encodeErrorReply,
   encodeLongReply,
@@ -65,9 +65,9 @@ export function createRpcServer(options: {
   readonly payloadBytesMax?: () => number;
 }): RpcServer {
   const services = new Set(Object.keys(options.shapes).map((method) => method.slice(0, method.lastIndexOf('.'))));
-  const budget = new PeerBudget(clientBytesMax);
+  const budget = new PeerMemoryBudget(clientBytesMax);
   const requestBytesMax = (): number => Math.max(requestBytesDefault, 2 * (options.payloadBytesMax?.() ?? 0));
-  const unfinished = new SharedBudget(() => unfinishedLargestRequests * requestBytesMax());
+  const unfinished = new SharedMemoryBudget(() => unfinishedLargestRequests * requestBytesMax());
   const shared = { ...options, services, budget, requestBytesMax, unfinished };
   return { serve: (stream) => void new StreamHandler(stream, shared) };
 }
@@ -78,9 +78,9 @@ interface StreamHandlerOptions {
   readonly handler: RpcHandler;
   readonly logger: Logger;
   readonly clock: Clock;
-  readonly budget: PeerBudget;
+  readonly budget: PeerMemoryBudget;
   readonly requestBytesMax: () => number;
-  readonly unfinished: SharedBudget;
+  readonly unfinished: SharedMemoryBudget;
 }
 
 interface Head {
@@ -91,7 +91,7 @@ interface Head {
 class StreamHandler {
   readonly #stream: Stream;
   readonly #options: StreamHandlerOptions;
-  readonly #input: MsgpackStream;
+  readonly #input: MsgpackStreamSplitter;
   readonly #unfinished: Reservation;
   readonly #abort = new AbortController();
   #head: Head | undefined;
@@ -110,7 +110,7 @@ class StreamHandler {
   constructor(stream: Stream, options: StreamHandlerOptions) {
     this.#stream = stream;
     this.#options = options;
-    this.#input = new MsgpackStream(options.requestBytesMax(), requestElementsMax);
+    this.#input = new MsgpackStreamSplitter(options.requestBytesMax(), requestElementsMax);
     this.#unfinished = options.unfinished.reserve(stream.remote.address, () =>
       this.#abandon('unfinished requests exceed their memory budget', { bytes_max: options.unfinished.bytesMax }),
     );

@@ -2,10 +2,17 @@
  * Implements the snapshot protocol, which uses a dedicated connection without net/rpc. The client sends a request map
  * and, for a restore, the archive, and then half-closes. The server sends a response map and, for a save, the archive.
  */
-import { decodeShape, encodeShape, MsgpackStream, type ShapeInput, type ShapeOf, shapes } from '../codec/index.ts';
+import {
+  decodeShape,
+  encodeShape,
+  MsgpackStreamSplitter,
+  type ShapeInput,
+  type ShapeOf,
+  shapes,
+} from '../codec/index.ts';
 import type { Clock, Endpoint, Logger, Stream } from '../interfaces/index.ts';
 import { RpcError } from './rpc-error.ts';
-import { StreamBytes } from './async-stream-io.ts';
+import { AsyncStreamIo } from './async-stream-io.ts';
 
 const { bool, durationNs, index, int, str, struct } = shapes;
 
@@ -55,7 +62,7 @@ export async function requestSnapshot(
   },
 ): Promise<{ readonly reply: SnapshotReply; readonly archive: AsyncIterable<Uint8Array> }> {
   const { clock, archive = [], timeoutMs = snapshotTimeoutMsDefault, signal } = options;
-  const bytes = new StreamBytes(stream, clock);
+  const bytes = new AsyncStreamIo(stream, clock);
   let cancelError: RpcError | undefined;
   const cancel = (error: RpcError): void => {
     cancelError ??= error;
@@ -103,7 +110,7 @@ export async function serveSnapshot(
   handler: SnapshotHandler,
   options: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<void> {
-  const bytes = new StreamBytes(stream, options.clock);
+  const bytes = new AsyncStreamIo(stream, options.clock);
   try {
     const request = decodeShape(snapshotRequest, await readMap(bytes));
     const response = await handler(request, bytes.rest(), { remote: stream.remote }).catch((error: unknown) => ({
@@ -128,13 +135,13 @@ export async function serveSnapshot(
   }
 }
 
-async function sendArchive(bytes: StreamBytes, archive: Archive): Promise<void> {
+async function sendArchive(bytes: AsyncStreamIo, archive: Archive): Promise<void> {
   for await (const chunk of archive) await bytes.write(chunk);
   bytes.end();
 }
 
-async function readMap(bytes: StreamBytes, options: { readonly noTimeout?: boolean } = {}): Promise<Uint8Array> {
-  const input = new MsgpackStream(mapBytesMax);
+async function readMap(bytes: AsyncStreamIo, options: { readonly noTimeout?: boolean } = {}): Promise<Uint8Array> {
+  const input = new MsgpackStreamSplitter(mapBytesMax);
   for (;;) {
     const chunk = await bytes.next(options);
     if (chunk === null) throw new Error('EOF');

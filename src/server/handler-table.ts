@@ -30,7 +30,7 @@ import { txnHandlers } from './endpoints/txn.ts';
 import { userEventHandlers } from './endpoints/user-event.ts';
 import { serverCallHandlers } from './internal-calls.ts';
 import type { LanServers } from './lan-servers.ts';
-import type { LeaderDuties } from './leader/background-tasks.ts';
+import type { BackgroundTasks } from './leader/background-tasks.ts';
 import type { SecureCallName } from './primary/routing.ts';
 import type { Replication } from './replication/index.ts';
 import type { ServerOptions } from './server-options.ts';
@@ -52,7 +52,7 @@ export type Dispatch = <M extends SecureCallName>(
 interface HandlerTableDeps {
   readonly endpoint: AclEndpoint;
   readonly lan: LanServers;
-  readonly duties: Pick<LeaderDuties, 'autopilot' | 'sessionTimers'>;
+  readonly duties: Pick<BackgroundTasks, 'autopilot' | 'sessionTimers'>;
   readonly connectCa: ConnectCa;
   readonly replication: Replication;
   readonly coordinateUpdates: CoordinateUpdates;

@@ -23,7 +23,7 @@ export type { CommandLog, Consensus } from './log/command-log.ts';
 export { type KeyringOperation } from './endpoints/keyring.ts';
 export { hasPairs, hasTags, metaPairs } from './endpoints/result-filter.ts';
 export { listMatchingServices } from './endpoints/filtered-service-names.ts';
-export { MeasuredState } from './log/fsm-metrics.ts';
+export { FsmMetrics } from './log/fsm-metrics.ts';
 export { MemoryLog } from './log/memory-log.ts';
 export { RaftLog } from './log/raft-log.ts';
 export { RaftProblems } from './log/raft-problems.ts';

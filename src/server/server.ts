@@ -20,9 +20,9 @@ import { createHandlerTable, type Dispatch, type MethodHandler } from './handler
 import { insecureHandlers } from './internal-calls.ts';
 import { LanServers, raftAddress } from './lan-servers.ts';
 import { Bootstrapper } from './leader/bootstrapper.ts';
-import { LeaderDuties } from './leader/background-tasks.ts';
+import { BackgroundTasks } from './leader/background-tasks.ts';
 import { Leadership } from './leader/leadership.ts';
-import { clusterCheckTimeoutMs, OtherClusters } from './leader/foreign-server-detection.ts';
+import { clusterCheckTimeoutMs, ForeignServerDetection } from './leader/foreign-server-detection.ts';
 import { LockDelays } from './lock-delays.ts';
 import { noClusterLeader } from './log/raft-log.ts';
 import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary/routing.ts';
@@ -164,7 +164,7 @@ export function createServer(options: ServerOptions): Server {
     serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const replication = createReplication(options, endpoint);
-  const otherClusters: OtherClusters = new OtherClusters({
+  const foreignServers: ForeignServerDetection = new ForeignServerDetection({
     log,
     lan,
     clock,
@@ -178,14 +178,14 @@ export function createServer(options: ServerOptions): Server {
     peersOf: (server) =>
       callServer(server, 'Status.Peers', { Datacenter: datacenter }, { timeoutMs: clusterCheckTimeoutMs }),
   });
-  const duties = new LeaderDuties(options, {
+  const duties = new BackgroundTasks(options, {
     endpoint,
     lan,
     members,
     callServer,
     connectCa,
     replication,
-    otherClusters,
+    foreignServers,
   });
   const leadership = new Leadership({ log, clock, logger, metrics, duties });
   const bootstrapper = new Bootstrapper({
@@ -241,7 +241,7 @@ export function createServer(options: ServerOptions): Server {
     if (stopped !== undefined) return;
     stopped = reason;
     bootstrapper.stop();
-    otherClusters.stop();
+    foreignServers.stop();
     leadership.stop();
     forwarding.stop();
     duties.revoke();
@@ -288,7 +288,7 @@ export function createServer(options: ServerOptions): Server {
     }),
     async start() {
       lan.replace(members());
-      if (cluster !== undefined) otherClusters.start();
+      if (cluster !== undefined) foreignServers.start();
       void bootstrapper.attempt();
       await leadership.start();
     },

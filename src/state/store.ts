@@ -51,7 +51,7 @@ import { applyCoordinates, type CoordinateTable } from './tables/coordinates.ts'
 import { applyFederationState, type FederationStateTable } from './tables/federation-states.ts';
 import { applyIntention, type IntentionTable } from './tables/intention.ts';
 import type { KvTable, Tombstone } from './tables/kv.ts';
-import { applyPreparedQuery, type QueryTable } from './tables/prepared-query.ts';
+import { applyPreparedQuery, type PreparedQueryTable } from './tables/prepared-query.ts';
 import type { SessionTable } from './tables/session.ts';
 
 /** The state at one index, for a snapshot. Later commands do not affect it. */
@@ -122,7 +122,7 @@ export class StateStore {
     return this.#tables.coordinates;
   }
 
-  get queries(): QueryTable {
+  get queries(): PreparedQueryTable {
     return this.#tables.queries;
   }
 

@@ -9,7 +9,7 @@ import { CoordinateTable } from './tables/coordinates.ts';
 import { FederationStateTable } from './tables/federation-states.ts';
 import { IntentionTable } from './tables/intention.ts';
 import { KvTable } from './tables/kv.ts';
-import { QueryTable } from './tables/prepared-query.ts';
+import { PreparedQueryTable } from './tables/prepared-query.ts';
 import { SessionTable } from './tables/session.ts';
 
 export interface Tables {
@@ -18,7 +18,7 @@ export interface Tables {
   readonly kv: KvTable;
   readonly sessions: SessionTable;
   readonly coordinates: CoordinateTable;
-  readonly queries: QueryTable;
+  readonly queries: PreparedQueryTable;
   readonly intentions: IntentionTable;
   readonly configEntries: ConfigEntryTable;
   readonly connectCa: ConnectCaTables;
@@ -35,7 +35,7 @@ export function newTables(): Tables {
     kv: new KvTable(),
     sessions: new SessionTable(),
     coordinates: new CoordinateTable(rows),
-    queries: new QueryTable(rows),
+    queries: new PreparedQueryTable(rows),
     intentions: new IntentionTable(rows),
     configEntries: new ConfigEntryTable(rows),
     connectCa: new ConnectCaTables(rows),

@@ -4,7 +4,7 @@
  * msgpack values, a header and a body.
  */
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { decodeMsgpack, MsgpackStream } from '../../src/codec/index.ts';
+import { decodeMsgpack, MsgpackStreamSplitter } from '../../src/codec/index.ts';
 import { type Cluster, type Member, ports } from './agents/cluster.ts';
 
 const plainByte = 0x00;
@@ -125,7 +125,7 @@ class CallReader {
 /** Decodes the alternating call headers and bodies of one stream, and reports the method in each header. */
 class ValueReader {
   readonly #onCall: (method: string) => void;
-  readonly #values = new MsgpackStream(valueBytesMax);
+  readonly #values = new MsgpackStreamSplitter(valueBytesMax);
   #isHeader = true;
 
   constructor(onCall: (method: string) => void) {

@@ -1,6 +1,6 @@
 /** Decodes a server's snapshot into sorted text records, so that the states of two servers can be compared. */
 import { gunzipSync } from 'node:zlib';
-import { MsgpackStream, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
+import { MsgpackStreamSplitter, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
 import { MsgpackReader } from '../../src/codec/msgpack/reader.ts';
 import { readValue } from '../../src/codec/msgpack/schemaless-value.ts';
 import { ports, type Member } from './agents/cluster.ts';
@@ -18,7 +18,7 @@ export function recordsOfArchive(archive: Uint8Array): readonly string[] {
   });
   reader.push(gunzipSync(archive));
   reader.end();
-  const stream = new MsgpackStream(recordBytesMax);
+  const stream = new MsgpackStreamSplitter(recordBytesMax);
   stream.push(Buffer.concat(files.get('state.bin') ?? []));
   const records = [`header ${canonicalJson(decodeRecord(stream.next()!))}`];
   for (let type = stream.next(); type !== undefined; type = stream.next()) {

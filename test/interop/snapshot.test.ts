@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader, writeTar } from '../../src/codec/index.ts';
+import { decodeMsgpack, MsgpackStreamSplitter, type MsgpackValue, TarReader, writeTar } from '../../src/codec/index.ts';
 import { SnapshotRestore, StateStore, writeSnapshot } from '../../src/state/index.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -308,7 +308,7 @@ function makeArchive(meta: Archive['meta'], state: Uint8Array): Buffer {
 }
 
 function recordsOf(state: Uint8Array): readonly (readonly [type: number, value: MsgpackValue])[] {
-  const stream = new MsgpackStream(2 ** 30);
+  const stream = new MsgpackStreamSplitter(2 ** 30);
   stream.push(state);
   const records: (readonly [number, MsgpackValue])[] = [[-1, decodeMsgpack(stream.next()!)]];
   for (let type = stream.next(); type !== undefined; type = stream.next()) {

@@ -16,7 +16,7 @@ import { CoordinateReports } from '../cluster/coordinate-reports.ts';
 import { KnownServers } from '../cluster/known-servers.ts';
 import { Membership, type MembershipHooks } from '../cluster/membership.ts';
 import { NameConflictGuard } from '../cluster/name-conflict-guard.ts';
-import { NodeIdGuard } from '../cluster/duplicate-node-id-guard.ts';
+import { DuplicateNodeIdGuard } from '../cluster/duplicate-node-id-guard.ts';
 import { rpcTlsLimits } from '../cluster/outgoing-rpc.ts';
 import { RetryJoin } from '../cluster/retry-join.ts';
 import type { ClusterRole } from '../cluster/role.ts';
@@ -110,7 +110,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     onServerUp: hooks.onServersChange,
   });
   const knownServers = new KnownServers(config.datacenter);
-  const nodeIdGuard = new NodeIdGuard({
+  const nodeIdGuard = new DuplicateNodeIdGuard({
     nodeName: config.nodeName,
     nodeId,
     clock,

@@ -15,13 +15,13 @@ import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
 import { createAliasSource } from '../local/alias-source.ts';
 import { AntiEntropy } from '../local/anti-entropy.ts';
-import { CapturedTokens } from '../local/persisted-default-tokens.ts';
+import { PersistedDefaultTokens } from '../local/persisted-default-tokens.ts';
 import { LocalState } from '../local/local-state.ts';
 import { Persistence } from '../local/persistence.ts';
 import { createLocalBackend } from '../local/registrator-backend.ts';
 import { Registry } from '../local/registry.ts';
 import { Timeline } from '../local/timeline.ts';
-import { DockerProblem } from '../problems/docker-connection-problem.ts';
+import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 
@@ -68,7 +68,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     logger,
     onRemoteExec: (event) => void remoteExec.handle(event),
   });
-  const capturedTokens = new CapturedTokens(() => tokens.user);
+  const persistedTokens = new PersistedDefaultTokens(() => tokens.user);
   const checks = createChecks({
     clock,
     random,
@@ -78,7 +78,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     engines,
     aliasSource: createAliasSource({
       state,
-      caller: capturedTokens.withFallback(role.caller),
+      caller: persistedTokens.withFallback(role.caller),
       datacenter: config.datacenter,
       clock,
       defaultToken: () => tokens.user,
@@ -100,7 +100,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   });
   const sync = new AntiEntropy({
     state,
-    caller: capturedTokens.withFallback(role.caller),
+    caller: persistedTokens.withFallback(role.caller),
     node,
     clock,
     random,
@@ -120,7 +120,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     state,
     checks,
     antiEntropy: sync,
-    capturedTokens,
+    persistedTokens,
     persistence: files && new Persistence({ files, clock, logger }),
     clock,
     logger,
@@ -156,7 +156,11 @@ function createRegistrators(
     hostAddress: () => hostAddress.current.ipv4,
   });
   const registrators = engines.map((engine, index) => {
-    const problem = new DockerProblem(context.problems, engine.endpoint, settings.config.registrator.enabled === true);
+    const problem = new DockerConnectionProblem(
+      context.problems,
+      engine.endpoint,
+      settings.config.registrator.enabled === true,
+    );
     return createRegistrator({
       engine,
       backend,

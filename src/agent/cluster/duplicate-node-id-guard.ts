@@ -14,7 +14,7 @@ import { type Member, memberStatus } from '../../model/index.ts';
  */
 const problemLifetimeMs = 90_000;
 
-export interface NodeIdGuardOptions {
+export interface DuplicateNodeIdGuardOptions {
   readonly nodeName: string;
   readonly nodeId: string;
   readonly clock: Clock;
@@ -23,14 +23,14 @@ export interface NodeIdGuardOptions {
   readonly hasLeader: () => boolean;
 }
 
-export class NodeIdGuard {
-  readonly #options: NodeIdGuardOptions;
+export class DuplicateNodeIdGuard {
+  readonly #options: DuplicateNodeIdGuardOptions;
   /** Maps the node ID of each live member, including this agent, to its name. The next field is the reverse map. */
   readonly #owners = new Map<string, string>();
   readonly #ids = new Map<string, string>();
   #expiry: Timer | undefined;
 
-  constructor(options: NodeIdGuardOptions) {
+  constructor(options: DuplicateNodeIdGuardOptions) {
     this.#options = options;
   }
 

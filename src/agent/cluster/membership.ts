@@ -35,7 +35,7 @@ import {
 } from '../../model/index.ts';
 import type { KeyringOperation } from '../../server/index.ts';
 import { createGossipPool, type GossipDeps, type PoolHooks, type PoolKind } from './gossip-pool.ts';
-import type { NodeIdGuard } from './duplicate-node-id-guard.ts';
+import type { DuplicateNodeIdGuard } from './duplicate-node-id-guard.ts';
 
 /** The interval at which a server adds its datacenter's other servers to the WAN pool if they are missing, in ms. */
 const floodIntervalMs = 60_000;
@@ -52,7 +52,7 @@ export interface MembershipHooks {
   readonly onNewLeader: (nodeName: string) => void;
   /** Called with the address of a member of the LAN pool that claims this agent's name. */
   readonly onNameConflict: (address: string) => void;
-  readonly nodeIdGuard: NodeIdGuard;
+  readonly nodeIdGuard: DuplicateNodeIdGuard;
 }
 
 export interface MembershipIdentity {
@@ -77,14 +77,14 @@ export class Membership {
   readonly #isServer: boolean;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #nodeIdGuard: NodeIdGuard;
+  readonly #nodeIdGuard: DuplicateNodeIdGuard;
   #flood: Timer | undefined;
   #flooding = false;
 
   private constructor(
     pools: { lan: Serf; wan: Serf | undefined },
     config: Config,
-    nodeIdGuard: NodeIdGuard,
+    nodeIdGuard: DuplicateNodeIdGuard,
     deps: GossipDeps,
   ) {
     this.#nodeIdGuard = nodeIdGuard;

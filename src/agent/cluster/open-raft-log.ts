@@ -10,7 +10,7 @@ import {
   type RaftTransport,
   recoverFromPeersFile,
 } from '../../raft/index.ts';
-import { type Consensus, type LanServers, MeasuredState, RaftLog, RaftProblems } from '../../server/index.ts';
+import { type Consensus, type LanServers, FsmMetrics, RaftLog, RaftProblems } from '../../server/index.ts';
 import { ReplicatedState, StateStore } from '../../state/index.ts';
 
 /** Raft's subdirectory in the data directory. */
@@ -58,7 +58,7 @@ export async function openRaftBacking(options: RaftBackingOptions): Promise<LogB
     clock,
     random,
     logger,
-    stateMachine: new MeasuredState({ store, clock, metrics, logger }),
+    stateMachine: new FsmMetrics({ store, clock, metrics, logger }),
     transport,
     addressOf: (peer) => lan.currentAddress(peer),
     speaksPreVote: (peerId) => lan.withId(peerId)?.isPortolan === true,

@@ -49,8 +49,8 @@ import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
 import { type LogBacking, openRaftBacking } from './open-raft-log.ts';
 import type { ClusterRole } from './role.ts';
-import { ServiceGenerations } from './service-cache-generations.ts';
-import { WanMap } from './wan-datacenters.ts';
+import { ServiceCacheGenerations } from './service-cache-generations.ts';
+import { WanDatacenters } from './wan-datacenters.ts';
 
 interface ServerRoleOptions {
   readonly config: Config;
@@ -100,9 +100,9 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   const { config, nodeId, address, clock, random, logger, metrics, streams, tls } = options;
   const { datacenter, ports } = config;
   const store = new StateStore(options.onClusterChange);
-  const serviceGenerations = new ServiceGenerations(store);
+  const serviceGenerations = new ServiceCacheGenerations(store);
   const rpc = createOutgoingRpc(config, { clock, streams, tls: tls.client });
-  const wan = new WanMap({ pool: () => options.membership()?.wan, datacenter, random });
+  const wan = new WanDatacenters({ pool: () => options.membership()?.wan, datacenter, random });
   const localAddress = hostPort(address, options.advertisePort);
   const members = (): readonly Member[] => options.membership()?.members({ wan: false }) ?? [];
 

@@ -17,7 +17,7 @@ interface TrackedGeneration extends Generation {
   end(): void;
 }
 
-export class ServiceGenerations {
+export class ServiceCacheGenerations {
   readonly #store: StateStore;
   readonly #byName = new BoundedMap<TrackedGeneration>({
     entriesMax: servicesMax,

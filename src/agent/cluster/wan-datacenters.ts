@@ -8,7 +8,7 @@ import { coordinateDistance, memberStatus } from '../../model/index.ts';
 import type { RpcServerAddress } from '../../rpc/index.ts';
 import type { Wan, WanCoordinates } from '../../server/index.ts';
 
-export class WanMap implements Wan {
+export class WanDatacenters implements Wan {
   readonly #pool: () => Serf | undefined;
   readonly #datacenter: string;
   readonly #random: Random;

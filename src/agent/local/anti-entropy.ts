@@ -26,7 +26,7 @@ import {
 } from '../../model/index.ts';
 import { isServerFault } from '../../router/index.ts';
 import { originalErrorText } from '../../rpc/index.ts';
-import { FailedItems } from '../failed-sync-items.ts';
+import { FailedSyncItems } from '../failed-sync-items.ts';
 import { isAclDenial } from '../security/acl-settings.ts';
 import { BlockedRegistrations } from './blocked-registrations.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';
@@ -116,7 +116,7 @@ export class AntiEntropy {
   #areServersDown = false;
   /** The rejections that have been logged, with their reasons, so that each is logged once. */
   readonly #loggedRejections = new Map<string, string>();
-  readonly #failedItems = new FailedItems();
+  readonly #failedItems = new FailedSyncItems();
   readonly #blocked: BlockedRegistrations;
   #started = false;
   readonly #stopped = new AbortController();

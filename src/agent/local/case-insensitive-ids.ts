@@ -1,5 +1,5 @@
 /** Finds IDs without regard to case. The agent distinguishes IDs by case, but the catalog does not. */
-export class IdSpellings {
+export class CaseInsensitiveIds {
   /**
    * Maps the lower-case form of an ID to the registered variants that contain upper-case letters. Most IDs are
    * lower-case and need no entry.

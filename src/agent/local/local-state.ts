@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Random, Timer } from '../../interfaces/index.ts';
 import type { CheckDefinition, HealthCheck, NodeService } from '../../model/index.ts';
 import { OrderedMap } from '../../state/index.ts';
-import { IdSpellings } from './case-insensitive-ids.ts';
+import { CaseInsensitiveIds } from './case-insensitive-ids.ts';
 
 export interface LocalStateOptions {
   /**
@@ -71,8 +71,8 @@ export class LocalState {
   #options: LocalStateOptions;
   readonly #services = new Map<string, LocalService>();
   readonly #checks = new Map<string, LocalCheck>();
-  readonly #serviceSpellings = new IdSpellings();
-  readonly #checkSpellings = new IdSpellings();
+  readonly #serviceSpellings = new CaseInsensitiveIds();
+  readonly #checkSpellings = new CaseInsensitiveIds();
   /** The service records without their sync state, for the HTTP API. */
   readonly #serviceRecords = new SnapshotMap<NodeService>();
   readonly #checkRecords = new SnapshotMap<HealthCheck>();

@@ -5,7 +5,7 @@
  */
 import { CallError, type NamedCaller } from '../../model/index.ts';
 
-export class CapturedTokens {
+export class PersistedDefaultTokens {
   readonly #defaultToken: () => string;
   /** Stored tokens that may be former default tokens. */
   readonly #candidates = new Set<string>();

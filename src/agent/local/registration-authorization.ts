@@ -39,7 +39,7 @@ export interface LocalChanges {
 const remoteScriptsDisabled =
   "Scripts are disabled on this agent from remote calls; to enable, configure 'enable_script_checks' to true";
 
-export class RegistrationGuard {
+export class RegistrationAuthorization {
   readonly #state: LocalState;
   readonly #nodeName: string;
   readonly #scripts: ScriptPermissions;

@@ -27,7 +27,7 @@ import {
 import { isContainerCheckId, ownershipOf } from '../../registrator/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
-import type { CapturedTokens } from './persisted-default-tokens.ts';
+import type { PersistedDefaultTokens } from './persisted-default-tokens.ts';
 import {
   type CheckRegistration,
   checkRegistration,
@@ -42,7 +42,7 @@ import {
 } from './file-definition-validation.ts';
 import type { LocalState, Origin } from './local-state.ts';
 import { type PersistedCheckState, type PersistedService, type Persistence, PersistenceError } from './persistence.ts';
-import { RegistrationGuard, type ScriptPermissions } from './registration-authorization.ts';
+import { RegistrationAuthorization, type ScriptPermissions } from './registration-authorization.ts';
 import { registrationWarnings } from './registration-warnings.ts';
 import { sidecarIdOf, sidecarOf } from './sidecar.ts';
 
@@ -86,8 +86,8 @@ export class Registry {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: RegistryOptions;
-  readonly #guard: RegistrationGuard;
-  readonly #capturedTokens: CapturedTokens | undefined;
+  readonly #guard: RegistrationAuthorization;
+  readonly #persistedTokens: PersistedDefaultTokens | undefined;
   /**
    * A check in a configuration file can refer to a service that the API or the registrator registered. This set holds
    * the IDs of those services. If one is gone at the next start or reload, its check is skipped instead of causing an
@@ -121,7 +121,7 @@ export class Registry {
     readonly clock: Clock;
     readonly logger: Logger;
     readonly options: RegistryOptions;
-    readonly capturedTokens?: CapturedTokens;
+    readonly persistedTokens?: PersistedDefaultTokens;
   }) {
     this.#state = dependencies.state;
     this.#checks = dependencies.checks;
@@ -130,8 +130,8 @@ export class Registry {
     this.#clock = dependencies.clock;
     this.#logger = dependencies.logger;
     this.#options = dependencies.options;
-    this.#guard = new RegistrationGuard(dependencies.state, dependencies.options);
-    this.#capturedTokens = dependencies.capturedTokens;
+    this.#guard = new RegistrationAuthorization(dependencies.state, dependencies.options);
+    this.#persistedTokens = dependencies.persistedTokens;
   }
 
   start(): void {
@@ -294,7 +294,7 @@ export class Registry {
     { token: stored, tokenMayBeDefault }: Pick<PersistedService, 'token' | 'tokenMayBeDefault'>,
     saveWithoutToken: () => Promise<void>,
   ): Promise<string> {
-    const token = tokenMayBeDefault === true ? (this.#capturedTokens?.restore(stored) ?? stored) : stored;
+    const token = tokenMayBeDefault === true ? (this.#persistedTokens?.restore(stored) ?? stored) : stored;
     if (token !== stored) await tolerateDiskError(saveWithoutToken());
     return token;
   }

@@ -4,7 +4,7 @@ import { ecsTaskEndpoint, type ProblemReporter } from '../../interfaces/index.ts
 /** The delay before an unreachable daemon is reported, in ms. A daemon usually restarts within this time. */
 const graceMs = 5_000;
 
-export class DockerProblem {
+export class DockerConnectionProblem {
   readonly #problems: ProblemReporter;
   readonly #endpoint: string;
   #isExpected: boolean;

@@ -14,6 +14,6 @@ export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } f
  * `shapes.struct({ Node: shapes.str })`.
  */
 export * as shapes from './shapes.ts';
-export { MsgpackStream } from './stream-splitter.ts';
+export { MsgpackStreamSplitter } from './stream-splitter.ts';
 export { decodeMsgpack, encodeMsgpack, type MsgpackValue } from './schemaless-value.ts';
 export { MsgpackWriter } from './writer.ts';

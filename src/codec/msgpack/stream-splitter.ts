@@ -13,7 +13,7 @@ const copyBytesMax = 512;
 /** The buffer for an incomplete value grows up to this size. A longer value is kept as several chunks. */
 const chunkBytes = 1024 * 1024;
 
-export class MsgpackStream {
+export class MsgpackStreamSplitter {
   readonly #valueBytesMax: number;
   readonly #elementsMax: number;
   /** The scanned chunks of a long value that precede the current buffer. */

@@ -7,7 +7,7 @@
 import type { SourcePositions } from '../../codec/index.ts';
 import { runSync } from '../../interfaces/index.ts';
 import { multiErrorText } from '../../lib/index.ts';
-import type { Origins, SettingsFile } from '../sources/source-locations.ts';
+import type { SourceLocations, SettingsFile } from '../sources/source-locations.ts';
 import { likelyKey, suggestFix } from '../sources/typo-hints.ts';
 import { ConfigError, mergeValues, type Raw, type Schema, type Spec } from './types-and-merging.ts';
 
@@ -29,7 +29,7 @@ export interface DecodeOptions {
   readonly checkAliases: Aliases;
   readonly format: 'json' | 'hcl' | 'yaml';
   /** Receives the source location of each decoded setting. */
-  readonly origins: Origins;
+  readonly origins: SourceLocations;
   /** Returns a hint for an unknown key. `isNamed` is true if the same object has a `name` key. */
   readonly hintForKey: (path: string, isNamed: boolean) => string | undefined;
 }

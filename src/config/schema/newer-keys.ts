@@ -2,7 +2,7 @@
  * Maps the keys of newer Consul versions to their older equivalents. A setting that has no equivalent and would be
  * unsafe to ignore is rejected, and the error names the key to use instead.
  */
-import type { Origins } from '../sources/source-locations.ts';
+import type { SourceLocations } from '../sources/source-locations.ts';
 import type { FilledConfig } from './defaults.ts';
 import type { RawConfig, RawTls } from './keys.ts';
 import { ConfigError } from './types-and-merging.ts';
@@ -21,7 +21,7 @@ const renamedKeys: readonly (readonly [newer: string, older: string])[] = [
  * the usual precedence of files and flags applies. It modifies `raw` in place, which is safe because no other code has
  * that object yet.
  */
-export function applyNewerKeys(raw: RawConfig, origins: Origins): RawConfig {
+export function applyNewerKeys(raw: RawConfig, origins: SourceLocations): RawConfig {
   const containerOf = (path: readonly string[]): Record<string, unknown> | undefined =>
     path
       .slice(0, -1)

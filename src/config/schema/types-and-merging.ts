@@ -1,5 +1,5 @@
 /** Defines the types of a key schema and merges layers of settings. */
-import type { Origins } from '../sources/source-locations.ts';
+import type { SourceLocations } from '../sources/source-locations.ts';
 
 export type Spec =
   | 'string'
@@ -74,13 +74,13 @@ export type Warn = (text: string, key?: string) => void;
  * Merges layers of settings, with the last one taking precedence. Scalars are replaced, lists are appended, and maps
  * are merged by key. Blocks are merged by field, except that a block marked `whole` in the schema is replaced.
  */
-export function merge<const S extends Schema>(schema: S, layers: readonly Raw<S>[], origins?: Origins): Raw<S> {
+export function merge<const S extends Schema>(schema: S, layers: readonly Raw<S>[], origins?: SourceLocations): Raw<S> {
   return mergeBlocks(schema, layers, origins) as Raw<S>;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: Origins): Fields {
+function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: SourceLocations): Fields {
   const given = new Map<string, unknown[]>();
   const result: Record<string, unknown> = {};
   for (const layer of layers) {
@@ -97,7 +97,7 @@ function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: Origin
 }
 
 /** Merges all values of one setting. `values` must not be empty. */
-export function mergeValues(spec: Spec, values: readonly unknown[], origins?: Origins): unknown {
+export function mergeValues(spec: Spec, values: readonly unknown[], origins?: SourceLocations): unknown {
   if (values.length === 1) return values[0];
   if (spec === 'strings' || spec === 'freeforms' || (typeof spec === 'object' && 'blocks' in spec)) {
     const result: unknown[] = [];

@@ -18,7 +18,7 @@ import { applyNewerKeys, hintForUnsupportedKey } from '../schema/newer-keys.ts';
 import { ConfigError, merge } from '../schema/types-and-merging.ts';
 import { describeUnquotedSecret, hclHint } from './hcl-hints.ts';
 import { describeSyntaxError } from './hcl-env-redaction.ts';
-import type { Origins } from './source-locations.ts';
+import type { SourceLocations } from './source-locations.ts';
 
 export const configFormats = ['json', 'hcl', 'yaml'] as const;
 export type ConfigFormat = (typeof configFormats)[number];
@@ -47,7 +47,7 @@ export function configFormatOf(path: string): ConfigFormat | undefined {
 export function* parseConfigFileSliced(
   file: ConfigFile,
   format: ConfigFormat,
-  origins: Origins,
+  origins: SourceLocations,
   warn: (text: string) => void,
 ): Generator<void, RawConfig> {
   const { path, text, isSecret = false } = file;

@@ -22,7 +22,7 @@ interface Origin extends ParsedContainer {
   readonly key: string | number;
 }
 
-export class Origins {
+export class SourceLocations {
   /**
    * Maps each decoded block or list to the parsed object that it came from, which has the file positions. A setting
    * that kept its key during decoding is located through this map, so it needs no entry in `#origins`.

@@ -51,7 +51,7 @@ class FairQueue<T> {
   }
 }
 
-export class HandoffQueue<T> {
+export class IncomingMessageQueue<T> {
   readonly #clock: Clock;
   readonly #depth: number;
   readonly #handle: (message: T, sender: string) => void;

@@ -3,7 +3,7 @@
  * expected acks assumes that it may be slow itself and gives other members more time. The score affects only the probe
  * interval.
  */
-export class Awareness {
+export class LocalHealthScore {
   readonly #max: number;
   #score = 0;
 

@@ -4,8 +4,8 @@
  */
 import type { DatagramSocket, Endpoint, Stream, StreamListener } from '../../interfaces/index.ts';
 import { AckTable } from './ack-table.ts';
-import { Awareness } from './local-health-score.ts';
-import { HandoffQueue } from './incoming-message-queue.ts';
+import { LocalHealthScore } from './local-health-score.ts';
+import { IncomingMessageQueue } from './incoming-message-queue.ts';
 import type { Keyring } from './keyring.ts';
 import type { MemberRecord } from './member-table.ts';
 import { Prober } from './probe.ts';
@@ -57,12 +57,12 @@ class MemberlistNode implements Memberlist {
   readonly #delegate: Partial<MemberlistDelegate>;
   readonly #security: Security;
   readonly #transitions: StateTransitions;
-  readonly #awareness: Awareness;
+  readonly #awareness: LocalHealthScore;
   readonly #acks: AckTable;
   readonly #prober: Prober;
   readonly #pushPull: PushPull;
   readonly #streams: StreamService;
-  readonly #handoff: HandoffQueue<{ readonly type: number; readonly body: Uint8Array }>;
+  readonly #handoff: IncomingMessageQueue<{ readonly type: number; readonly body: Uint8Array }>;
   readonly #tickers: readonly Ticker[];
   /** Callbacks that reject the pending operations at shutdown. */
   readonly #pendingRejections = new Set<(error: Error) => void>();
@@ -83,7 +83,7 @@ class MemberlistNode implements Memberlist {
       verifyOutgoing: options.verifyOutgoing ?? true,
       label,
     };
-    this.#awareness = new Awareness(profile.awarenessMax);
+    this.#awareness = new LocalHealthScore(profile.awarenessMax);
     this.#acks = new AckTable(clock, Math.floor(random.next() * 2 ** 31));
     this.#transitions = new StateTransitions({
       name: options.name,
@@ -127,7 +127,7 @@ class MemberlistNode implements Memberlist {
       logger,
       metrics,
     });
-    this.#handoff = new HandoffQueue(
+    this.#handoff = new IncomingMessageQueue(
       clock,
       profile.handoffQueueDepth,
       ({ type, body }, sender) => this.#handleQueued(type, body, sender),

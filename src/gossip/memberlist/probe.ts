@@ -5,7 +5,7 @@
  */
 import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import type { AckTable } from './ack-table.ts';
-import { type Awareness, failedProbeDelta } from './local-health-score.ts';
+import { type LocalHealthScore, failedProbeDelta } from './local-health-score.ts';
 import type { MemberRecord, MemberTable } from './member-table.ts';
 import { afterWithStallGrace, Ticker } from './stall-tolerant-timers.ts';
 import type { MemberlistProfile } from './timing-profiles.ts';
@@ -34,7 +34,7 @@ export interface ProberDeps {
   readonly table: MemberTable;
   readonly self: () => MemberRecord;
   readonly acks: AckTable;
-  readonly awareness: Awareness;
+  readonly awareness: LocalHealthScore;
   readonly delegate: Partial<MemberlistDelegate>;
   /** Sends a message and fills the rest of the packet with queued gossip. */
   readonly sendDirect: (to: Endpoint, message: Uint8Array) => void;

@@ -3,7 +3,7 @@
  * node. Only the node itself increments its incarnation, which is how it refutes a suspicion.
  */
 import type { Clock, Logger, Metrics, Random } from '../../interfaces/index.ts';
-import type { Awareness } from './local-health-score.ts';
+import type { LocalHealthScore } from './local-health-score.ts';
 import { BroadcastQueue } from './broadcast-queue.ts';
 import { MemberRecord, MemberTable, versionBytesOf } from './member-table.ts';
 import { Suspicion, suspicionTimes } from './suspicion.ts';
@@ -52,7 +52,7 @@ export class StateTransitions {
   readonly broadcasts: BroadcastQueue;
   readonly #selfName: string;
   readonly #profile: MemberlistProfile;
-  readonly #awareness: Awareness;
+  readonly #awareness: LocalHealthScore;
   readonly #delegate: Partial<MemberlistDelegate>;
   readonly #isAllowed: (address: string) => boolean;
   readonly #clock: Clock;
@@ -70,7 +70,7 @@ export class StateTransitions {
   constructor(options: {
     readonly name: string;
     readonly profile: MemberlistProfile;
-    readonly awareness: Awareness;
+    readonly awareness: LocalHealthScore;
     readonly delegate: Partial<MemberlistDelegate>;
     readonly isAllowed: (address: string) => boolean;
     readonly clock: Clock;

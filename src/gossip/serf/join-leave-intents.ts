@@ -17,7 +17,7 @@ import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.
  */
 const directLeaveRecipientsMax = 64;
 
-export class Intents {
+export class JoinLeaveIntents {
   readonly lamport = new LamportClock();
   readonly queue: BroadcastQueue;
   readonly #self: string;

@@ -42,7 +42,7 @@ export interface KeyOptions {
 }
 
 /** Sends key queries to the pool. Keys are base64-encoded. */
-export class KeyManager {
+export class KeyRotation {
   readonly #query: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
   readonly #numNodes: () => number;
 

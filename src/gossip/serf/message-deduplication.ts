@@ -20,7 +20,7 @@ export interface RecentSlot<T> {
   readonly messages: readonly T[];
 }
 
-export class RecentMessages<T> {
+export class MessageDeduplication<T> {
   readonly #isSame: (a: T, b: T) => boolean;
   readonly #slots: ({ readonly lTime: number; readonly messages: T[] } | null)[];
   #timeMin = 0;

@@ -35,7 +35,7 @@ import {
   tagFilter,
   withType,
 } from './messages.ts';
-import { RecentMessages } from './message-deduplication.ts';
+import { MessageDeduplication } from './message-deduplication.ts';
 
 /** The default query timeout is this many gossip intervals, multiplied by the number of digits in the pool size. */
 const timeoutMultiplier = 16;
@@ -110,7 +110,7 @@ export class Queries {
   readonly #queryBytesMax: number;
   readonly #responseBytesMax: number;
   readonly #deliver: (received: ReceivedQuery) => void;
-  readonly #recent = new RecentMessages<number>((a, b) => a === b);
+  readonly #recent = new MessageDeduplication<number>((a, b) => a === b);
   /** The open local queries, by Lamport time. */
   readonly #open = new Map<number, OpenQuery>();
 

@@ -26,8 +26,8 @@ import {
   type MemberlistProfile,
 } from '../memberlist/index.ts';
 import { type MemberEventType, type SerfEvent, SerfError } from './events.ts';
-import { Intents } from './join-leave-intents.ts';
-import { handleKeyQuery, KeyManager } from './key-rotation.ts';
+import { JoinLeaveIntents } from './join-leave-intents.ts';
+import { handleKeyQuery, KeyRotation } from './key-rotation.ts';
 import { MemberTable, toMember } from './member-table.ts';
 import { encodeMessage, messageType, pushPull } from './messages.ts';
 import { handleConflictQuery, conflictQuery, winsNameConflict } from './name-conflict.ts';
@@ -110,7 +110,7 @@ export interface Serf {
   /** The bound address. It is valid after `start`. */
   readonly local: Endpoint;
   readonly localMember: Member;
-  readonly keys: KeyManager;
+  readonly keys: KeyRotation;
   /** The local network coordinate, or null if coordinates are disabled. */
   readonly coordinate: Coordinate | null;
   /** Statistics for the `info` command, formatted as strings and named as in Serf. */
@@ -165,7 +165,7 @@ export function createSerf(options: SerfOptions): Serf {
 }
 
 class SerfNode implements Serf {
-  readonly keys: KeyManager;
+  readonly keys: KeyRotation;
   readonly #options: SerfOptions;
   readonly #settings: SerfSettings;
   readonly #clock: Clock;
@@ -175,7 +175,7 @@ class SerfNode implements Serf {
   readonly #memberlist: Memberlist;
   readonly #table: MemberTable;
   readonly #queries: Queries;
-  readonly #intents: Intents;
+  readonly #intents: JoinLeaveIntents;
   readonly #userEvents: UserEvents;
   /** Undefined if coordinates are disabled. */
   readonly #pings: PingDelegate | undefined;
@@ -240,7 +240,7 @@ class SerfNode implements Serf {
       memberCount: () => this.#table.size,
       lengthMax: queueLengthMax,
     };
-    this.#intents = new Intents({
+    this.#intents = new JoinLeaveIntents({
       self: nodeName,
       queue,
       memberlist: this.#memberlist,
@@ -273,7 +273,7 @@ class SerfNode implements Serf {
       responseBytesMax: settings.queryResponseBytesMax,
       deliver: (received) => this.#onQuery(received),
     });
-    this.keys = new KeyManager({
+    this.keys = new KeyRotation({
       query: (name, payload, parameters) => this.#queries.send(name, payload, parameters),
       numNodes: () => this.#memberlist.numAlive,
     });

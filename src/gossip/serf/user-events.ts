@@ -5,7 +5,7 @@ import { BroadcastQueue, type BroadcastQueueOptions } from '../memberlist/index.
 import { SerfError, type UserEventMessage } from './events.ts';
 import { LamportClock } from './lamport-clock.ts';
 import { encodeMessage, messageType, type pushPull, userEvent } from './messages.ts';
-import { RecentMessages } from './message-deduplication.ts';
+import { MessageDeduplication } from './message-deduplication.ts';
 
 /** The hard size limit of a user event in bytes, regardless of settings. An event must fit in a packet. */
 const bytesHardMax = 9 * 1024;
@@ -24,7 +24,7 @@ export class UserEvents {
   readonly #bytesMax: number;
   readonly #metrics: Metrics;
   readonly #deliver: (event: UserEventMessage) => void;
-  readonly #recent = new RecentMessages<UserEvent>(isSameEvent);
+  readonly #recent = new MessageDeduplication<UserEvent>(isSameEvent);
 
   constructor(options: {
     readonly queue: BroadcastQueueOptions;

@@ -7,7 +7,7 @@ import { decodeBody, string, struct } from '../json/decode.ts';
 import { cacheHeaders, parseReadOptions, parseTarget, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, HttpError, json } from '../response.ts';
-import { LeafCertificates } from './leaf-certificate-cache.ts';
+import { LeafCertificateCache } from './leaf-certificate-cache.ts';
 
 const nsPerMs = 1e6;
 
@@ -24,7 +24,7 @@ const authorizeBody = struct<AuthorizeBody>({
 });
 
 export function agentConnectEndpoints(api: EndpointContext): readonly Endpoint[] {
-  const leaves = new LeafCertificates(api);
+  const leaves = new LeafCertificateCache(api);
   return [
     { pattern: '/v1/agent/connect/authorize', methods: { POST: (request) => authorize(api, request) } },
     { pattern: '/v1/agent/connect/ca/leaf/', methods: { GET: (request) => leaf(api, leaves, request) } },
@@ -68,7 +68,7 @@ async function authorize(api: EndpointContext, request: ApiRequest): Promise<Htt
  * Returns the leaf certificate of a service. If the `index` parameter matches the current certificate, the request
  * blocks until the CA root is rotated, the certificate is due for renewal or the wait time expires.
  */
-async function leaf(api: EndpointContext, leaves: LeafCertificates, request: ApiRequest): Promise<HttpResponse> {
+async function leaf(api: EndpointContext, leaves: LeafCertificateCache, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const target = parseTarget(request, api.options());
   if (request.name === '') throw new HttpError(500, 'URI must be either service or agent');

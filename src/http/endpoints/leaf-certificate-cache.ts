@@ -43,7 +43,7 @@ interface CachedLeaf {
   readonly skewRetryAtMs: number;
 }
 
-export class LeafCertificates {
+export class LeafCertificateCache {
   readonly #caller: NamedCaller;
   readonly #cache: CachedCaller;
   readonly #clock: Clock;

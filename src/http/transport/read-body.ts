@@ -3,7 +3,7 @@
  * share.
  */
 import type { IncomingMessage } from 'node:http';
-import type { SharedBudget } from '../../lib/index.ts';
+import type { SharedMemoryBudget } from '../../lib/index.ts';
 import { HttpError } from '../response.ts';
 import { type BodyLimit, hasTooManyJsonElements, jsonElementsMax } from './body-limits.ts';
 
@@ -23,7 +23,11 @@ export interface BodySource {
  * @throws HttpError 413 if the body exceeds the limit, or 429 if it was discarded because unfinished bodies use too
  * much memory in total.
  */
-export async function readBody(source: BodySource, limit: BodyLimit, budget: SharedBudget): Promise<Uint8Array | null> {
+export async function readBody(
+  source: BodySource,
+  limit: BodyLimit,
+  budget: SharedMemoryBudget,
+): Promise<Uint8Array | null> {
   if ((source.contentLength ?? 0) > limit.bytesMax) throw tooLarge(limit, source.contentLength);
   const body = await collect(source, limit, budget);
   if (body !== null && limit.isJson && hasTooManyJsonElements(body)) {
@@ -36,7 +40,7 @@ export async function readBody(source: BodySource, limit: BodyLimit, budget: Sha
  * Collects the body from stream events. An async iterator is too slow: it would account for a third of the time of a
  * small write request.
  */
-function collect(source: BodySource, limit: BodyLimit, budget: SharedBudget): Promise<Uint8Array | null> {
+function collect(source: BodySource, limit: BodyLimit, budget: SharedMemoryBudget): Promise<Uint8Array | null> {
   const { incoming, contentLength, client } = source;
   if (incoming.readableEnded) return Promise.resolve(noBytes);
   if (incoming.destroyed) return Promise.resolve(null);
@@ -92,7 +96,7 @@ function tooLarge({ bytesMax, advice }: BodyLimit, announced: number | null): Ht
   return new HttpError(413, message.trimEnd(), { close: true });
 }
 
-function evicted({ bytesMax }: SharedBudget): HttpError {
+function evicted({ bytesMax }: SharedMemoryBudget): HttpError {
   const message = `Too many unfinished request bodies, max total size: ${bytesMax} bytes. Send the request again.`;
   return new HttpError(429, message, { close: true });
 }

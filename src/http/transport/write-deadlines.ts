@@ -36,7 +36,7 @@ interface Reader {
   stalledMs: number;
 }
 
-export class SlowReaders {
+export class WriteDeadlines {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #readers = new Map<Socket, Reader>();

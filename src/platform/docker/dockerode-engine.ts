@@ -38,7 +38,7 @@ import { negotiateApiVersion } from './api-version.ts';
 import type { EngineEndpoint } from './endpoint-resolution.ts';
 import { EventStreamParser } from './event-stream-parser.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
-import { EngineAgent } from './http-agent.ts';
+import { DockerHttpAgent } from './http-agent.ts';
 import { readLogs } from './logs.ts';
 import { remoteAddressOf } from './remote-address.ts';
 
@@ -327,10 +327,10 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     const base = endpoint.kind === 'unix' ? '' : endpoint.basePath;
     const options = {
       // A TCP URL is also passed as `socketPath`, so that docker-modem does not try to parse it. This works because
-      // `EngineAgent` opens the actual connection.
+      // `DockerHttpAgent` opens the actual connection.
       socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : endpoint.url,
       protocol: 'http',
-      agent: new EngineAgent(endpoint),
+      agent: new DockerHttpAgent(endpoint),
       headers: endpoint.kind === 'unix' ? {} : { Host: hostPort(endpoint.host, endpoint.port) },
     };
     // The endpoint's base path is passed as part of the `version` option. With a socket path, docker-modem ignores

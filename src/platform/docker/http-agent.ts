@@ -23,7 +23,7 @@ interface RequestQueue {
   addRequest(request: ClientRequest, options: unknown): void;
 }
 
-export class EngineAgent extends Agent {
+export class DockerHttpAgent extends Agent {
   readonly #endpoint: EngineEndpoint;
 
   constructor(endpoint: EngineEndpoint) {
@@ -56,7 +56,7 @@ export class EngineAgent extends Agent {
    * time.
    */
   [inspect.custom](): string {
-    return `EngineAgent(${this.#endpoint.url})`;
+    return `DockerHttpAgent(${this.#endpoint.url})`;
   }
 }
 

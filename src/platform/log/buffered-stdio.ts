@@ -12,7 +12,7 @@ const retryMs = 20;
 const flushTimeoutMs = 1_000;
 const lineFeed = 0x0a;
 
-export class LogOutput {
+export class BufferedStdio {
   readonly #writeBytes: (bytes: Uint8Array) => number;
   readonly #pending: Uint8Array[] = [];
   #pendingBytes = 0;
@@ -80,12 +80,12 @@ export class LogOutput {
  * non-blocking mode. Lines are not written through the stream, because its buffer is unbounded and it stays broken
  * after its first error.
  */
-export function openLogOutput(stream: NodeJS.WriteStream & { readonly fd: number }): LogOutput {
+export function openLogOutput(stream: NodeJS.WriteStream & { readonly fd: number }): BufferedStdio {
   // Stream errors are ignored so that they do not crash the process. They can still occur, because Node.js writes its
   // own warnings to this stream.
   stream.on('error', () => undefined);
   const descriptor = stream.isTTY ? reopenTerminal(stream.fd) : stream.fd;
-  return new LogOutput((bytes) => writeSync(descriptor, bytes));
+  return new BufferedStdio((bytes) => writeSync(descriptor, bytes));
 }
 
 /**

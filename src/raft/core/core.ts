@@ -38,7 +38,7 @@ import { leaseState } from './lease.ts';
 import { LogTerms } from './log-terms.ts';
 import { randomTimeout } from './random-timeout.ts';
 import { Follower } from './replication.ts';
-import { Verification } from './verify-leader.ts';
+import { LeaderVerification } from './leader-verification.ts';
 
 /** The maximum number of queued membership changes. */
 const queuedChangesMax = 64;
@@ -118,7 +118,7 @@ interface Leadership {
   /** The index of the no-op entry that starts the term. */
   readonly start: number;
   readonly followers: Map<string, Follower>;
-  readonly verification: Verification;
+  readonly verification: LeaderVerification;
   readonly changes: QueuedChange[];
   leaseDueMs: number;
   transfer: Transfer | undefined;
@@ -435,7 +435,7 @@ export class RaftCore {
     this.#leadership = {
       start,
       followers: new Map(),
-      verification: new Verification(),
+      verification: new LeaderVerification(),
       changes: [],
       leaseDueMs: this.#nowMs + this.#timing.leaderLeaseMs,
       transfer: undefined,

@@ -1,6 +1,6 @@
 /**
  * Checks the leader lease. A leader steps down if no majority has responded within the lease, which bounds how long two
- * servers can both consider themselves leader. The lease is not sufficient for consistent reads (see verify-leader.ts).
+ * servers can both consider themselves leader. The lease is not sufficient for consistent reads (see leader-verification.ts).
  */
 import { quorumOf } from '../configuration.ts';
 

@@ -3,9 +3,9 @@
  * connections: a pipelined one for entries, and one for heartbeats and votes, which must not queue behind entries. Each
  * snapshot uses a separate connection.
  */
-import { MsgpackStream } from '../../codec/msgpack/index.ts';
+import { MsgpackStreamSplitter } from '../../codec/msgpack/index.ts';
 import type { Clock, Logger, Stream, Timer } from '../../interfaces/index.ts';
-import { PeerBudget } from '../../lib/index.ts';
+import { PeerMemoryBudget } from '../../lib/index.ts';
 import { isHeartbeat, type RaftRequest, type RaftResponse } from '../messages.ts';
 import {
   requestTimeoutMs,
@@ -40,7 +40,7 @@ export class NetworkTransport implements RaftTransport {
   readonly #connections = new Map<string, PeerConnections>();
   readonly #snapshots = new Set<ClientConnection>();
   readonly #accepted = new Set<ServerConnection>();
-  readonly #unfinished = new PeerBudget(unfinishedBytesMax);
+  readonly #unfinished = new PeerMemoryBudget(unfinishedBytesMax);
   #handler: ((request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>) | undefined;
   #closed = false;
 
@@ -142,7 +142,7 @@ class ClientConnection {
   #dialling: Promise<void> | undefined;
   #unsent: Uint8Array[] = [];
   #calls: Call[] = [];
-  #responses = new MsgpackStream(responseBytesMax);
+  #responses = new MsgpackStreamSplitter(responseBytesMax);
   /** A response consists of two msgpack values. This holds the first one, the error text. */
   #error: Uint8Array | undefined;
   #timer: Timer | undefined;
@@ -261,7 +261,7 @@ class ClientConnection {
     this.#unsent = [];
     this.#stream?.destroy();
     this.#stream = undefined;
-    this.#responses = new MsgpackStream(responseBytesMax);
+    this.#responses = new MsgpackStreamSplitter(responseBytesMax);
     this.#error = undefined;
     this.#drained?.();
     for (const { reject } of calls) reject(error);

@@ -2,9 +2,9 @@
  * Serves an incoming Raft connection. Requests are dispatched on arrival without waiting for earlier responses, so that
  * entries that arrive together are written together. Responses are sent in request order.
  */
-import { MsgpackStream } from '../../codec/msgpack/index.ts';
+import { MsgpackStreamSplitter } from '../../codec/msgpack/index.ts';
 import type { Clock, Logger, Stream, Timer } from '../../interfaces/index.ts';
-import { ByteQueue, type PeerBudget } from '../../lib/index.ts';
+import { ByteQueue, type PeerMemoryBudget } from '../../lib/index.ts';
 import type { RaftRequest } from '../messages.ts';
 import { validateRequest } from '../validate-request.ts';
 import type { RaftReply, SnapshotBody } from './transport.ts';
@@ -37,14 +37,14 @@ export interface ServerConnectionOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** The memory budget for partially received requests, which all connections share. */
-  readonly unfinished: PeerBudget;
+  readonly unfinished: PeerMemoryBudget;
   readonly onClosed: () => void;
 }
 
 export class ServerConnection {
   readonly #stream: Stream;
   readonly #options: ServerConnectionOptions;
-  readonly #values = new MsgpackStream(requestBytesMax);
+  readonly #values = new MsgpackStreamSplitter(requestBytesMax);
   #rpc: RaftRpc | undefined;
   #body: IncomingSnapshotBody | undefined;
   #pendingRequests = 0;

@@ -34,7 +34,7 @@ export function diskFailureOf(error: unknown): DiskFailure | undefined {
   return { code, message: error.message };
 }
 
-export class DiskMonitor {
+export class DiskErrorRetry {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #retryMs: number;

@@ -1,7 +1,7 @@
 /** Opens the stores in a server's Raft directory, with one monitor for their disk. */
 import type { Clock, Disk, Logger } from '../../interfaces/index.ts';
 import { CommitRecord } from './commit-record.ts';
-import { DiskMonitor } from './disk-error-retry.ts';
+import { DiskErrorRetry } from './disk-error-retry.ts';
 import { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
 import { DirectorySnapshotStore } from './snapshot-store.ts';
 import { FileStableStore } from './stable-store.ts';
@@ -13,7 +13,7 @@ export interface RaftDirectoryOptions extends Pick<SegmentedLogOptions, 'segment
   readonly clock: Clock;
   readonly logger: Logger;
   /** A disk monitor to use instead of the default one, for example with other timeouts. */
-  readonly monitor?: DiskMonitor;
+  readonly monitor?: DiskErrorRetry;
 }
 
 /**
@@ -22,7 +22,7 @@ export interface RaftDirectoryOptions extends Pick<SegmentedLogOptions, 'segment
  * @throws Error if the stored data is corrupt or cannot be read.
  */
 export async function openRaftDirectory(options: RaftDirectoryOptions): Promise<RaftStores> {
-  const { disk, directory, clock, monitor = new DiskMonitor({ clock }) } = options;
+  const { disk, directory, clock, monitor = new DiskErrorRetry({ clock }) } = options;
   await disk.makeDirectory(directory);
   // Open the snapshot store first. Opening it deletes unfinished snapshots, which can free space on a full disk.
   const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });

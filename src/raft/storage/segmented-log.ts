@@ -13,7 +13,7 @@
 import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
 import { entryBytes, type LogEntry } from '../log-entry.ts';
-import { type DiskMonitor, diskFailureOf } from './disk-error-retry.ts';
+import { type DiskErrorRetry, diskFailureOf } from './disk-error-retry.ts';
 import { findRecord, markType, readRecord, recordSize, segmentHeader, writeRecord } from './segment-format.ts';
 import { LogCompactedError, LogCorruptionError, type LogStore, recoveryAdvice } from './store-interfaces.ts';
 
@@ -76,7 +76,7 @@ export interface SegmentedLogOptions {
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
   /** The disk monitor, which retries failed steps. Without it, the first failure is final. */
-  readonly monitor?: DiskMonitor;
+  readonly monitor?: DiskErrorRetry;
 }
 
 export class SegmentedLog implements LogStore {
@@ -86,7 +86,7 @@ export class SegmentedLog implements LogStore {
   readonly #cacheBytesMax: number;
   /** The segments on disk, including the effect of the operation in progress. The list is never empty. */
   readonly #segments: Segment[] = [];
-  readonly #monitor: DiskMonitor | undefined;
+  readonly #monitor: DiskErrorRetry | undefined;
   /** The open file of the last segment. It is opened on demand and closed after an error. */
   #file: DiskFile | undefined;
   /** The entries from `#cacheFirst` to `#lastIndex`. It includes queued entries, which makes them visible to `read`. */

@@ -4,7 +4,7 @@
  */
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
 import { crc32c, invariant } from '../../lib/index.ts';
-import type { DiskMonitor } from './disk-error-retry.ts';
+import type { DiskErrorRetry } from './disk-error-retry.ts';
 import { type HardState, recoveryAdvice, type StableStore } from './store-interfaces.ts';
 
 /** The size of one copy of the term and vote. Each copy has a disk page of its own, so that no write touches both. */
@@ -21,14 +21,14 @@ export class FileStableStore implements StableStore {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #path: string;
-  readonly #monitor: DiskMonitor | undefined;
+  readonly #monitor: DiskErrorRetry | undefined;
   /** The file is closed after an error and opened again by the next attempt. */
   #file: DiskFile | undefined;
   #isEntryDurable = false;
   #generation = 0;
   #writing: Promise<void> = Promise.resolve();
 
-  private constructor(disk: Disk, directory: string, name: string, monitor: DiskMonitor | undefined) {
+  private constructor(disk: Disk, directory: string, name: string, monitor: DiskErrorRetry | undefined) {
     this.#disk = disk;
     this.#directory = directory;
     this.#path = `${directory}/${name}`;
@@ -39,7 +39,7 @@ export class FileStableStore implements StableStore {
    * Opens the file, creating it if necessary. Its directory must exist.
    * @param monitor Repeats failed writes. Without it, the first failure is final.
    */
-  static async open(disk: Disk, directory: string, name: string, monitor?: DiskMonitor): Promise<FileStableStore> {
+  static async open(disk: Disk, directory: string, name: string, monitor?: DiskErrorRetry): Promise<FileStableStore> {
     const store = new FileStableStore(disk, directory, name, monitor);
     store.#file = await disk.open(store.#path, { create: true, durable: true });
     return store;

@@ -2,7 +2,7 @@
 import type { Configuration } from '../configuration.ts';
 import type { LogEntry } from '../log-entry.ts';
 import type { CommitRecord } from './commit-record.ts';
-import type { DiskMonitor } from './disk-error-retry.ts';
+import type { DiskErrorRetry } from './disk-error-retry.ts';
 
 /** The persistent state of one server. */
 export interface RaftStores {
@@ -15,7 +15,7 @@ export interface RaftStores {
    */
   readonly commitRecord?: CommitRecord;
   /** The disk monitor for the `log` and `stable` stores. If there is no monitor, a disk error stops the server. */
-  readonly monitor?: DiskMonitor;
+  readonly monitor?: DiskErrorRetry;
 }
 
 /**

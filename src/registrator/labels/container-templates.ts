@@ -1,6 +1,6 @@
 /** Renders the templates of one container. The result does not depend on the port, so each is rendered once. */
 import type { ContainerFacts } from '../engine/container-facts.ts';
-import type { Notes } from '../mapping/container-notes.ts';
+import type { ContainerNotes } from '../mapping/container-notes.ts';
 import type { Settings } from '../option-validation.ts';
 import { parseTemplate, type Template, TemplateError, type TemplateValue } from './go-template.ts';
 import { TemplateBudget } from './template-budget.ts';
@@ -14,7 +14,7 @@ interface NetworkScope {
 export class ContainerTemplates {
   readonly #facts: ContainerFacts;
   readonly #settings: Settings;
-  readonly #notes: Notes;
+  readonly #notes: ContainerNotes;
   readonly #byNetwork = new Map<string, NetworkScope>();
   /**
    * Label templates and the operator's templates have separate work budgets, so that an expensive label template cannot
@@ -23,7 +23,7 @@ export class ContainerTemplates {
   readonly #labelBudget = new TemplateBudget();
   readonly #operatorBudget = new TemplateBudget();
 
-  constructor(facts: ContainerFacts, settings: Settings, notes: Notes) {
+  constructor(facts: ContainerFacts, settings: Settings, notes: ContainerNotes) {
     this.#facts = facts;
     this.#settings = settings;
     this.#notes = notes;

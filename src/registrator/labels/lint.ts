@@ -8,7 +8,7 @@ import { editDistance } from '../../lib/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
 import { checkWords } from '../mapping/checks/checks.ts';
 import { formatPorts } from '../mapping/ports/container-port.ts';
-import type { Notes } from '../mapping/container-notes.ts';
+import type { ContainerNotes } from '../mapping/container-notes.ts';
 import { type Candidate, hostPortsOf } from '../mapping/ports/service-candidate.ts';
 import { type EffectiveVariables, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
 
@@ -55,7 +55,7 @@ export function* lintTyposSliced(
   inspect: ContainerInspect,
   variables: Variables,
   ports: readonly Candidate[],
-  notes: Notes,
+  notes: ContainerNotes,
 ): Generator<void, void> {
   const service = variablePrefix.slice(0, -1);
   const written = [

@@ -15,7 +15,7 @@ import {
   variablesMax,
   variablesSizeMax,
 } from '../per-container-limits.ts';
-import type { Notes } from '../mapping/container-notes.ts';
+import type { ContainerNotes } from '../mapping/container-notes.ts';
 import { looksSecret, withoutUrlPasswords } from '../mapping/secret-redaction.ts';
 
 export interface Variable {
@@ -104,7 +104,7 @@ export function publishedEnvOf(inspect: ContainerInspect, namespace: string): Re
 export function* readVariablesSliced(
   inspect: ContainerInspect,
   namespace: string,
-  notes: Notes,
+  notes: ContainerNotes,
 ): Generator<void, Variables> {
   const published = publishedEnvOf(inspect, namespace);
   const variables: Variable[] = [];
@@ -138,7 +138,7 @@ export function* readVariablesSliced(
   return new Variables(withinLimits(variables, notes));
 }
 
-function isTooLong({ key, name, value, source }: Variable, notes: Notes): boolean {
+function isTooLong({ key, name, value, source }: Variable, notes: ContainerNotes): boolean {
   const lengthMax = shortKeys.includes(key) ? shortValueLengthMax : valueLengthMax;
   if (name.length > variableNameLengthMax) {
     notes.add(`${source.slice(0, 64)}…: ignored, the name is longer than ${variableNameLengthMax} characters`);
@@ -162,7 +162,7 @@ function withoutPassword(variable: Variable): Variable {
  * Drops the variables that exceed the limits on number and total size. Control keys are kept first, then checks and
  * templates, then metadata. Within each group, variables with higher precedence are kept first.
  */
-function withinLimits(variables: readonly Variable[], notes: Notes): readonly Variable[] {
+function withinLimits(variables: readonly Variable[], notes: ContainerNotes): readonly Variable[] {
   const groups: Variable[][] = [[], [], []];
   for (const variable of variables.toReversed()) {
     groups[controlKeys.includes(variable.key) ? 0 : isMetadataKey(variable.key) ? 2 : 1]!.push(variable);

@@ -6,7 +6,7 @@ import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, labelsOf } from '../engine/container-facts.ts';
 import type { DesiredService } from './desired-service.ts';
 
-export class SharedNames {
+export class ComposeNameCollisions {
   /** Maps a service name in lower case to its Compose services (`project/service`) and their container IDs. */
   readonly #users = new Map<string, Map<string, Set<string>>>();
   readonly #containers = new Map<string, { readonly composeService: string; readonly names: ReadonlySet<string> }>();

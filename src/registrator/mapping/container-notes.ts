@@ -5,7 +5,7 @@
 import { noteLengthMax, notesMax } from '../per-container-limits.ts';
 import { withoutUrlSecrets } from './secret-redaction.ts';
 
-export class Notes {
+export class ContainerNotes {
   readonly #notes = new Set<string>();
   #isIncomplete = false;
 

@@ -9,7 +9,7 @@ import { portsMax } from '../per-container-limits.ts';
 import type { Settings } from '../option-validation.ts';
 import { internalOf } from './addresses/address-selection.ts';
 import { containerSkipReason, isIgnored } from './container-filter.ts';
-import { Notes } from './container-notes.ts';
+import { ContainerNotes } from './container-notes.ts';
 import { parsePortList } from './ports/container-port.ts';
 
 /**
@@ -45,7 +45,7 @@ export function ecsFamilyName(
  */
 function usesDefaultName(inspect: ContainerInspect, settings: Settings): boolean {
   if (containerSkipReason(inspect, settings) !== undefined) return false;
-  const variables = runSync(readVariablesSliced(inspect, settings.namespace, new Notes()));
+  const variables = runSync(readVariablesSliced(inspect, settings.namespace, new ContainerNotes()));
   const general = variables.for(undefined);
   const isUnnamed = (applied: EffectiveVariables): boolean =>
     !isIgnored(applied) && applied.nonEmpty('name') === undefined;

@@ -8,7 +8,7 @@
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
 import { tagsPerServiceMax, valueLengthMax } from '../per-container-limits.ts';
-import type { Notes } from './container-notes.ts';
+import type { ContainerNotes } from './container-notes.ts';
 import { type Candidate, hostPortsOf } from './ports/service-candidate.ts';
 
 const traefikPrefix = 'traefik.';
@@ -20,7 +20,7 @@ export class LabelTags {
   readonly #common: readonly string[];
   readonly #traefik: readonly Label[];
   readonly #candidates: readonly Candidate[];
-  readonly #notes: Notes;
+  readonly #notes: ContainerNotes;
   /** The port whose first service gets Traefik's labels. */
   #traefikPort: Candidate | undefined;
 
@@ -32,7 +32,7 @@ export class LabelTags {
     inspect: ContainerInspect,
     prefixes: readonly string[],
     { candidates, registered }: Record<'candidates' | 'registered', readonly Candidate[]>,
-    notes: Notes,
+    notes: ContainerNotes,
   ) {
     const labels = prefixes.length === 0 ? [] : matchingLabels(inspect, prefixes, notes);
     this.#common = labels.filter(([name]) => !name.startsWith(traefikPrefix)).map(tagOf);
@@ -103,7 +103,11 @@ function portOf([name, value]: Label, candidates: readonly Candidate[]): Candida
  * Returns the labels that have one of the prefixes. It returns none if they exceed a limit, because a Traefik router
  * without its middleware labels could expose a service.
  */
-function matchingLabels(inspect: ContainerInspect, prefixes: readonly string[], notes: Notes): readonly Label[] {
+function matchingLabels(
+  inspect: ContainerInspect,
+  prefixes: readonly string[],
+  notes: ContainerNotes,
+): readonly Label[] {
   const labels = Object.entries(labelsOf(inspect)).filter(([name]) => prefixes.some((each) => name.startsWith(each)));
   const length = labels.reduce((sum, [name, value]) => sum + name.length + value.length, 0);
   if (labels.length > tagsPerServiceMax || length > valueLengthMax) {

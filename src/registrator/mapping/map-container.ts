@@ -28,7 +28,7 @@ import { parsePortList, parsePorts, formatPorts } from './ports/container-port.t
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { LabelTags } from './label-tags.ts';
 import { needsPortSuffix } from './naming.ts';
-import { Notes, printable } from './container-notes.ts';
+import { ContainerNotes, printable } from './container-notes.ts';
 import { findCandidatesSliced } from './ports/port-candidates.ts';
 import type { DesiredService } from './desired-service.ts';
 import { ServiceBuilder } from './service-builder.ts';
@@ -71,7 +71,7 @@ function withServiceLabels(facts: ContainerFacts): ContainerFacts {
 
 function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const { inspect } = facts;
-  const notes = new Notes();
+  const notes = new ContainerNotes();
   const none = (skipped: Skipped): Mapping => ({ services: [], skipped: [skipped], notes: [] });
   const variables = yield* readVariablesSliced(inspect, settings.namespace, notes);
   const general = variables.for(undefined);
@@ -162,7 +162,7 @@ function isPortlessRequested(applied: EffectiveVariables): boolean {
   return applied.flag('register')?.value === true || port !== undefined;
 }
 
-function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: Notes): Skipped | undefined {
+function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: ContainerNotes): Skipped | undefined {
   const ignore = applied.nonEmpty('ignore');
   if (ignore === undefined || !isIgnored(applied)) return undefined;
   if (!isTrue(ignore.value)) {
@@ -179,7 +179,7 @@ function portSkipReason(
   candidate: Candidate,
   applied: EffectiveVariables,
   settings: Settings,
-  notes: Notes,
+  notes: ContainerNotes,
 ): Skipped | undefined {
   const ignored = ignoredBy(candidate, applied, notes);
   if (ignored !== undefined) return ignored;

@@ -22,7 +22,7 @@ import { buildService } from './definition/service-definition.ts';
 import type { DesiredService } from './desired-service.ts';
 import type { LabelTags } from './label-tags.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
-import type { Notes } from './container-notes.ts';
+import type { ContainerNotes } from './container-notes.ts';
 import type { HostBinding } from './ports/host-bindings.ts';
 import type { Candidate } from './ports/service-candidate.ts';
 import { unique } from './tag-parsing.ts';
@@ -30,7 +30,7 @@ import { unique } from './tag-parsing.ts';
 export class ServiceBuilder {
   readonly services: DesiredService[] = [];
   readonly skipped: Skipped[] = [];
-  readonly #notes: Notes;
+  readonly #notes: ContainerNotes;
   readonly #context: ContainerContext;
   readonly #facts: ContainerFacts;
   readonly #settings: Settings;
@@ -42,7 +42,7 @@ export class ServiceBuilder {
   #size = 0;
   #isFull = false;
 
-  constructor(facts: ContainerFacts, settings: Settings, notes: Notes, labelTags: LabelTags) {
+  constructor(facts: ContainerFacts, settings: Settings, notes: ContainerNotes, labelTags: LabelTags) {
     this.#facts = facts;
     this.#settings = settings;
     this.#notes = notes;

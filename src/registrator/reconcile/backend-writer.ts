@@ -4,7 +4,7 @@
  * which container may write.
  */
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
-import { Limiter } from '../../lib/index.ts';
+import { ConcurrencyLimiter } from '../../lib/index.ts';
 import { type CheckStatus, checkStatuses, type ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend-interface.ts';
 import { isObsoleteDrain } from '../drain-reason.ts';
@@ -414,7 +414,7 @@ export class BackendWriter {
         const listed = await call('service list', (signal) => backend.list(signal));
         remaining = [...listed.values()].filter((registered) => engineIds.has(ownershipOf(registered)?.engine ?? ''));
         if (remaining.length === 0) return;
-        const limiter = new Limiter(shutdownConcurrency);
+        const limiter = new ConcurrencyLimiter(shutdownConcurrency);
         await Promise.all(
           remaining.map((registered) =>
             limiter.run(() => call('deregistration', (signal) => backend.deregister(registered.id, signal))),

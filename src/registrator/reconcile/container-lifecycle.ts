@@ -47,7 +47,7 @@ const startSlackMs = 2_000;
 /** The offset that shells and the engine add to a signal number in an exit code. */
 const signalExitBase = 128;
 
-export class ContainerState {
+export class ContainerLifecycle {
   readonly signals = new StopSignals();
   /** The times of the most recent starts, oldest first. At most `flapsMax` are kept. */
   readonly #starts: number[] = [];

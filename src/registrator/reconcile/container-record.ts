@@ -8,7 +8,7 @@ import type { ContainerExplanation } from '../explain.ts';
 import type { Mapping } from '../mapping/map-container.ts';
 import type { DeregisterMode, HostAddress } from '../options.ts';
 import type { Settings } from '../option-validation.ts';
-import { ContainerState } from './container-lifecycle.ts';
+import { ContainerLifecycle } from './container-lifecycle.ts';
 
 /** The first and the longest retry delay for one container, in ms. */
 const retryFirstMs = 500;
@@ -18,7 +18,7 @@ const addressRetryMaxMs = 5_000;
 
 export interface ContainerRecord {
   readonly id: string;
-  readonly lifecycle: ContainerState;
+  readonly lifecycle: ContainerLifecycle;
   readonly backoff: Backoff;
   /** The delays between requests for the address of the container's awsvpc task. */
   readonly addressBackoff: Backoff;
@@ -71,7 +71,7 @@ export interface ContainerRecord {
 export function createRecord(id: string, random: Random): ContainerRecord {
   return {
     id,
-    lifecycle: new ContainerState(),
+    lifecycle: new ContainerLifecycle(),
     backoff: new Backoff(random, retryFirstMs, retryMaxMs),
     addressBackoff: new Backoff(random, retryFirstMs, addressRetryMaxMs),
     worker: undefined,

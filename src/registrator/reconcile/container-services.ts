@@ -4,14 +4,14 @@ import type { RegisteredService } from '../backend-interface.ts';
 import { shortId } from '../engine/container-facts.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
-import { Notes } from '../mapping/container-notes.ts';
+import { ContainerNotes } from '../mapping/container-notes.ts';
 import { notPublished } from '../mapping/ports/unpublished-reasons.ts';
-import { SharedNames } from '../mapping/compose-name-collisions.ts';
+import { ComposeNameCollisions } from '../mapping/compose-name-collisions.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { BackendUnavailableError, type BackendWriter } from './backend-writer.ts';
 import { DefaultIdPriority, usesAnyId } from './default-id-priority.ts';
 import { ownershipOf } from './ownership-metadata.ts';
-import { Claims } from './service-id-claims.ts';
+import { ServiceIdClaims } from './service-id-claims.ts';
 import type { ContainerRecord } from './container-record.ts';
 import type { Verdict } from './container-lifecycle.ts';
 
@@ -30,9 +30,9 @@ interface ContainerServicesDeps {
 export class ContainerServices {
   readonly #deps: ContainerServicesDeps;
   readonly #writer: BackendWriter;
-  readonly #claims = new Claims();
+  readonly #claims = new ServiceIdClaims();
   readonly #defaultIds = new DefaultIdPriority();
-  readonly #sharedNames = new SharedNames((id) => this.#deps.enqueue(id, false));
+  readonly #nameCollisions = new ComposeNameCollisions((id) => this.#deps.enqueue(id, false));
 
   constructor(deps: ContainerServicesDeps) {
     this.#deps = deps;
@@ -64,7 +64,7 @@ export class ContainerServices {
       for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
     }
     this.#writer.pruneCheckUpdates(record.id, []);
-    this.#sharedNames.remove(record.id);
+    this.#nameCollisions.remove(record.id);
     this.#defaultIds.update(record.id, []);
   }
 
@@ -154,9 +154,9 @@ export class ContainerServices {
       for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
     }
     this.#writer.pruneCheckUpdates(record.id, mapping.services);
-    const notes = new Notes();
+    const notes = new ContainerNotes();
     notes.addAll(found);
-    notes.addAll(this.#sharedNames.update(record.id, record.inspect, mapping.services));
+    notes.addAll(this.#nameCollisions.update(record.id, record.inspect, mapping.services));
     const problems = [...mapping.notes, ...notes.list()];
     record.problems = problems;
     this.#report(record, mapping, problems);

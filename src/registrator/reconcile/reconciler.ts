@@ -10,7 +10,7 @@
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { Backoff, type Clock, EngineError, type EngineEvent, type Logger, type Timer } from '../../interfaces/index.ts';
-import { ChangeIndex, Limiter } from '../../lib/index.ts';
+import { ChangeIndex, ConcurrencyLimiter } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import { EngineInspector } from '../engine/inspector.ts';
@@ -22,7 +22,7 @@ import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { backendMessages, engineMessages, ConnectionTracker, taskMetadataMessages } from './connection-status.ts';
 import { type ContainerRecord, createRecord } from './container-record.ts';
 import { ContainerServices } from './container-services.ts';
-import { ContainerStep, type EngineSettings, type StepResult } from './reconcile-container.ts';
+import { ContainerReconciler, type EngineSettings, type StepResult } from './container-reconciler.ts';
 import { removeLeftovers } from './gliderlabs-cleanup.ts';
 import { NetworkOwners } from './network-owners.ts';
 import { ownershipOf } from './ownership-metadata.ts';
@@ -64,8 +64,8 @@ class Reconciler implements Registrator {
   readonly #backendConnection: ConnectionTracker;
   readonly #changes = new ChangeIndex();
   readonly #services: ContainerServices;
-  readonly #step: ContainerStep;
-  readonly #limiter = new Limiter(workersMax);
+  readonly #step: ContainerReconciler;
+  readonly #limiter = new ConcurrencyLimiter(workersMax);
   readonly #records = new Map<string, ContainerRecord>();
   readonly #networkOwners = new NetworkOwners();
   /** The containers to inspect as soon as the engine and the backend are both reachable again. */
@@ -111,7 +111,7 @@ class Reconciler implements Registrator {
       enqueue: (id, urgent) => this.#enqueue(id, urgent),
       nameOf: (id) => this.#records.get(id)?.name,
     });
-    this.#step = new ContainerStep({
+    this.#step = new ContainerReconciler({
       inspector: this.#inspector,
       services: this.#services,
       taskStops: new TaskStopWatch({

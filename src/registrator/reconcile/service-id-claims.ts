@@ -5,7 +5,7 @@
  * running container can take over. Only the holder of a claim writes to the ID, one request at a time, so writes to one
  * ID never overlap.
  */
-export class Claims {
+export class ServiceIdClaims {
   readonly #holders = new Map<string, { readonly container: string; weak: boolean }>();
   readonly #waiting = new Map<string, Set<string>>();
 

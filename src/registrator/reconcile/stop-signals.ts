@@ -5,7 +5,7 @@
  */
 import { type ContainerInspect, runSync } from '../../interfaces/index.ts';
 import { readVariablesSliced } from '../labels/parse.ts';
-import { Notes } from '../mapping/container-notes.ts';
+import { ContainerNotes } from '../mapping/container-notes.ts';
 import type { RegistratorOptions } from '../options.ts';
 
 /**
@@ -117,7 +117,7 @@ export function stopReactionOf(
   { onStop, namespace }: Pick<RegistratorOptions, 'onStop' | 'namespace'>,
 ): RegistratorOptions['onStop'] {
   const Config = { ...inspect.Config, Labels: { ...serviceLabels, ...inspect.Config?.Labels } };
-  const variables = runSync(readVariablesSliced({ ...inspect, Config }, namespace, new Notes()));
+  const variables = runSync(readVariablesSliced({ ...inspect, Config }, namespace, new ContainerNotes()));
   const drains = variables.for(undefined).flag('drain_on_stop')?.value;
   if (drains === undefined) return onStop;
   if (!drains) return 'none';

@@ -5,7 +5,7 @@
 import type { ACLTemplatedPolicy, ACLToken, ACLTokenListStub } from '../../model/index.ts';
 import { isLegacyToken, type StateStore } from '../../state/index.ts';
 
-export class ListedToken implements ACLTokenListStub {
+export class TokenListEntry implements ACLTokenListStub {
   /** Present only if the token has templated policies. */
   declare readonly TemplatedPolicies?: readonly ACLTemplatedPolicy[];
   readonly #token: ACLToken;

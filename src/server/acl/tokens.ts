@@ -18,7 +18,7 @@ import { requireIdentities, resolveLinks } from './name-and-link-validation.ts';
 import { policyIdsOf } from './policy/authorizer-cache.ts';
 import { tokenNotFound } from './resolver.ts';
 import { requireTemplatedPolicies } from './templated-policy-validation.ts';
-import { ListedToken } from './token-list-entry.ts';
+import { TokenListEntry } from './token-list-entry.ts';
 
 const nsPerMs = 1_000_000;
 /** The minimum and maximum TTL of an expiring token, in ns. */
@@ -181,7 +181,7 @@ function* listTokens(
       (Role === '' || token.Roles?.some(({ ID }) => ID === Role)) &&
       (AuthMethod === '' || token.AuthMethod.toLowerCase() === AuthMethod.toLowerCase()) &&
       !resolver.isExpired(token);
-    if (isListed) stubs.push(new ListedToken(token, store.acl));
+    if (isListed) stubs.push(new TokenListEntry(token, store.acl));
     yield;
   }
   return stubs;

@@ -1,5 +1,5 @@
 /** Handles `ConfigEntry.*`. Config entries hold datacenter-wide settings. */
-import { Limiter } from '../../lib/index.ts';
+import { ConcurrencyLimiter } from '../../lib/index.ts';
 import {
   CallError,
   configEntryProblem,
@@ -31,7 +31,7 @@ type Calls =
 export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
   const { store, queries, log } = endpoint;
   // Writes run one at a time, because two entries can each pass the check and together exceed the limit on targets.
-  const writes = new Limiter(1);
+  const writes = new ConcurrencyLimiter(1);
   const write = (request: ConfigEntryRequest): Promise<boolean | null> =>
     writes.run(() => {
       store.configEntries.requireChainsWithinLimit(request);

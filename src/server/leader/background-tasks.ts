@@ -13,14 +13,14 @@ import type { ServerOptions } from '../server-options.ts';
 import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.ts';
 import type { Duties } from './leadership.ts';
 import { type MemberChange, MemberReconciler } from './member-reconciler.ts';
-import type { OtherClusters } from './foreign-server-detection.ts';
+import type { ForeignServerDetection } from './foreign-server-detection.ts';
 import { SessionTimers } from './session-timers.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
 
 /** How long the nodes of a restored snapshot have to rejoin the gossip pool before they are deregistered, in ms. */
 const rejoinMs = 60_000;
 
-interface LeaderDutiesDeps {
+interface BackgroundTasksDeps {
   readonly endpoint: AclEndpoint;
   readonly lan: LanServers;
   /** Returns the current members of the LAN pool. */
@@ -28,14 +28,14 @@ interface LeaderDutiesDeps {
   readonly callServer: CallServer;
   readonly connectCa: ConnectCa;
   readonly replication: Replication;
-  readonly otherClusters: OtherClusters;
+  readonly foreignServers: ForeignServerDetection;
 }
 
-export class LeaderDuties implements Duties<MemberChange> {
+export class BackgroundTasks implements Duties<MemberChange> {
   readonly autopilot: Autopilot;
   readonly sessionTimers: SessionTimers;
   readonly #options: ServerOptions;
-  readonly #deps: LeaderDutiesDeps;
+  readonly #deps: BackgroundTasksDeps;
   readonly #tokenReaper: TokenReaper;
   readonly #tombstoneGc: TombstoneGc;
   readonly #federationState: FederationStatePublisher;
@@ -43,7 +43,7 @@ export class LeaderDuties implements Duties<MemberChange> {
   /** The time of the last snapshot restore, in monotonic ms. */
   #restoredMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: ServerOptions, deps: LeaderDutiesDeps) {
+  constructor(options: ServerOptions, deps: BackgroundTasksDeps) {
     const { datacenter, nodeName, nodeId, store, log, clock, metrics } = options;
     const { endpoint, lan } = deps;
     const { logger, primary } = endpoint;
@@ -64,7 +64,7 @@ export class LeaderDuties implements Duties<MemberChange> {
       nodeName,
       nodeId,
       lan,
-      mayAdd: (server) => deps.otherClusters.mayAdd(server),
+      mayAdd: (server) => deps.foreignServers.mayAdd(server),
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
   }
@@ -134,7 +134,7 @@ export class LeaderDuties implements Duties<MemberChange> {
   }
 }
 
-function createAutopilot(options: ServerOptions, { endpoint, lan, callServer }: LeaderDutiesDeps): Autopilot {
+function createAutopilot(options: ServerOptions, { endpoint, lan, callServer }: BackgroundTasksDeps): Autopilot {
   const { nodeId, store, log, clock, metrics, cluster } = options;
   return new Autopilot({
     store,

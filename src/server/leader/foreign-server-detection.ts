@@ -34,7 +34,7 @@ interface OtherClustersDeps {
   readonly peersOf: (server: ConsulServer) => Promise<readonly string[]>;
 }
 
-export class OtherClusters {
+export class ForeignServerDetection {
   readonly #deps: OtherClustersDeps;
   /** The names of the servers that are known to belong to another cluster. */
   readonly #foreign = new Set<string>();

@@ -45,7 +45,7 @@ function labelsOf(operation: string): MetricLabels {
 }
 
 /** Wraps the replicated state machine and times each command. */
-export class MeasuredState implements StateMachine {
+export class FsmMetrics implements StateMachine {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
   readonly #metrics: Metrics;

@@ -2,13 +2,13 @@
 import type { Session } from '../../model/index.ts';
 import type { Transaction } from '../storage/transaction.ts';
 import { watchKeys } from '../storage/watches.ts';
-import type { QueryTable } from '../tables/prepared-query.ts';
+import type { PreparedQueryTable } from '../tables/prepared-query.ts';
 import type { SessionTable } from '../tables/session.ts';
 import { deleteKey, releaseKey, type KvTables } from './kvs.ts';
 
 export interface SessionTables extends KvTables {
   readonly sessions: SessionTable;
-  readonly queries: QueryTable;
+  readonly queries: PreparedQueryTable;
 }
 
 export function writeSession({ sessions, rows }: SessionTables, tx: Transaction, session: Session): void {

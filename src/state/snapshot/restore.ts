@@ -7,7 +7,7 @@ import {
   decodeShape,
   MsgpackError,
   MsgpackReader,
-  MsgpackStream,
+  MsgpackStreamSplitter,
   type ReadOptions,
   type Shape,
 } from '../../codec/index.ts';
@@ -134,7 +134,7 @@ export interface Restored {
 }
 
 export class SnapshotRestore {
-  readonly #stream = new MsgpackStream(recordBytesMax);
+  readonly #stream = new MsgpackStreamSplitter(recordBytesMax);
   readonly #watches = new Watches();
   readonly #tables = newTables();
   readonly #chunks = new ChunkAssembler();
@@ -191,7 +191,7 @@ export class SnapshotRestore {
 
 /** Returns the last index from a snapshot's header, or 0 if the header is invalid. A restore reports that error. */
 export async function readSnapshotIndex(buffers: AsyncIterable<Uint8Array>): Promise<number> {
-  const stream = new MsgpackStream(recordBytesMax);
+  const stream = new MsgpackStreamSplitter(recordBytesMax);
   try {
     for await (const buffer of buffers) {
       stream.push(buffer);

@@ -24,7 +24,7 @@ interface Names {
 
 const compiled = new WeakMap<PreparedQuery, RenderQuery>();
 
-export class QueryTable {
+export class PreparedQueryTable {
   readonly #table: RowTable<PreparedQuery>;
   #names: Names | undefined;
 
@@ -155,7 +155,7 @@ function renderOf(query: PreparedQuery): RenderQuery {
 }
 
 export function applyPreparedQuery(
-  { queries, sessions }: { readonly queries: QueryTable; readonly sessions: SessionTable },
+  { queries, sessions }: { readonly queries: PreparedQueryTable; readonly sessions: SessionTable },
   tx: Transaction,
   request: PreparedQueryRequest,
 ): null {

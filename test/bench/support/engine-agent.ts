@@ -7,7 +7,7 @@ import { portolan, RunningSubject } from './subject.ts';
 /** The first of five consecutive ports in the engine's namespace. */
 const port = 21_000;
 
-export interface EngineAgent {
+export interface DockerHttpAgent {
   readonly engine: TestEngine;
   readonly api: EngineApi;
   /** Starts an agent that watches the engine, and waits for its leader. */
@@ -18,7 +18,7 @@ export interface EngineAgent {
 export async function withEngine<T>(
   context: Context,
   dockerdArgs: readonly string[],
-  body: (rig: EngineAgent) => Promise<T>,
+  body: (rig: DockerHttpAgent) => Promise<T>,
 ): Promise<T> {
   const engine = await startEngine({ own: true, args: dockerdArgs });
   let agent: RunningSubject | undefined;

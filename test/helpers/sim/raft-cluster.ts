@@ -16,7 +16,7 @@ import { type Clock, type Logger, sleep, type Timer } from '../../../src/interfa
 import {
   protocolViolationMessage,
   type Configuration,
-  DiskMonitor,
+  DiskErrorRetry,
   type LogEntry,
   type LogStore,
   logTypes,
@@ -288,7 +288,7 @@ export class RaftCluster {
     if (server.disk.fault === 'missing') server.disk.fault = undefined;
     const disk = server.disk.mount();
     try {
-      const monitor = new DiskMonitor({ clock, timeoutMs: diskTimeoutMs, retryMs: diskRetryMs });
+      const monitor = new DiskErrorRetry({ clock, timeoutMs: diskTimeoutMs, retryMs: diskRetryMs });
       monitor.onChange(() => {
         if (monitor.failure !== undefined) this.report.diskFailures++;
       });

@@ -2,7 +2,7 @@
  * An in-memory server and client agents on a virtual clock. Each client has the real router, token resolver, service
  * view and DNS responder. The network between them is a function call that a test can kill or freeze.
  */
-import { ServiceGenerations } from '../../../src/agent/cluster/service-cache-generations.ts';
+import { ServiceCacheGenerations } from '../../../src/agent/cluster/service-cache-generations.ts';
 import { LocalState } from '../../../src/agent/local/local-state.ts';
 import { ServiceView } from '../../../src/agent/service-view/service-view.ts';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
@@ -84,7 +84,7 @@ export class ViewCluster {
       ofStoredService: (service, usesIndex) => services.of(service, usesIndex),
     });
     const store = new StateStore(generations.clusterChanged);
-    const services = new ServiceGenerations(store);
+    const services = new ServiceCacheGenerations(store);
     const common = { clock, store, metrics: silentMetrics };
     const server: Server = createServer({
       ...common,

@@ -1,7 +1,7 @@
 // Tests replication among three datacenters with ACLs and Connect, with Consul 1.8.7 as the primary, as a secondary, or
 // absent. The secondaries must converge on the primary's data, even after a partition with writes on all sides.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { decodeMsgpack, MsgpackStream } from '../../../src/codec/index.ts';
+import { decodeMsgpack, MsgpackStreamSplitter } from '../../../src/codec/index.ts';
 import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
@@ -181,7 +181,7 @@ function withoutIndexes(record: string): string {
   let value = JSON.parse(record.slice(record.indexOf(' '))) as unknown;
   if (typeof value === 'string') {
     // A config entry record holds two msgpack values: the entry's kind, and the request that wrote it.
-    const stream = new MsgpackStream(value.length);
+    const stream = new MsgpackStreamSplitter(value.length);
     stream.push(Buffer.from(value, 'latin1'));
     value = [stream.next()!, stream.next()!].map((bytes) => decodeMsgpack(bytes));
   }

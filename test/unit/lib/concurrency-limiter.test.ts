@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { sleep } from '../../../src/interfaces/index.ts';
-import { Limiter } from '../../../src/lib/index.ts';
+import { ConcurrencyLimiter } from '../../../src/lib/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 test('all tasks run in FIFO order within the concurrency limit', async () => {
   const clock = new VirtualClock();
-  const limiter = new Limiter(3);
+  const limiter = new ConcurrencyLimiter(3);
   const started: number[] = [];
   let running = 0;
   let most = 0;
@@ -25,7 +25,7 @@ test('all tasks run in FIFO order within the concurrency limit', async () => {
 });
 
 test('the limiter runs urgent tasks first and releases the slot of a failed task', async () => {
-  const limiter = new Limiter(1);
+  const limiter = new ConcurrencyLimiter(1);
   const order: string[] = [];
   let release = (): void => undefined;
   const first = limiter.run(() => new Promise<void>((resolve) => (release = resolve)));

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { type Reservation, SharedBudget } from '../../../src/lib/index.ts';
+import { type Reservation, SharedMemoryBudget } from '../../../src/lib/index.ts';
 
 function budgetOf(bytesMax: number) {
-  const budget = new SharedBudget(() => bytesMax);
+  const budget = new SharedMemoryBudget(() => bytesMax);
   const evicted: string[] = [];
   const reserve = (client: string, name: string, bytes: number): Reservation => {
     const reservation = budget.reserve(client, () => evicted.push(name));

@@ -13,7 +13,7 @@ import { type VoterState, decidePreVote, decideVote, Tally } from '../../../src/
 import { leaseState } from '../../../src/raft/core/lease.ts';
 import { LogTerms } from '../../../src/raft/core/log-terms.ts';
 import { backoffMs } from '../../../src/raft/core/replication.ts';
-import { Verification } from '../../../src/raft/core/verify-leader.ts';
+import { LeaderVerification } from '../../../src/raft/core/leader-verification.ts';
 
 const server = (id: string, votingRights: Server['Suffrage'] = suffrage.voter): Server => ({
   Suffrage: votingRights,
@@ -248,7 +248,7 @@ describe('durability tracking', () => {
 
 describe('leadership verification', () => {
   test('leadership verification needs a majority of responses to heartbeats sent after the request', () => {
-    const verification = new Verification();
+    const verification = new LeaderVerification();
     verification.request(1);
     verification.recordResponse('b', 0);
     expect(verification.takeConfirmed(['b', 'c'], true)).toEqual([]);
@@ -262,13 +262,13 @@ describe('leadership verification', () => {
   });
 
   test('leadership verification succeeds immediately for a single voter', () => {
-    const verification = new Verification();
+    const verification = new LeaderVerification();
     verification.request(1);
     expect(verification.takeConfirmed([], true)).toEqual([1]);
   });
 
   test('leadership verification needs responses from both voters when the leader is a non-voter', () => {
-    const verification = new Verification();
+    const verification = new LeaderVerification();
     verification.request(1);
     verification.recordResponse('b', 1);
     expect(verification.takeConfirmed(['b', 'c'], false)).toEqual([]);

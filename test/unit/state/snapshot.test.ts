@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { decodeMsgpack, MsgpackStream, type MsgpackValue } from '../../../src/codec/index.ts';
+import { decodeMsgpack, MsgpackStreamSplitter, type MsgpackValue } from '../../../src/codec/index.ts';
 import { CallError } from '../../../src/model/index.ts';
 import {
   splitCommand,
@@ -28,7 +28,7 @@ interface Record {
 }
 
 function recordsOf(snapshot: Uint8Array): { readonly header: MsgpackValue; readonly records: readonly Record[] } {
-  const stream = new MsgpackStream(2 ** 30);
+  const stream = new MsgpackStreamSplitter(2 ** 30);
   stream.push(snapshot);
   const header = decodeMsgpack(stream.next()!);
   const records: Record[] = [];

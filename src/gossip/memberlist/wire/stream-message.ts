@@ -5,7 +5,7 @@
  * Only an encrypted message has a length prefix. To find the end of a plaintext message, the reader parses its msgpack
  * values, which state how many raw bytes follow.
  */
-import { MsgpackStream } from '../../../codec/index.ts';
+import { MsgpackStreamSplitter } from '../../../codec/index.ts';
 import type { Random } from '../../../interfaces/index.ts';
 import { decrypt, encrypt, encryptionOverhead } from './encryption.ts';
 import { compressMessage, expandMessage, FramingError, labelHeader } from './framing.ts';
@@ -185,7 +185,7 @@ class PlainReader {
   /** The number of enclosing compress layers. Real peers use one. */
   readonly #depth: number;
   #type: number | undefined;
-  readonly #values = new MsgpackStream(streamPartBytesMax);
+  readonly #values = new MsgpackStreamSplitter(streamPartBytesMax);
   #header: { readonly join: boolean; readonly nodes: number; readonly rawBytes: number } | undefined;
   readonly #nodes: PushPullNode[] = [];
   #raw: Chunks | undefined;

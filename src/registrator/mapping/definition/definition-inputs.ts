@@ -6,7 +6,7 @@ import type { Settings } from '../../option-validation.ts';
 import type { ServiceLocation } from '../addresses/address-selection.ts';
 import type { Decision } from '../decisions.ts';
 import type { LabelTags } from '../label-tags.ts';
-import type { Notes } from '../container-notes.ts';
+import type { ContainerNotes } from '../container-notes.ts';
 import type { HostBinding } from '../ports/host-bindings.ts';
 import type { Candidate } from '../ports/service-candidate.ts';
 
@@ -14,7 +14,7 @@ import type { Candidate } from '../ports/service-candidate.ts';
 export interface ContainerContext {
   readonly facts: ContainerFacts;
   readonly settings: Settings;
-  readonly notes: Notes;
+  readonly notes: ContainerNotes;
   readonly templates: ContainerTemplates;
   readonly labelTags: LabelTags;
 }

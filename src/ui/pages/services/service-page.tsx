@@ -18,7 +18,7 @@ import { type DisplayedHealth, healthOf, isDiscoverable } from '../catalog/insta
 import { addressOf, instanceName, instanceUrl, useInstances } from '../catalog/instance-accessors.ts';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
-import { StateChangeTracker } from './state-change-times.ts';
+import { StateChangeTimes } from './state-change-times.ts';
 
 interface Instance extends CheckServiceNode {
   readonly health: DisplayedHealth;
@@ -29,7 +29,7 @@ const udpRecordsMax = 3;
 /** The maximum number of tags listed. A tag that differs for each instance would otherwise fill the panel. */
 const tagsMax = 100;
 
-const stateChanges = new StateChangeTracker();
+const stateChanges = new StateChangeTimes();
 
 export function ServicePage({ name }: { readonly name: string }): JSX.Element {
   return (

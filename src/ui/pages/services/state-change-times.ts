@@ -12,7 +12,7 @@ interface Observation {
 /** The maximum number of tracked instances. Beyond it, the tracker is cleared. */
 export const trackedMax = 20_000;
 
-export class StateChangeTracker {
+export class StateChangeTimes {
   readonly #observations = new Map<string, Observation>();
 
   /**

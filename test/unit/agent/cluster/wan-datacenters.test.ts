@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { WanMap } from '../../../../src/agent/cluster/wan-datacenters.ts';
+import { WanDatacenters } from '../../../../src/agent/cluster/wan-datacenters.ts';
 import type { Serf } from '../../../../src/gossip/index.ts';
 import { type Coordinate, type Member, memberStatus, unmeasuredCoordinate } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -12,7 +12,9 @@ const coordinateAt = (seconds: number): Coordinate => ({
 const { alive, failed, left } = memberStatus;
 
 /** Builds the WAN map as a server in datacenter `here` sees it, from each server's name, distance and status. */
-function mapOf(servers: readonly (readonly [name: string, seconds: number | undefined, status?: number])[]): WanMap {
+function mapOf(
+  servers: readonly (readonly [name: string, seconds: number | undefined, status?: number])[],
+): WanDatacenters {
   const members = servers.map(([Name, , Status = alive]) => ({
     Name,
     Addr: '192.0.2.1',
@@ -27,7 +29,7 @@ function mapOf(servers: readonly (readonly [name: string, seconds: number | unde
     },
     members: () => members as unknown as readonly Member[],
   };
-  return new WanMap({ pool: () => pool as unknown as Serf, datacenter: 'here', random: new SeededRandom(1) });
+  return new WanDatacenters({ pool: () => pool as unknown as Serf, datacenter: 'here', random: new SeededRandom(1) });
 }
 
 test('datacenters are sorted by the median distance of their servers, then by name', () => {
@@ -58,6 +60,6 @@ test('an unreachable datacenter is still listed, but has no servers to call', ()
 });
 
 test('a server without a WAN pool lists only its own datacenter', () => {
-  const map = new WanMap({ pool: () => undefined, datacenter: 'here', random: new SeededRandom(1) });
+  const map = new WanDatacenters({ pool: () => undefined, datacenter: 'here', random: new SeededRandom(1) });
   expect([map.datacenters(), map.serversOf('far')]).toEqual([['here'], []]);
 });

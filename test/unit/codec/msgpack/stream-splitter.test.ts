@@ -6,7 +6,7 @@ import {
   encodeMsgpack,
   MsgpackError,
   MsgpackReader,
-  MsgpackStream,
+  MsgpackStreamSplitter,
   MsgpackTruncated,
   type MsgpackValue,
 } from '../../../../src/codec/index.ts';
@@ -58,7 +58,7 @@ describe('a stream', () => {
     const all = Buffer.concat(values);
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 }), (sizes) => {
-        const stream = new MsgpackStream(1_000_000);
+        const stream = new MsgpackStreamSplitter(1_000_000);
         const seen: Uint8Array[] = [];
         for (let at = 0, round = 0; at < all.length; round++) {
           const size = sizes[round % sizes.length]!;
@@ -81,7 +81,7 @@ describe('a stream', () => {
       const long = Buffer.from(encodeMsgpack(Array.from({ length: 600 }, (_, at) => `${at}`.repeat(2000))));
       const all = Buffer.concat([long, long]);
       for (const pollsEachChunk of [true, false]) {
-        const stream = new MsgpackStream(long.length);
+        const stream = new MsgpackStreamSplitter(long.length);
         const seen: (readonly Uint8Array[])[] = [];
         const poll = (): void => {
           const asChunks = seen.length === 0 ? stream.nextChunks() : undefined;
@@ -101,7 +101,7 @@ describe('a stream', () => {
   );
 
   test('the stream does not copy a long value into one growing buffer', () => {
-    const stream = new MsgpackStream(10_000_000);
+    const stream = new MsgpackStreamSplitter(10_000_000);
     stream.push(Buffer.from(encodeMsgpack(Array.from({ length: 600 }, () => 'x'.repeat(9000)))));
     expect(stream.nextChunks()).toHaveLength(1);
     const long = Buffer.from(encodeMsgpack(Array.from({ length: 600 }, () => 'x'.repeat(9000))));
@@ -115,7 +115,7 @@ describe('a stream', () => {
   });
 
   test('the stream returns the remaining bytes for a caller that switches to another format', () => {
-    const stream = new MsgpackStream(100);
+    const stream = new MsgpackStreamSplitter(100);
     stream.push(Buffer.from('81a16101', 'hex'));
     stream.push(Buffer.from('1f8b', 'hex'));
     expect(stream.next()).toHaveLength(4);
@@ -126,7 +126,7 @@ describe('a stream', () => {
   test.each(['db00000100', 'dd00000100', 'df00000100', 'dc0100', `a161${'91'.repeat(101)}`])(
     'the stream rejects an oversized value before all of it has arrived: %s',
     (hex) => {
-      const stream = new MsgpackStream(100);
+      const stream = new MsgpackStreamSplitter(100);
       stream.push(Buffer.from(hex, 'hex'));
       expect(() => {
         while (stream.next() !== undefined);
@@ -160,7 +160,7 @@ describe('arbitrary input', () => {
         } catch (error) {
           expect(error).toBeInstanceOf(MsgpackError);
         }
-        const stream = new MsgpackStream(1_000_000);
+        const stream = new MsgpackStreamSplitter(1_000_000);
         let value: Uint8Array | undefined;
         try {
           stream.push(input);

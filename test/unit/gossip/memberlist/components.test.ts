@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Awareness, failedProbeDelta } from '../../../../src/gossip/memberlist/local-health-score.ts';
-import { HandoffQueue } from '../../../../src/gossip/memberlist/incoming-message-queue.ts';
+import { LocalHealthScore, failedProbeDelta } from '../../../../src/gossip/memberlist/local-health-score.ts';
+import { IncomingMessageQueue } from '../../../../src/gossip/memberlist/incoming-message-queue.ts';
 import {
   BroadcastQueue,
   Keyring,
@@ -195,7 +195,7 @@ describe('the keyring', () => {
 
 describe('local health', () => {
   test('the local health score stays within its bounds, and a higher score lengthens the intervals', () => {
-    const awareness = new Awareness(8);
+    const awareness = new LocalHealthScore(8);
     awareness.apply(-1);
     expect(awareness.scale(1_000)).toBe(1_000);
     awareness.apply(3);
@@ -343,7 +343,7 @@ describe('the handoff queue for received messages', () => {
     const clock = new VirtualClock();
     const handled: string[] = [];
     const dropped: string[] = [];
-    const queue = new HandoffQueue<string>(
+    const queue = new IncomingMessageQueue<string>(
       clock,
       depth,
       (message) => handled.push(message),

@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { RecentMessages, recentBufferSize } from '../../../../src/gossip/serf/message-deduplication.ts';
+import { MessageDeduplication, recentBufferSize } from '../../../../src/gossip/serf/message-deduplication.ts';
 
-const ring = (): RecentMessages<string> => new RecentMessages((a, b) => a === b);
+const ring = (): MessageDeduplication<string> => new MessageDeduplication((a, b) => a === b);
 
 describe('the buffer of recent messages', () => {
   test('the buffer accepts each message of a Lamport time once', () => {

@@ -4,7 +4,7 @@ import { type Memberlist, type MemberlistMember, Keyring } from '../../../../src
 import {
   handleKeyQuery,
   formatKeyringFile,
-  KeyManager,
+  KeyRotation,
   parseKeyringFile,
 } from '../../../../src/gossip/serf/key-rotation.ts';
 import { MemberTable } from '../../../../src/gossip/serf/member-table.ts';
@@ -257,7 +257,7 @@ describe('a key query', () => {
     save: (keys: readonly Uint8Array[]) => Promise<void> = async () => {},
   ) {
     const { clock, delivered, queries } = setUp(0);
-    const keys = new KeyManager({
+    const keys = new KeyRotation({
       query: (name, payload, parameters) => {
         const handle = queries.send(name, payload, parameters);
         void handleKeyQuery(delivered.pop()!, { keyring, save, logger: silentLogger });

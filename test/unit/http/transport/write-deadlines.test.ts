@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { type Payload, SlowReaders } from '../../../../src/http/transport/write-deadlines.ts';
+import { type Payload, WriteDeadlines } from '../../../../src/http/transport/write-deadlines.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
@@ -10,8 +10,8 @@ const mib = 1024 * 1024;
 
 function setUp() {
   const clock = new VirtualClock();
-  const readers = new SlowReaders({ clock, logger: recordingLogger().logger });
-  /** Creates a fake connection with unsent bytes and registers it with `SlowReaders`. */
+  const readers = new WriteDeadlines({ clock, logger: recordingLogger().logger });
+  /** Creates a fake connection with unsent bytes and registers it with `WriteDeadlines`. */
   const watch = (payload: Payload) => {
     const socket = {
       bytesWritten: 1000,

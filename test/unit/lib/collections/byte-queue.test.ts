@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ByteQueue, PeerBudget } from '../../../../src/lib/index.ts';
+import { ByteQueue, PeerMemoryBudget } from '../../../../src/lib/index.ts';
 
 describe('a byte queue', () => {
   test('a byte queue returns the pushed bytes in order, for any chunk sizes', () => {
@@ -58,7 +58,7 @@ describe('a byte queue', () => {
 
 describe('a peer budget', () => {
   test('a peer budget limits the bytes of each peer separately, and released bytes are available again', () => {
-    const budget = new PeerBudget(100);
+    const budget = new PeerMemoryBudget(100);
     expect(budget.change('a', 100)).toBe(true);
     expect(budget.change('b', 1)).toBe(true);
     expect(budget.change('a', 1)).toBe(false);

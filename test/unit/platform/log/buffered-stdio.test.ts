@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { logBufferBytesMax, LogOutput } from '../../../../src/platform/log/buffered-stdio.ts';
+import { logBufferBytesMax, BufferedStdio } from '../../../../src/platform/log/buffered-stdio.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -7,7 +7,7 @@ afterEach(() => void vi.useRealTimers());
 /** Creates a LogOutput on a fake file descriptor that accepts `room` bytes and then fails with `code`. */
 function open(code: string, room: number) {
   const device = { text: '', room };
-  const output = new LogOutput((bytes) => {
+  const output = new BufferedStdio((bytes) => {
     if (device.room === 0) throw Object.assign(new Error(code), { code });
     const accepted = Math.min(bytes.length, device.room);
     device.room -= accepted;

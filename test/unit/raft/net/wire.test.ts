@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { MsgpackStream } from '../../../../src/codec/msgpack/index.ts';
+import { MsgpackStreamSplitter } from '../../../../src/codec/msgpack/index.ts';
 import { configurationOf } from '../../../../src/raft/configuration.ts';
 import { decodeConfiguration, encodeConfiguration } from '../../../../src/raft/index.ts';
 import {
@@ -37,7 +37,7 @@ const { vectors } = fixture('transport-rpc') as { vectors: readonly Vector[] };
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
 function splitValues(bytes: Uint8Array): Buffer[] {
-  const stream = new MsgpackStream(1 << 20);
+  const stream = new MsgpackStreamSplitter(1 << 20);
   stream.push(bytes);
   const values: Buffer[] = [];
   for (let value = stream.next(); value !== undefined; value = stream.next()) values.push(Buffer.from(value));

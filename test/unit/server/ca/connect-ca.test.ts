@@ -1,7 +1,7 @@
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { makeCertificate, makeCertificateRequest } from '../../../../src/codec/index.ts';
-import { LeafCertificates } from '../../../../src/http/endpoints/leaf-certificate-cache.ts';
+import { LeafCertificateCache } from '../../../../src/http/endpoints/leaf-certificate-cache.ts';
 import type { Logger } from '../../../../src/interfaces/index.ts';
 import { requireUsableCaSettings } from '../../../../src/server/index.ts';
 import { uncached } from '../../../helpers/uncached.ts';
@@ -249,7 +249,7 @@ describe('root rotation', () => {
 });
 
 test('signing is rate-limited, and an agent whose renewal is rejected for that reason keeps its current certificate', async () => {
-  const leaves = new LeafCertificates({
+  const leaves = new LeafCertificateCache({
     caller: single.server.caller,
     cache: uncached(single.server.caller),
     clock: single.clock,
@@ -266,7 +266,7 @@ test('signing is rate-limited, and an agent whose renewal is rejected for that r
 });
 
 test('an agent caches a certificate for most of its lifetime', async () => {
-  const leaves = new LeafCertificates({
+  const leaves = new LeafCertificateCache({
     caller: single.server.caller,
     cache: uncached(single.server.caller),
     clock: single.clock,
@@ -291,7 +291,7 @@ describe('a certificate that is not yet valid', () => {
    */
   function newAgent(lagMs: number) {
     const { clock, server } = single;
-    const leaves = new LeafCertificates({
+    const leaves = new LeafCertificateCache({
       caller: server.caller,
       cache: uncached(server.caller),
       clock: {

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { RpcError } from '../../../../src/rpc/index.ts';
 import type { CommandLog } from '../../../../src/server/index.ts';
 import { LanServers } from '../../../../src/server/lan-servers.ts';
-import { OtherClusters } from '../../../../src/server/leader/foreign-server-detection.ts';
+import { ForeignServerDetection } from '../../../../src/server/leader/foreign-server-detection.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { idOf, serverMember } from '../members.ts';
 
@@ -18,7 +18,7 @@ beforeEach(() => {
   const lan = new LanServers('dc1');
   for (const number of [1, 2, 9]) lan.update(serverMember(number));
   const Servers = [own, follower].map((Address, i) => ({ Suffrage: 0, ID: idOf(i + 1), Address }));
-  new OtherClusters({
+  new ForeignServerDetection({
     log: { leaderAddress: own, peers: [own, follower], configuration: { Servers } } as unknown as CommandLog,
     lan,
     clock,

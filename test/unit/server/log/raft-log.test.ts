@@ -10,7 +10,7 @@ import {
   SegmentedLog,
   suffrage,
 } from '../../../../src/raft/index.ts';
-import { MeasuredState, RaftLog } from '../../../../src/server/index.ts';
+import { FsmMetrics, RaftLog } from '../../../../src/server/index.ts';
 import { ReplicatedState, StateStore } from '../../../../src/state/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { FaultyDisk } from '../../../helpers/sim/faulty-disk.ts';
@@ -49,7 +49,7 @@ beforeEach(async () => {
     log: await SegmentedLog.open({ disk, directory: 'log', logger: silentLogger }),
     stable: await FileStableStore.open(disk, '', 'term'),
     snapshots,
-    stateMachine: new MeasuredState({ store, clock, metrics }),
+    stateMachine: new FsmMetrics({ store, clock, metrics }),
     transport: new RaftNetwork({ clock, random, delayMs: 1, timeoutMs: 100 }).transport(address),
     onFailure: (error) => {
       throw error;

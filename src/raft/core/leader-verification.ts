@@ -10,7 +10,7 @@ interface PendingCheck {
   readonly number: number;
 }
 
-export class Verification {
+export class LeaderVerification {
   #round = 0;
   #pending: PendingCheck[] = [];
   /** For each voter, the latest check round that it has confirmed. */

@@ -51,7 +51,7 @@ interface ContainerStepDeps {
   readonly changed: () => void;
 }
 
-export class ContainerStep {
+export class ContainerReconciler {
   readonly #taskStops: TaskStopWatch;
   readonly #inspector: EngineInspector;
   readonly #services: ContainerServices;
