@@ -16,7 +16,7 @@ import {
   type TimelineApi,
 } from '../http/index.ts';
 import { type Clock, runSliced, type LogLevel } from '../interfaces/index.ts';
-import { compatibleVersion, multiErrorText } from '../lib/index.ts';
+import { compatibleVersion, messageOf, multiErrorText } from '../lib/index.ts';
 import {
   type AgentProblem,
   type CheckDefinition,
@@ -235,7 +235,7 @@ export class Agent implements AgentApi {
       if (joined > 0) return;
       problems = errors;
     } catch (error) {
-      throw new AgentRequestError(500, error instanceof Error ? error.message : String(error));
+      throw new AgentRequestError(500, messageOf(error));
     }
     throw new AgentRequestError(500, multiErrorText(problems));
   }

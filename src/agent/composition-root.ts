@@ -5,7 +5,7 @@
 import { agentFlags, ConfigError, type EcsTaskNode, type LoadedConfig, parseFlags } from '../config/index.ts';
 import { sourceWarnings } from '../environment/index.ts';
 import type { Clock, Logger } from '../interfaces/index.ts';
-import { compatibleVersion, portolanVersion } from '../lib/index.ts';
+import { compatibleVersion, messageOf, portolanVersion } from '../lib/index.ts';
 import { containedClock } from '../platform/error-catching-clock.ts';
 import { createProbeDeps } from '../platform/probe-dependencies.ts';
 import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';
@@ -94,7 +94,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     lock?.release();
     return code;
   } catch (error) {
-    io.stderr.write(`==> ${error instanceof Error ? error.message : String(error)}\n`);
+    io.stderr.write(`==> ${messageOf(error)}\n`);
     const fix = startupErrorHint(error, loaded.config);
     if (fix !== undefined) io.stderr.write(`    ${fix}\n`);
     return 1;

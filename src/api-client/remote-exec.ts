@@ -5,6 +5,7 @@
  */
 import { parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
+import { nsPerMs } from '../lib/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 import { normalizeKey } from './kv-key-normalization.ts';
 
@@ -105,7 +106,7 @@ export class RemoteExecution {
       ...(command !== '' && { Command: command }),
       ...(args.length > 0 && { Args: args }),
       ...(script.length > 0 && { Script: Buffer.from(script).toString('base64') }),
-      Wait: waitMs * 1e6,
+      Wait: waitMs * nsPerMs,
     });
     const query = { acquire: this.session };
     const { body: responseBody } = await this.#agent.ok('PUT', `/v1/kv/${this.#folder}/job`, { query, body });

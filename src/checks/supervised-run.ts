@@ -3,6 +3,7 @@
  * reports nothing. At the end the runner's signal is aborted, which closes its socket or kills its process.
  */
 import type { Clock, Logger } from '../interfaces/index.ts';
+import { messageOf } from '../lib/index.ts';
 import { timeoutOutput } from './output-limit.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 
@@ -59,7 +60,7 @@ export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
       report({ status: 'critical', output: 'The check ended without a result' });
     } catch (error) {
       if (!run.signal.aborted) logger.error('Failed to run a check', { check: checkId, error });
-      report({ status: 'critical', output: error instanceof Error ? error.message : String(error) });
+      report({ status: 'critical', output: messageOf(error) });
     }
     end();
   };

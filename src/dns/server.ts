@@ -1,8 +1,8 @@
 /** The DNS server, which manages the listeners and the responder for the current options. */
 import { isIPv4 } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
+import { messageOf } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
-import { messageOf } from './recursion/forwarder.ts';
 import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor-client.ts';
 import type { DnsCacheGeneration } from './response-cache.ts';
 import { Responder } from './responder.ts';

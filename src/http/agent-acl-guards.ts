@@ -3,7 +3,7 @@
  * guard is installed while ACLs are disabled.
  */
 import { runSliced } from '../interfaces/index.ts';
-import { type HealthCheck, isAnonymousToken } from '../model/index.ts';
+import { type HealthCheck, isAnonymousToken, permissionDeniedText } from '../model/index.ts';
 import type { Authorizer } from '../server/index.ts';
 import type { EndpointContext } from './endpoint-context.ts';
 import type { Endpoint } from './endpoint.ts';
@@ -21,7 +21,7 @@ export async function authorize(api: EndpointContext, request: ApiRequest): Prom
 }
 
 export function permissionDenied(missing?: string): HttpError {
-  return new HttpError(403, missing === undefined ? 'Permission denied' : `Permission denied: Missing ${missing}`);
+  return new HttpError(403, missing === undefined ? permissionDeniedText : `Permission denied: Missing ${missing}`);
 }
 
 type Guard = (api: EndpointContext, authorizer: Authorizer, request: ApiRequest) => void;

@@ -1,7 +1,15 @@
 /** Converts an error into an HTTP response and decides whether to log it. */
 import type { Logger } from '../interfaces/index.ts';
-import { byteStringToUtf8 } from '../lib/index.ts';
-import { CallError, fieldLimitExceeded, leaderTooBusy, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
+import { byteStringToUtf8, messageOf } from '../lib/index.ts';
+import {
+  CallError,
+  failedWith,
+  fieldLimitExceeded,
+  isAclDenial,
+  leaderTooBusy,
+  rpcRateLimitExceeded,
+  serverTooBusy,
+} from '../model/index.ts';
 import { AgentRequestError } from './agent-api.ts';
 import type { Exchange } from './exchange.ts';
 import { pathOf } from './go-routing.ts';
@@ -48,7 +56,7 @@ export function errorResponseOf(
     cause instanceof ClientDisconnectedError
   )
     return null;
-  const message = cause instanceof Error ? cause.message : String(cause);
+  const message = messageOf(cause);
   // If the agent's own RPC rate limit is exceeded, the response is a 429 without a body.
   if (message === rpcRateLimitExceeded) return empty(429, headers);
   log(cause instanceof CallError ? 'Request error' : 'Request failed because of an internal error');
@@ -57,9 +65,9 @@ export function errorResponseOf(
 
 /** Maps the message of a failed RPC to an HTTP status. */
 function statusOf(message: string): number {
-  if (message.includes('Permission denied') || message.includes('ACL not found')) return 403;
-  if (message.includes(fieldLimitExceeded)) return 400;
-  if (message.includes(serverTooBusy)) return 429;
-  if (message.includes(leaderTooBusy)) return 503;
+  if (isAclDenial(message)) return 403;
+  if (failedWith(message, fieldLimitExceeded)) return 400;
+  if (failedWith(message, serverTooBusy)) return 429;
+  if (failedWith(message, leaderTooBusy)) return 503;
   return 500;
 }

@@ -3,6 +3,7 @@
  * headers.
  */
 import { GoDurationError, parseGoDuration, parseGoDurationMs } from '../codec/index.ts';
+import { nsPerMs } from '../lib/index.ts';
 import type {
   CacheControl,
   CachedCall,
@@ -88,7 +89,7 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
       ...(stale ? { AllowStale: true } : {}),
       ...(consistent ? { RequireConsistent: true } : {}),
       ...(index > 0 ? { MinQueryIndex: index } : {}),
-      ...(restMs > 0 ? { MaxQueryTime: Math.round(restMs * 1e6) } : {}),
+      ...(restMs > 0 ? { MaxQueryTime: Math.round(restMs * nsPerMs) } : {}),
     },
     consistency: consistent ? 'consistent' : stale ? 'stale' : 'leader',
     maxStaleMs: Math.max(0, maxStaleMs),
@@ -154,7 +155,7 @@ function parseCacheControl(header: string): CacheControl {
 
 function secondsMs(text: string): number {
   try {
-    if (/^\d+$/.test(text)) return parseGoDuration(`${text}s`) / 1e6;
+    if (/^\d+$/.test(text)) return parseGoDuration(`${text}s`) / nsPerMs;
   } catch (error) {
     if (!(error instanceof GoDurationError)) throw error;
   }
@@ -204,7 +205,7 @@ export function metaHeaders(meta: QueryMeta, consistency: Consistency | null): r
     lastMetaHeaders = [
       ['X-Consul-Index', String(Math.max(1, Index))],
       ['X-Consul-Knownleader', String(KnownLeader)],
-      ['X-Consul-Lastcontact', String(Math.floor(LastContact / 1e6))],
+      ['X-Consul-Lastcontact', String(Math.floor(LastContact / nsPerMs))],
     ];
     lastMeta = { Index, KnownLeader, LastContact };
   }
@@ -243,7 +244,11 @@ export async function readWithMeta<R extends QueryMeta>(
 ): Promise<{ readonly reply: R; readonly consistency: Consistency }> {
   try {
     const reply = await call(options.query);
-    if (options.maxStaleMs > 0 && options.query.AllowStale === true && reply.LastContact > options.maxStaleMs * 1e6) {
+    if (
+      options.maxStaleMs > 0 &&
+      options.query.AllowStale === true &&
+      reply.LastContact > options.maxStaleMs * nsPerMs
+    ) {
       const { AllowStale: _, ...fresh } = options.query;
       return { reply: await call(fresh), consistency: 'leader' };
     }

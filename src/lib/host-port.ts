@@ -8,7 +8,7 @@ interface HostPort {
   readonly port: number;
 }
 
-const portMax = 65_535;
+export const portMax = 65_535;
 
 /** Parses `host:port` or `[v6]:port`, and returns undefined for other input. The host may be empty. */
 export function splitHostPort(text: string): HostPort | undefined {

@@ -1,4 +1,29 @@
-/** Error messages of RPCs that failed before a server did any work. Clients match on them. */
+/**
+ * Defines the RPC error texts that callers react to, and recognizes them. Consul's protocol carries an error as text
+ * only, and each forwarding server adds a prefix, so an error is recognized by a substring.
+ */
+import { messageOf } from '../lib/index.ts';
+
+/** Returns whether a thrown value or a message contains one of the texts. */
+export function failedWith(error: unknown, ...texts: readonly string[]): boolean {
+  const message = messageOf(error);
+  return texts.some((text) => message.includes(text));
+}
+
+/** Returns whether a server rejected the token or the request because of ACLs, which an operator has to fix. */
+export function isAclDenial(error: unknown): boolean {
+  return failedWith(error, permissionDeniedText, aclNotFound);
+}
+
+/** The token does not exist or has expired. */
+export const aclNotFound = 'ACL not found';
+export const permissionDeniedText = 'Permission denied';
+export const aclDisabled = 'ACL support disabled';
+export const noClusterLeader = 'No cluster leader';
+/** No server of the requested datacenter is known from WAN gossip. */
+export const noPathToDatacenter = 'No path to datacenter';
+/** The server is too old for the method, whose name follows this text. */
+export const methodNotFound = "rpc: can't find method";
 
 /** The error when the agent knows no server of the datacenter from gossip. */
 export const noKnownServers = 'No known Consul servers';

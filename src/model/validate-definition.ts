@@ -3,7 +3,7 @@
  * returns an error message or null. The messages are Consul's, because clients match on them. Checks that depend on the
  * agent's state (unknown ServiceID, scripts disabled) are done elsewhere.
  */
-import { multiErrorText, hostPort } from '../lib/index.ts';
+import { multiErrorText, hostPort, portMax } from '../lib/index.ts';
 import {
   type CheckStatus,
   checkStatuses,
@@ -22,7 +22,6 @@ const metaValueBytesMax = 512;
 const metaReservedPrefix = 'consul-';
 /** Highest weight a DNS SRV record can carry. */
 const weightMax = 65_535;
-const portMax = 65_535;
 
 /** Consul's error for a service that sets both `Port` and `Ports`. */
 export const bothPortFieldsError = 'Cannot set both Port and Ports';

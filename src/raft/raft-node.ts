@@ -4,6 +4,7 @@
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { type Clock, type Logger, type Random, type Timer } from '../interfaces/index.ts';
+import { nsPerMs } from '../lib/index.ts';
 import { Applier } from './applier.ts';
 import { type Configuration, type ConfigurationChange, suffrage, votersOf } from './configuration.ts';
 import type { Action, RaftEvent, Role } from './core/actions.ts';
@@ -227,7 +228,8 @@ export class RaftNode {
       applied_index: String(this.appliedIndex),
       commit_index: String(core.commitIndex),
       fsm_pending: String(this.#applier.pending),
-      last_contact: contact === undefined ? 'never' : contact === 0 ? '0' : formatGoDuration(Math.round(contact * 1e6)),
+      last_contact:
+        contact === undefined ? 'never' : contact === 0 ? '0' : formatGoDuration(Math.round(contact * nsPerMs)),
       last_log_index: String(core.last.index),
       last_log_term: String(core.last.term),
       last_snapshot_index: String(core.snapshot.index),

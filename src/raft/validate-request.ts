@@ -3,6 +3,7 @@
  * entries and unknown entry types. Neither Consul nor Portolan sends such requests, and accepting one would stop this
  * server, either immediately or when the entry is applied.
  */
+import { messageOf } from '../lib/index.ts';
 import { configurationOf } from './configuration.ts';
 import { logTypes } from './log-entry.ts';
 import type { AppendEntriesRequest, RaftRequest } from './messages.ts';
@@ -71,7 +72,7 @@ function validateEntries({ Entries, PrevLogEntry, PrevLogTerm, Term }: AppendEnt
     try {
       configurationOf(entry);
     } catch (error) {
-      return `the configuration of entry ${index}: ${error instanceof Error ? error.message : String(error)}`;
+      return `the configuration of entry ${index}: ${messageOf(error)}`;
     }
   }
   return undefined;

@@ -3,6 +3,7 @@
  * its handler. As in Consul, connections that are invalid, too slow or over a limit are closed without a response.
  */
 import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
+import { messageOf } from '../lib/index.ts';
 import { PeekableStream } from './peekable-stream.ts';
 import { alpnProtocols, type Protocol, selectorMax, selectors } from './protocol-selector.ts';
 import { StreamLimit } from './stream-limit.ts';
@@ -104,7 +105,7 @@ export class RpcAcceptor {
     const deadline = this.#options.clock.after(this.#handshakeTimeoutMs, () => connection.destroy());
     this.#select(handover)
       .catch((error: unknown) => {
-        const err = error instanceof Error ? error.message : String(error);
+        const err = messageOf(error);
         if (error instanceof GrpcUnsupportedError) this.#logGrpcRejection(from);
         else if (error instanceof RaftUnauthorizedError) this.#logger.warn('refused a Raft connection', { from, err });
         else if (err !== 'EOF') this.#logger.warn('failed to read the first byte of a connection', { from, err });

@@ -4,7 +4,7 @@
  */
 import { decodeShape, MsgpackStreamSplitter, type Shape, type ShapeInput, type ShapeOf } from '../codec/index.ts';
 import type { Clock, Stream } from '../interfaces/index.ts';
-import { PeerMemoryBudget } from '../lib/index.ts';
+import { messageOf, PeerMemoryBudget } from '../lib/index.ts';
 import type { RpcServerAddress } from './dial.ts';
 import {
   decodeErrorReply,
@@ -257,7 +257,7 @@ function sendRequest(
           read();
           if (!done) updateBudget();
         } catch (problem) {
-          lost(problem instanceof Error ? problem.message : String(problem));
+          lost(messageOf(problem));
         }
       },
       onEnd: () => lost('EOF'),

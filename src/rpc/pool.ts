@@ -4,6 +4,7 @@
  * Consul server blocks the whole connection while it waits for the first byte of a stream.
  */
 import type { Clock, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
+import { messageOf } from '../lib/index.ts';
 import type { RpcDial, RpcServerAddress } from './dial.ts';
 import { selectors } from './protocol-selector.ts';
 import { RpcError } from './rpc-error.ts';
@@ -184,7 +185,7 @@ class Connection {
       stream = await this.#options.dial(to, selectors.multiplex, this.#abort.signal);
     } catch (error) {
       this.#removeFromPool();
-      throw new RpcError('connect', error instanceof Error ? error.message : String(error));
+      throw new RpcError('connect', messageOf(error));
     }
     const session = new YamuxSession(stream, {
       clock: this.#options.clock,
@@ -204,7 +205,7 @@ class Connection {
     try {
       return session.open();
     } catch (error) {
-      throw new RpcError('stream', error instanceof Error ? error.message : String(error));
+      throw new RpcError('stream', messageOf(error));
     }
   }
 

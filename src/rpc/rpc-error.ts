@@ -2,6 +2,7 @@
  * Defines RPC errors. The texts match Consul's, because forwarding servers embed them in their responses and clients
  * match on substrings.
  */
+import { failedWith, noClusterLeader } from '../model/index.ts';
 
 /**
  * - `connect`: the connection failed, so the server did not receive the call.
@@ -80,8 +81,8 @@ export const rpcHoldTimeoutMs = 7_000;
  */
 export function mayRetry(error: unknown, isRead: boolean): boolean {
   if (!(error instanceof Error)) return false;
-  if (error.message.includes('No cluster leader')) return true;
+  if (failedWith(error, noClusterLeader)) return true;
   if (!isRead) return error instanceof RpcError && (error.kind === 'connect' || error.kind === 'stream');
   if (error instanceof RpcError && ['connect', 'stream', 'lost'].includes(error.kind)) return true;
-  return error.message.includes('stream closed') || error.message.includes('session shutdown');
+  return failedWith(error, 'stream closed', 'session shutdown');
 }

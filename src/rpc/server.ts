@@ -4,7 +4,8 @@
  */
 import { decodeShape, MsgpackStreamSplitter, type Shape } from '../codec/index.ts';
 import { type Clock, type Endpoint, type Logger, yieldToEventLoop, type Stream } from '../interfaces/index.ts';
-import { PeerMemoryBudget, type Reservation, SharedMemoryBudget } from '../lib/index.ts';
+import { messageOf, PeerMemoryBudget, type Reservation, SharedMemoryBudget } from '../lib/index.ts';
+import { methodNotFound } from '../model/index.ts';
 import {
   encodeErrorReply,
   encodeLongReply,
@@ -287,11 +288,11 @@ class StreamHandler {
 function unknownMethodText(method: string, services: ReadonlySet<string>): string {
   const dot = method.lastIndexOf('.');
   if (dot < 0) return `rpc: service/method request ill-formed: ${method}`;
-  return services.has(method.slice(0, dot)) ? `rpc: can't find method ${method}` : `rpc: can't find service ${method}`;
+  return services.has(method.slice(0, dot)) ? `${methodNotFound} ${method}` : `rpc: can't find service ${method}`;
 }
 
 /** Returns the error text of a response. It is never empty, because an empty text signals success. */
 function errorText(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   return text === '' ? 'rpc: the call failed' : text;
 }

@@ -11,6 +11,7 @@ import {
   shapes,
 } from '../codec/index.ts';
 import type { Clock, Endpoint, Logger, Stream } from '../interfaces/index.ts';
+import { messageOf } from '../lib/index.ts';
 import { RpcError } from './rpc-error.ts';
 import { AsyncStreamIo } from './async-stream-io.ts';
 
@@ -84,9 +85,7 @@ export async function requestSnapshot(
   } catch (error) {
     bytes.destroy();
     if (cancelError !== undefined) throw cancelError;
-    throw error instanceof RpcError
-      ? error
-      : new RpcError('lost', error instanceof Error ? error.message : String(error));
+    throw error instanceof RpcError ? error : new RpcError('lost', messageOf(error));
   } finally {
     timer.cancel();
     signal?.removeEventListener('abort', onAbort);
@@ -114,7 +113,7 @@ export async function serveSnapshot(
   try {
     const request = decodeShape(snapshotRequest, await readMap(bytes));
     const response = await handler(request, bytes.rest(), { remote: stream.remote }).catch((error: unknown) => ({
-      reply: { Error: (error instanceof Error ? error.message : String(error)) || 'the snapshot failed' },
+      reply: { Error: messageOf(error) || 'the snapshot failed' },
       archive: [],
     }));
     const archive = response.archive ?? [];
@@ -129,7 +128,7 @@ export async function serveSnapshot(
     // Drain the rest of a rejected archive. Otherwise the client would see a connection reset before the response.
     await bytes.finish();
   } catch (error) {
-    const err = error instanceof Error ? error.message : String(error);
+    const err = messageOf(error);
     options.logger.warn('a snapshot connection failed', { from: stream.remote.address, err });
     bytes.destroy();
   }

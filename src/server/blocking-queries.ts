@@ -6,6 +6,7 @@
  * non-blocking query needs no timer and no extra tick.
  */
 import type { Clock, Metrics, Random } from '../interfaces/index.ts';
+import { nsPerMs } from '../lib/index.ts';
 import { CallError, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import { SlicedReads, type RequiredView } from './sliced-reads.ts';
@@ -19,7 +20,6 @@ const jitterFraction = 1 / 16;
 /** The maximum number of waiting queries, each of which uses about 1 kB. Further queries are rejected. */
 const blockingQueriesMax = 100_000;
 
-const nsPerMs = 1_000_000;
 const blockingGauge: readonly string[] = ['rpc', 'queries_blocking'];
 const queryCounter: readonly string[] = ['rpc', 'query'];
 

@@ -4,7 +4,7 @@
  */
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import { splitServerAddress } from '../lib/index.ts';
-import { CallError } from '../model/index.ts';
+import { CallError, noClusterLeader, noPathToDatacenter } from '../model/index.ts';
 import {
   type AnyCallName,
   type AnyCallReply,
@@ -22,7 +22,7 @@ import {
 import type { Cluster } from './cluster-interface.ts';
 import type { LanServers } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
-import { noClusterLeader, noLeaderError } from './log/raft-log.ts';
+import { noLeaderError } from './log/raft-log.ts';
 
 /**
  * The divisor for the delay between retries. Each delay is random and at most the total retry time (`holdMs`) divided
@@ -39,7 +39,6 @@ const remoteServersMax = 3;
 
 const crossDcCounter: readonly string[] = ['rpc', 'cross-dc'];
 const consistentSample: readonly string[] = ['rpc', 'consistentRead'];
-const noPath = 'No path to datacenter';
 const noneReachable = 'Remote DC has no server currently reachable';
 
 type RoutedName = Exclude<AnyCallName, InsecureCallName>;
@@ -216,7 +215,7 @@ export class Forwarding {
     const servers = wan?.serversOf(datacenter) ?? [];
     if (servers.length > 0) return servers;
     const isKnown = wan?.datacenters().includes(datacenter) === true;
-    throw new CallError(isKnown ? noneReachable : noPath);
+    throw new CallError(isKnown ? noneReachable : noPathToDatacenter);
   }
 
   /** Disables retries. A leaving server receives no more leader updates, so its callers should use another server. */
@@ -350,7 +349,7 @@ export class Forwarding {
 
 /** Returns whether a cross-datacenter call was never sent because gossip lists no live server there. */
 export function isNoRouteError(error: unknown): boolean {
-  return error instanceof CallError && (error.message === noPath || error.message === noneReachable);
+  return error instanceof CallError && (error.message === noPathToDatacenter || error.message === noneReachable);
 }
 
 /** Returns the datacenter that must serve the request. */

@@ -1,10 +1,9 @@
 /** Removes a server from the Raft configuration in two phases, before and after it leaves the gossip pool. */
 import { type Clock, type Logger, sleep } from '../interfaces/index.ts';
-import { CallError } from '../model/index.ts';
+import { CallError, noClusterLeader } from '../model/index.ts';
 import { votersOf } from '../raft/index.ts';
 import type { Forwarding } from './forwarding.ts';
 import type { Consensus } from './log/command-log.ts';
-import { noClusterLeader } from './log/raft-log.ts';
 
 /** The default of `performance.leave_drain_time`, in ms. */
 const drainMsDefault = 5_000;

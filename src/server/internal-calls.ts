@@ -5,6 +5,7 @@
 import { formatGoDuration } from '../codec/index.ts';
 import { runSliced } from '../interfaces/index.ts';
 import {
+  aclDisabled,
   type ACLGrants,
   type ACLToken,
   anonymousTokenSecret,
@@ -40,7 +41,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
   const { store, log, queries, resolver } = endpoint;
 
   const requireAcl = (): void => {
-    if (!resolver.enabled) throw new CallError('ACL support disabled');
+    if (!resolver.enabled) throw new CallError(aclDisabled);
   };
   const require = async (token: string | undefined, right: 'acl:read' | 'operator:write'): Promise<void> => {
     await resolver.prefetch(token ?? '');

@@ -5,11 +5,9 @@
  * lock. The delays are lost on restart.
  */
 import type { Clock } from '../interfaces/index.ts';
-import { type ByteString, Heap } from '../lib/index.ts';
+import { type ByteString, Heap, nsPerMs } from '../lib/index.ts';
 import { lockDelayNsMax } from '../model/index.ts';
 import type { SessionChange, StateStore } from '../state/index.ts';
-
-const nsPerMs = 1_000_000;
 
 export class LockDelays {
   readonly #clock: Clock;

@@ -3,7 +3,14 @@
  * sockets: the HTTP API, DNS and the RPC port all call it through the same interface.
  */
 import type { HttpClient } from '../interfaces/index.ts';
-import { CallError, type Member, memberStatus, type NamedCaller } from '../model/index.ts';
+import {
+  CallError,
+  type Member,
+  memberStatus,
+  methodNotFound,
+  type NamedCaller,
+  noClusterLeader,
+} from '../model/index.ts';
 import { type CallServer, type InsecureCallName, rpcHoldTimeoutMs } from '../rpc/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
@@ -24,7 +31,6 @@ import { BackgroundTasks } from './leader/background-tasks.ts';
 import { Leadership } from './leader/leadership.ts';
 import { clusterCheckTimeoutMs, ForeignServerDetection } from './leader/foreign-server-detection.ts';
 import { LockDelays } from './lock-delays.ts';
-import { noClusterLeader } from './log/raft-log.ts';
 import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary/routing.ts';
 import { describePrimaryFailure } from './primary/errors.ts';
 import { resolutionFailure, createPrimaryTokenResolver } from './primary/token-resolver.ts';
@@ -110,7 +116,7 @@ export function createServer(options: ServerOptions): Server {
   let stopped: CallError | undefined;
   const dispatch: Dispatch = (method, original, signal) => {
     if (stopped !== undefined) return Promise.reject(stopped);
-    if (!Object.hasOwn(handlers, method)) return Promise.reject(new CallError(`rpc: can't find method ${method}`));
+    if (!Object.hasOwn(handlers, method)) return Promise.reject(new CallError(`${methodNotFound} ${method}`));
     const request = primary.isLocal ? original : routeToPrimary(method, original, { datacenter, primary, hasMesh });
     const handler = handlers[method] as MethodHandler<typeof method>;
     try {

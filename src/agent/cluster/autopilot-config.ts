@@ -1,8 +1,7 @@
 /** Converts the Autopilot settings from the agent configuration to the format that servers store through Raft. */
 import type { Config } from '../../config/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import { autopilotDefaults } from '../../model/index.ts';
-
-const nsPerMs = 1e6;
 
 export function autopilotSettings({ autopilot }: Config): typeof autopilotDefaults {
   return {

@@ -4,8 +4,7 @@
  * once, because it persists until an operator changes the permissions.
  */
 import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
-import type { Coordinate, NamedCaller } from '../../model/index.ts';
-import { isAclDenial } from '../security/acl-settings.ts';
+import { type Coordinate, isAclDenial, type NamedCaller } from '../../model/index.ts';
 
 /** The minimum interval between two updates of a node, in ms. */
 const coordinateIntervalMinMs = 15_000;
@@ -77,7 +76,7 @@ export class CoordinateReports {
       });
       this.#isBlocked = false;
     } catch (error) {
-      if (!(error instanceof Error && isAclDenial(error))) {
+      if (!isAclDenial(error)) {
         this.#logger.error('Coordinate update error', { error });
         return;
       }

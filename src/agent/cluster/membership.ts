@@ -24,7 +24,7 @@ import {
   SerfError,
 } from '../../gossip/index.ts';
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+import { hostPort, messageOf } from '../../lib/index.ts';
 import {
   type Coordinate,
   type KeyringRequest,
@@ -352,7 +352,7 @@ async function runKeyOperation(
   try {
     result = await (Operation === 'list' ? keys.list(options) : keys[Operation](Key, options));
   } catch (error) {
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = messageOf(error);
     return { Messages: null, Keys: null, PrimaryKeys: null, NumNodes: 0, Error: problem };
   }
   const object = <T>(map: ReadonlyMap<string, T>): Readonly<Record<string, T>> | null =>

@@ -6,8 +6,7 @@
  * delays its catalog writes until gossip marks the old address as failed.
  */
 import type { Clock, ProblemReporter } from '../../interfaces/index.ts';
-import { type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
-import { isAclDenial } from '../security/acl-settings.ts';
+import { isAclDenial, type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
 
 /** The interval between catalog lookups during a conflict, in ms. */
 const lookupIntervalMs = 3_000;
@@ -85,7 +84,7 @@ export class NameConflictGuard {
     } catch (error) {
       // If ACLs deny the lookup, the name is treated as available. Anti-entropy then resumes and reports the denial.
       // This is safe, because a rejected token cannot overwrite the other node's catalog entry.
-      return error instanceof Error && isAclDenial(error) ? 'available' : 'unknown';
+      return isAclDenial(error) ? 'available' : 'unknown';
     }
   }
 }

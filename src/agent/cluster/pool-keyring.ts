@@ -7,6 +7,7 @@
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { formatKeyringFile, Keyring, KeyringError, parseKeyringFile } from '../../gossip/index.ts';
 import type { FileStore, Logger } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 
 export interface PoolKeyring {
   readonly keyring: Keyring;
@@ -98,7 +99,7 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
       throw new Error(`Failed to configure keyring: Invalid key: ${error.message}`, { cause: error });
     }
     if (stored === undefined) throw error;
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = messageOf(error);
     throw new Error(`Failed to configure keyring: ${path} in the data directory: ${problem}`, { cause: error });
   }
 }

@@ -9,7 +9,7 @@
  */
 import { parseGoJson } from '../../codec/index.ts';
 import type { Clock, Logger, ProcessRunner, Timer } from '../../interfaces/index.ts';
-import { byteStringFromUtf8, trimTrailing } from '../../lib/index.ts';
+import { byteStringFromUtf8, nsPerMs, trimTrailing } from '../../lib/index.ts';
 import type { NamedCaller, UserEvent } from '../../model/index.ts';
 
 export const remoteExecEvent = '_rexec';
@@ -124,7 +124,7 @@ export class RemoteExec {
     const script = job.Script ? await this.#options.storeScript(Buffer.from(job.Script, 'base64')) : undefined;
     const ended = new AbortController();
     const signal = AbortSignal.any([this.#stop.signal, ended.signal]);
-    const output = new OutputChunker(clock, job.Wait ? job.Wait / 1e6 : waitMsDefault);
+    const output = new OutputChunker(clock, job.Wait ? job.Wait / nsPerMs : waitMsDefault);
     let totalBytes = 0;
     try {
       const argv = job.Args && job.Args.length > 0 ? job.Args : [shell, '-c', script?.path ?? job.Command ?? ''];

@@ -7,6 +7,7 @@
  */
 import type { JoinResult } from '../../gossip/index.ts';
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 
 /**
  * The minimum and maximum interval at which a joined agent checks whether it has lost its servers, in ms. The
@@ -110,7 +111,7 @@ export class RetryJoin {
     try {
       return await this.#options.join(addresses);
     } catch (error) {
-      return { joined: 0, errors: [error instanceof Error ? error.message : String(error)] };
+      return { joined: 0, errors: [messageOf(error)] };
     }
   }
 

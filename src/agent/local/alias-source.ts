@@ -1,8 +1,8 @@
 /** Provides the data for alias checks, from the local state or from blocking catalog queries for another node. */
 import type { AliasedCheck, AliasResult, AliasSource, AliasView } from '../../checks/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
-import type { HealthCheck, NamedCaller } from '../../model/index.ts';
-import { isAclDenial } from '../security/acl-settings.ts';
+import { messageOf } from '../../lib/index.ts';
+import { type HealthCheck, isAclDenial, type NamedCaller } from '../../model/index.ts';
 import type { LocalState } from './local-state.ts';
 
 /**
@@ -63,8 +63,8 @@ export function createAliasSource(dependencies: {
         if (!hasChanged) await sleep(clock, idlePauseMs, signal);
       } catch (error) {
         if (signal.aborted) return;
-        if (error instanceof Error && isAclDenial(error)) {
-          onView({ denial: error.message });
+        if (isAclDenial(error)) {
+          onView({ denial: messageOf(error) });
           // The next query must not block, so that the check recovers as soon as the token is accepted again.
           index = 0;
         }

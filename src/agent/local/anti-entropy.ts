@@ -19,6 +19,7 @@ import {
   CallError,
   consulServiceId,
   type HealthCheck,
+  isAclDenial,
   type NamedCaller,
   type NodeService,
   serfHealthCheckId,
@@ -27,7 +28,6 @@ import {
 import { isServerFault } from '../../router/index.ts';
 import { originalErrorText } from '../../rpc/index.ts';
 import { FailedSyncItems } from '../failed-sync-items.ts';
-import { isAclDenial } from '../security/acl-settings.ts';
 import { BlockedRegistrations } from './blocked-registrations.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';
 

@@ -3,7 +3,7 @@
  * earlier Portolan versions saved it with the default token of that time. In the file, that token looks like an
  * explicit one. Without this class, such a registration could never be synced again after a rotation.
  */
-import { CallError, type NamedCaller } from '../../model/index.ts';
+import { aclNotFound, failedWith, type NamedCaller } from '../../model/index.ts';
 
 export class PersistedDefaultTokens {
   readonly #defaultToken: () => string;
@@ -35,7 +35,7 @@ export class PersistedDefaultTokens {
         try {
           return await caller.call(method, request, signal);
         } catch (error) {
-          const isUnknown = error instanceof CallError && error.message.includes('ACL not found');
+          const isUnknown = failedWith(error, aclNotFound);
           if (!isUnknown || !('Token' in request) || !this.#candidates.has(request.Token ?? '')) throw error;
           return await caller.call(method, { ...request, Token: this.#defaultToken() }, signal);
         }

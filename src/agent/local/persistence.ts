@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { encodeGoJson, parseGoJson } from '../../codec/index.ts';
 import { withFloats } from '../../http/index.ts';
 import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   type CheckStatus,
@@ -66,8 +67,6 @@ export class PersistenceError extends Error {
     this.name = 'PersistenceError';
   }
 }
-
-const nanosecondsPerMs = 1e6;
 
 const foreignServicesFile = 'file-check-services.json';
 
@@ -387,7 +386,7 @@ function tokenOf(document: Readonly<Record<string, unknown>>): PersistedToken {
 
 /** Converts a check definition to Consul's `CheckType` document, with durations in ns. */
 function checkTypeDocument(definition: CheckDefinition): object {
-  const duration = (ms: number | undefined): number => Math.round((ms ?? 0) * nanosecondsPerMs);
+  const duration = (ms: number | undefined): number => Math.round((ms ?? 0) * nsPerMs);
   return {
     CheckID: definition.id ?? '',
     Name: definition.name ?? '',
@@ -468,7 +467,7 @@ function checkDefinitionOf(document: Readonly<Record<string, unknown>>): CheckDe
   const definition: Partial<Record<keyof CheckDefinition, unknown>> = {};
   for (const [key, field] of Object.entries(strings)) if (document[key]) definition[field] = text(document[key]);
   for (const [key, field] of Object.entries(durations)) {
-    if (document[key]) definition[field] = Number(document[key]) / nanosecondsPerMs;
+    if (document[key]) definition[field] = Number(document[key]) / nsPerMs;
   }
   for (const [key, field] of Object.entries(otherFields)) if (document[key]) definition[field] = document[key];
   // The loop above skips false values. `H2PingUseTLS` defaults to true, so an explicit false is copied here.

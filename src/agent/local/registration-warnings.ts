@@ -4,14 +4,13 @@
  */
 import { isIPv6 } from 'node:net';
 import type { LogFields } from '../../interfaces/index.ts';
+import { portMax } from '../../lib/index.ts';
 import { type NodeService, serviceNameDnsProblem, serviceTagDnsProblem } from '../../model/index.ts';
 
 export interface RegistrationWarning {
   readonly message: string;
   readonly fields: LogFields;
 }
-
-const portMax = 65_535;
 
 /**
  * Returns the warnings for a service, except those that already applied to its previous registration.

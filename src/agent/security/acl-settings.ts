@@ -35,10 +35,7 @@ export function remoteAclSettings({ acl }: Config): RemoteAclSettings {
   };
 }
 
-/** Whether the servers rejected a request because of ACLs, which an operator has to fix. */
-export function isAclDenial({ message }: Error): boolean {
-  return message.includes('Permission denied') || message.includes('ACL not found');
-}
+export { isAclDenial } from '../../model/index.ts';
 
 export function tokensOf({ acl: { tokens } }: Config): AgentTokenSet {
   return {

@@ -15,7 +15,14 @@ import {
   type TlsClient,
 } from '../../interfaces/index.ts';
 import { isIssuedInFuture } from '../../lib/index.ts';
-import { type AutoEncryptReply, type CARoot, type IssuedCert, type NamedCaller, spiffeUri } from '../../model/index.ts';
+import {
+  type AutoEncryptReply,
+  type CARoot,
+  isAclDenial,
+  type IssuedCert,
+  type NamedCaller,
+  spiffeUri,
+} from '../../model/index.ts';
 import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../rpc/index.ts';
 import { serverNameOf } from './server-name.ts';
 
@@ -152,7 +159,7 @@ export class AutoEncrypt {
         return true;
       } catch (error) {
         if (this.#stop.signal.aborted) return false;
-        const isDenied = error instanceof Error && /Permission denied|ACL not found/.test(error.message);
+        const isDenied = isAclDenial(error);
         const fix = `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`;
         logger.warn('auto_encrypt: a certificate request to a server failed', {
           server: address,

@@ -1,4 +1,5 @@
 /** The `acl token` commands manage tokens by accessor ID. */
+import { nsPerMs } from '../../lib/index.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { wantsJson } from '../shared-flags.ts';
 import {
@@ -183,7 +184,7 @@ const create = command({
           ...(await grantsOf(agent, values)),
           Roles: await linksOf(agent, aclKinds.role, values['role-name'], values['role-id']),
           Local: values.local ?? false,
-          ...(values['expires-ttl'] && { ExpirationTTL: values['expires-ttl'] * 1e6 }),
+          ...(values['expires-ttl'] && { ExpirationTTL: values['expires-ttl'] * nsPerMs }),
         }),
       }),
     );

@@ -1,5 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { serviceRegistrationBody } from '../../api-client/index.ts';
+import { portMax } from '../../lib/index.ts';
 import type { ServiceAddress, ServiceDefinition } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
@@ -70,7 +71,7 @@ function parseServiceAddress(key: string, text: string): ServiceAddress {
   if (isIPv6(text)) return { Address: text, Port: 0 };
   const found = /^(?:\[([^\]]+)\]|([^:[\]]+))(?::(\d+))?$/.exec(text);
   const port = Number(found?.[3] ?? 0);
-  if (found === null || port > 65_535) {
+  if (found === null || port > portMax) {
     throw new CliError(`Tagged address "${key}": "${text}" must be ADDR, ADDR:PORT or [IPV6]:PORT`);
   }
   return { Address: found[1] ?? found[2] ?? '', Port: port };

@@ -8,6 +8,7 @@ import { closeSync, createReadStream, openSync } from 'node:fs';
 import { createGunzip } from 'node:zlib';
 import { goFileError } from '../../api-client/index.ts';
 import { parseGoJson, TarReader } from '../../codec/index.ts';
+import { messageOf } from '../../lib/index.ts';
 
 /** The maximum size of each file other than the state, in bytes. */
 const smallFileBytesMax = 16 * 1024 * 1024;
@@ -106,8 +107,4 @@ function checkSums(text: string, found: ReadonlyMap<string, string>): void {
 
 function readError(message: string): Error {
   return new Error(`failed to read snapshot file: ${message}`);
-}
-
-function messageOf(error: unknown): string {
-  return (error as Error).message;
 }

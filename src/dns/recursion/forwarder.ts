@@ -5,6 +5,7 @@
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { headerBytes, type Query, type ResourceRecord, responseCode } from '../wire/message.ts';
 import type { Name } from '../wire/name.ts';
@@ -91,9 +92,4 @@ export class Forwarder {
     this.#logger.error('all resolvers failed for name', { name: name.text });
     return [];
   }
-}
-
-/** Returns the message of a thrown value. */
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

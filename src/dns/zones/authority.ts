@@ -1,9 +1,9 @@
 /** Builds the zone's SOA and NS records and its negative responses. */
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import type { Domains } from '../parse-query-name.ts';
-import { messageOf } from '../recursion/forwarder.ts';
 import { type DnsResponse, emptyResponse } from '../response.ts';
 import { parseAddress } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';

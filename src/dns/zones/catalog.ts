@@ -3,13 +3,15 @@
  * mean NXDOMAIN.
  */
 import type { Logger, Metrics } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import {
-  CallError,
   type CallName,
   type CallReply,
   type CallRequest,
   type Calls,
+  failedWith,
   type NamedCaller,
+  noPathToDatacenter,
   type QueryMeta,
   type QueryOptions,
   queryNotFound,
@@ -18,8 +20,6 @@ import { type DnsOptions, staleLimitMs } from '../options.ts';
 
 /** Results that are staler than this are counted in the `dns.stale_queries` metric. */
 const staleCountedMs = 5000;
-/** The error text for a request to a datacenter that no server has a route to. */
-const noPathToDatacenter = 'No path to datacenter';
 
 type Reads = { [M in CallName]: CallReply<M> extends QueryMeta ? M : never }[CallName];
 
@@ -47,7 +47,7 @@ export class Catalog {
   constructor(dependencies: CatalogDependencies, options: DnsOptions) {
     this.#dependencies = dependencies;
     this.#allowStale = options.allowStale;
-    this.#maxStaleNs = options.maxStaleMs * 1e6;
+    this.#maxStaleNs = options.maxStaleMs * nsPerMs;
     const isLimited = options.allowStale && staleLimitMs(options) < Infinity;
     this.#staleLimit = isLimited ? { MaxStaleDuration: Math.max(1, Math.round(this.#maxStaleNs)) } : {};
     this.#cached = (options.useCache ? dependencies.cachedCaller : undefined) ?? dependencies.caller;
@@ -146,17 +146,17 @@ export class Catalog {
       this.#dependencies.logger.warn('Query results too stale, re-requesting');
       return await this.#dependencies.caller.call(method, { ...request, AllowStale: false });
     }
-    if (LastContact > staleCountedMs * 1e6) this.#dependencies.metrics.count(['dns', 'stale_queries']);
+    if (LastContact > staleCountedMs * nsPerMs) this.#dependencies.metrics.count(['dns', 'stale_queries']);
     return reply;
   }
 }
 
 /** Whether the call failed because the name's datacenter does not exist. */
 export function isUnknownDatacenter(error: unknown): boolean {
-  return error instanceof CallError && error.message.includes(noPathToDatacenter);
+  return failedWith(error, noPathToDatacenter);
 }
 
 /** Whether the call failed because there is no such prepared query. */
 export function isUnknownQuery(error: unknown): boolean {
-  return error instanceof CallError && error.message.includes(queryNotFound);
+  return failedWith(error, queryNotFound);
 }

@@ -1,10 +1,11 @@
 /** Resolves names in the Consul domain: nodes, services, prepared queries, addresses and their CNAME targets. */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import type { Node } from '../../model/index.ts';
 import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
 import { type Domains, isApex, type Lookup, lookupLabels, lookupOf, zoneOf } from '../parse-query-name.ts';
-import { type Forwarder, messageOf } from '../recursion/forwarder.ts';
+import type { Forwarder } from '../recursion/forwarder.ts';
 import { type DnsResponse, emptyResponse, type MutableSections } from '../response.ts';
 import { addressToText, parseAddress } from '../wire/address.ts';
 import {

@@ -1,8 +1,8 @@
 /** Resolves reverse (PTR) lookups from an address to a node or service name. */
 import type { Logger } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import type { Node } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
-import { messageOf } from '../recursion/forwarder.ts';
 import { addressOfReverseName, addressToHex, addressToText, parseAddress } from '../wire/address.ts';
 import type { ResourceRecord } from '../wire/message.ts';
 import { ptrRecord } from '../wire/records.ts';

@@ -5,6 +5,7 @@
  */
 import { decodeGoBase64, decodeShape, MsgpackError, parseJsonFile } from '../../codec/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import { type Keyring, KeyringError } from '../memberlist/index.ts';
 import { SerfError } from './events.ts';
 import { encodeMessage, keyRequest, type KeyResponse, keyResponse, messageType } from './messages.ts';
@@ -166,7 +167,7 @@ async function applyKeyOperation(
     await save(keyring.keys);
     return { Result: true };
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     logger.error(`serf: failed to ${operation} a gossip key: ${message}`);
     return { Message: message };
   }

@@ -1,5 +1,5 @@
 /** The legacy ACL API, which predates policies: `/v1/acl/create` and related endpoints. */
-import type { LegacyACL } from '../../model/index.ts';
+import { type LegacyACL, permissionDeniedText } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { legacyBody } from '../json/acl-body.ts';
@@ -55,7 +55,7 @@ export function legacyAclEndpoints(api: EndpointContext): readonly Endpoint[] {
         PUT: async (request) => {
           const { reply, headers } = await read(api, request, 'ACL.Get', { ACL: id(request) });
           const [original] = reply.ACLs;
-          if (original === undefined) return text(403, 'Permission denied', headers);
+          if (original === undefined) return text(403, permissionDeniedText, headers);
           return json(request, { ID: await apply(request, 'set', { ...original, ID: '' }) }, headers);
         },
       },

@@ -3,7 +3,9 @@ import { GoJsonError, parseGoJson } from '../../codec/index.ts';
 import { filterSliced, runSliced } from '../../interfaces/index.ts';
 import {
   type ACLAuthorizationRequest,
+  aclDisabled,
   type ACLLoginParams,
+  aclNotFound,
   type ACLToken,
   aclSyntax,
   authorizationsMax,
@@ -68,7 +70,7 @@ function decodedAs<T extends object>(bytes: Uint8Array, decode: Decode<Partial<T
 /** Returns the endpoints unchanged if ACLs are enabled. Otherwise their handlers respond with 401. */
 function ifAclEnabled(api: EndpointContext, endpoints: readonly Endpoint[]): readonly Endpoint[] {
   if (api.agent.acl?.enabled === true) return endpoints;
-  const disabled = (): HttpResponse => text(401, 'ACL support disabled');
+  const disabled = (): HttpResponse => text(401, aclDisabled);
   return endpoints.map((endpoint) => ({
     ...endpoint,
     methods: Object.fromEntries(Object.keys(endpoint.methods).map((method): [string, Handler] => [method, disabled])),
@@ -122,7 +124,7 @@ export function aclEndpoints(api: EndpointContext): readonly Endpoint[] {
       methods: {
         POST: async (request) => {
           // A request without a token has nothing to log out, so it is rejected without an RPC.
-          if (request.token === '') throw new HttpError(403, 'ACL not found');
+          if (request.token === '') throw new HttpError(403, aclNotFound);
           await api.caller.call('ACL.Logout', target(api, request));
           return json(request, true);
         },
@@ -195,7 +197,7 @@ async function readToken(
   TokenID: string,
 ): Promise<HttpResponse> {
   const { reply, headers } = await read(api, request, 'ACL.TokenRead', { TokenIDType, TokenID });
-  if (reply.Token === null) return text(403, 'ACL not found', headers);
+  if (reply.Token === null) return text(403, aclNotFound, headers);
   const expanded = request.query.has('expanded') ? await expandedGrants(api, request, reply.Token) : {};
   return json(request, { ...expanded, ...tokenView(reply.Token) }, headers);
 }
@@ -229,9 +231,7 @@ function policyEndpoints(api: EndpointContext): readonly Endpoint[] {
     by: { PolicyID: string } | { PolicyName: string },
   ): Promise<HttpResponse> => {
     const { reply, headers } = await read(api, request, 'ACL.PolicyRead', by);
-    return reply.Policy === null
-      ? text(403, 'ACL not found', headers)
-      : json(request, policyView(reply.Policy), headers);
+    return reply.Policy === null ? text(403, aclNotFound, headers) : json(request, policyView(reply.Policy), headers);
   };
   const set = async (request: ApiRequest, id: string): Promise<HttpResponse> => {
     const given = await decoded(request, 'Policy', policyBody);
@@ -435,7 +435,7 @@ async function translateToken(api: EndpointContext, request: ApiRequest): Promis
     TokenIDType: 'accessor',
     TokenID: required(request, 'token ID'),
   });
-  if (reply.Token === null) return text(403, 'ACL not found', headers);
+  if (reply.Token === null) return text(403, aclNotFound, headers);
   if (reply.Token.Rules === '') return text(500, 'The specified token does not have any rules set', headers);
   return text(200, await translated(request, reply.Token.Rules), headers);
 }

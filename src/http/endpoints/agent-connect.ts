@@ -1,4 +1,5 @@
 /** `/v1/agent/connect/`: the endpoints that proxies and Connect-native applications call on their local agent. */
+import { nsPerMs } from '../../lib/index.ts';
 import { defaultNamespace, intentionCoversSource, intentionText, parseSpiffeId } from '../../model/index.ts';
 import { authorize as authorizeCaller, permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
@@ -8,8 +9,6 @@ import { cacheHeaders, parseReadOptions, parseTarget, readSignal } from '../read
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, HttpError, json } from '../response.ts';
 import { LeafCertificateCache } from './leaf-certificate-cache.ts';
-
-const nsPerMs = 1e6;
 
 interface AuthorizeBody {
   readonly Target: string;

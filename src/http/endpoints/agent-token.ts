@@ -1,4 +1,5 @@
 /** `/v1/agent/token/`: replaces the tokens that the agent uses for its own RPCs. */
+import { aclDisabled } from '../../model/index.ts';
 import { authorize, permissionDenied } from '../agent-acl-guards.ts';
 import { type AgentTokenName, agentTokenNames } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
@@ -19,7 +20,7 @@ const otherNames: Readonly<Record<string, AgentTokenName>> = {
 
 export async function setAgentToken(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { acl } = api.agent;
-  if (acl?.enabled !== true) throw new HttpError(401, 'ACL support disabled');
+  if (acl?.enabled !== true) throw new HttpError(401, aclDisabled);
   const { Token = '' } = decodeBody<{ readonly Token: string }>(await request.body(), tokenBody);
   const given = request.name;
   const name =

@@ -1,5 +1,5 @@
 /** `/v1/connect/ca/`: the certificate authority of the service mesh. */
-import { type CAConfiguration, CallError, type CallReply, type CARoot, caStateIsReadOnly } from '../../model/index.ts';
+import { type CAConfiguration, type CallReply, type CARoot, caStateIsReadOnly, failedWith } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { freeMap, bool, decodeBody, ignored, map, string, struct } from '../json/decode.ts';
@@ -120,9 +120,7 @@ async function setConfiguration(api: EndpointContext, request: ApiRequest): Prom
   try {
     await api.caller.call('ConnectCA.ConfigurationSet', { ...target, Config: wanted });
   } catch (error) {
-    throw error instanceof CallError && error.message.includes(caStateIsReadOnly)
-      ? badRequest(caStateIsReadOnly)
-      : error;
+    throw failedWith(error, caStateIsReadOnly) ? badRequest(caStateIsReadOnly) : error;
   }
   return empty();
 }

@@ -4,7 +4,7 @@
  * one.
  */
 import { createHash } from 'node:crypto';
-import type { UserEvent } from '../../model/index.ts';
+import { failedWith, permissionDeniedText, type UserEvent } from '../../model/index.ts';
 import { aclFilterHeaders, authorize } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -49,8 +49,8 @@ async function fire(api: EndpointContext, request: ApiRequest): Promise<HttpResp
   };
   const event = await api.agent.events.fire(wanted, target).catch((error: unknown) => {
     // A permission error is returned as just "Permission denied", without the prefixes that RPC forwarding adds.
-    const isDenied = error instanceof Error && error.message.includes('Permission denied');
-    throw isDenied ? new HttpError(403, 'Permission denied') : error;
+    const isDenied = failedWith(error, permissionDeniedText);
+    throw isDenied ? new HttpError(403, permissionDeniedText) : error;
   });
   return json(request, eventView(event));
 }

@@ -1,5 +1,6 @@
 /** `/v1/health/`: checks, and instances with their checks. */
 import { type Clock, runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -82,7 +83,7 @@ async function serviceNodes(
   const passing = parsePassing(request);
   // On a client agent, the service view (the local copy of service instances) uses this limit to decide whether its
   // data is recent enough.
-  const staleLimit = options.maxStaleMs > 0 ? { MaxStaleDuration: Math.ceil(options.maxStaleMs * 1e6) } : {};
+  const staleLimit = options.maxStaleMs > 0 ? { MaxStaleDuration: Math.ceil(options.maxStaleMs * nsPerMs) } : {};
   const signal = readSignal(request, options);
   const { reply, consistency, headers } = await readMaybeCached(
     api,

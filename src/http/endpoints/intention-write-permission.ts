@@ -2,7 +2,7 @@
  * Checks the write permission for an intention request that changes nothing. The servers normally check it during the
  * write RPC, but such a request makes no write RPC.
  */
-import { CallError, type WriteRequest } from '../../model/index.ts';
+import { aclDisabled, failedWith, type WriteRequest } from '../../model/index.ts';
 import { permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 
@@ -21,6 +21,6 @@ export async function requireIntentionWrite(
     const [result] = await api.caller.call('ACL.Authorize', { ...target, Requests });
     if (result?.Allow !== true) throw permissionDenied();
   } catch (error) {
-    if (!(error instanceof CallError && error.message.includes('ACL support disabled'))) throw error;
+    if (!failedWith(error, aclDisabled)) throw error;
   }
 }

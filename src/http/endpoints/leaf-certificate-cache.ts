@@ -9,8 +9,8 @@ import type { Clock } from '../../interfaces/index.ts';
 import { isIssuedInFuture } from '../../lib/index.ts';
 import {
   type CachedCaller,
-  CallError,
   defaultNamespace,
+  failedWith,
   type IssuedCert,
   type NamedCaller,
   signingRateExceeded,
@@ -91,7 +91,7 @@ export class LeafCertificateCache {
     } catch (error) {
       // If the servers' signing rate limit rejects the renewal, the cached certificate is returned unless it has
       // expired. This happens after a root rotation, when all agents renew at once.
-      const isRateLimited = error instanceof CallError && error.message.includes(signingRateExceeded);
+      const isRateLimited = failedWith(error, signingRateExceeded);
       if (!isRateLimited || cached === undefined || this.#isExpired(cached.leaf)) throw error;
       return { leaf: cached.leaf, hit: true };
     }

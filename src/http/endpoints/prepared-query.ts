@@ -1,9 +1,10 @@
 /** `/v1/query`: stores, executes and explains prepared queries. */
 import { isIP } from 'node:net';
 import { runSliced, mapSliced } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import {
-  CallError,
   type CheckServiceNode,
+  failedWith,
   type PreparedQuery,
   type PreparedQueryExecuteReply,
   type PreparedQueryExecuteRequest,
@@ -291,7 +292,7 @@ async function orNotFound<T>(read: () => Promise<T>): Promise<T> {
     const cause = error instanceof FailedRead ? error.cause : error;
     // The "query not found" text is searched for anywhere in the error message, because servers add a prefix when they
     // forward an error.
-    if (cause instanceof CallError && cause.message.includes(queryNotFound)) throw new HttpError(404, cause.message);
+    if (failedWith(cause, queryNotFound)) throw new HttpError(404, messageOf(cause));
     throw error;
   }
 }

@@ -4,6 +4,7 @@
  */
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { sleep } from '../../interfaces/index.ts';
+import { aclDisabled } from '../../model/index.ts';
 import { authorize } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
@@ -71,7 +72,7 @@ export function profilingEndpoints(api: EndpointContext): readonly Endpoint[] {
 export async function requireDebug(api: EndpointContext, request: ApiRequest): Promise<void> {
   const authorizer = await authorize(api, request);
   if (authorizer === null) {
-    if (!api.options().enableDebug) throw new HttpError(401, 'ACL support disabled');
+    if (!api.options().enableDebug) throw new HttpError(401, aclDisabled);
   } else if (!authorizer.maySingle('operator:read')) throw new HttpError(403, '');
 }
 

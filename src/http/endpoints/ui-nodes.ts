@@ -1,5 +1,5 @@
 /** `/v1/internal/ui/`: reads nodes together with their services and checks. */
-import type { QueryMeta } from '../../model/index.ts';
+import { failedWith, noClusterLeader, type QueryMeta } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { NodeDumpEncoder, nodeInfoBody } from '../json/nested-lists.ts';
@@ -44,7 +44,7 @@ export async function readWithStaleFallback<R extends QueryMeta>(
     try {
       return await call(query);
     } catch (error) {
-      const leaderless = error instanceof Error && error.message.includes('No cluster leader');
+      const leaderless = failedWith(error, noClusterLeader);
       if (!leaderless || query.AllowStale === true) throw error;
       return call({ ...query, AllowStale: true });
     }

@@ -8,8 +8,11 @@ import { runSliced } from '../../interfaces/index.ts';
 import { ShardedMap } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
+  failedWith,
+  methodNotFound,
   type NodeInfo,
   type NodeSummary,
+  permissionDeniedText,
   type QueryMeta,
   type ServiceSummary,
   summarizeNodeSliced,
@@ -67,7 +70,7 @@ async function readSummary(api: EndpointContext, request: ApiRequest): Promise<H
     try {
       return await api.caller.call('Internal.Summary', query, signal);
     } catch (error) {
-      if (!(error instanceof Error) || !/can't find method|Permission denied/.test(error.message)) throw error;
+      if (!failedWith(error, methodNotFound, permissionDeniedText)) throw error;
       return summaryOfRecords(api, query, signal);
     }
   });

@@ -4,6 +4,7 @@
  * mostly empty. Each struct is described by a table of its fields.
  */
 import { GoDurationError, GoJsonError, parseGoDuration, parseGoJson } from '../../codec/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import { HttpError } from '../response.ts';
 
 /** Turns a parsed JSON value (never null) into a field's value. */
@@ -108,7 +109,7 @@ export const durationNs: Decode<number> = (value, field) => {
 };
 
 /** {@link durationNs} in milliseconds. */
-export const durationMs: Decode<number> = (value, field) => durationNs(value, field) / 1e6;
+export const durationMs: Decode<number> = (value, field) => durationNs(value, field) / nsPerMs;
 
 /** Creates a decoder for a list. A `null` element is replaced by `zero`. */
 export function list<T>(element: Decode<T>, zero: T): Decode<readonly T[]> {

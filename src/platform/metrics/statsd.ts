@@ -7,6 +7,7 @@
 import { createSocket } from 'node:dgram';
 import { connect, type Socket } from 'node:net';
 import type { Clock, MetricLabels, Timer } from '../../interfaces/index.ts';
+import { portMax } from '../../lib/index.ts';
 import type { MetricExporter } from './interval-aggregation.ts';
 
 /** The maximum payload, in bytes. With headers it fits an MTU of 1500, and also the 1450 of overlay networks. */
@@ -87,7 +88,7 @@ export function openStatsiteSocket(address: string): { send(lines: string): void
 /** @throws Error if the port is invalid. Node.js would otherwise throw in every operation that records a metric. */
 function endpointOf(address: string): { readonly host: string; readonly port: number } {
   const [, host = '127.0.0.1', port = '8125'] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [undefined, address];
-  if (Number(port) < 1 || Number(port) > 65_535) {
+  if (Number(port) < 1 || Number(port) > portMax) {
     throw new Error(`telemetry: the port of the metrics server "${address}" must be between 1 and 65535`);
   }
   return { host, port: Number(port) };

@@ -5,7 +5,7 @@
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
 import type { DatagramNetwork, DatagramSocket, Endpoint } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+import { hostPort, portMax } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
 /** The requested receive buffer, in bytes. The kernel caps it at `net.core.rmem_max`. */
@@ -41,7 +41,7 @@ export class UdpNetwork implements DatagramNetwork {
         resolve({
           local: { address: at.address, port },
           send: (packet, to) => {
-            if (!isOpen || to.port < 1 || to.port > 65_535) return;
+            if (!isOpen || to.port < 1 || to.port > portMax) return;
             const address = isV6 && isIPv4(to.address) ? mappedPrefix + to.address : to.address;
             socket.send(packet, to.port, address, () => {});
           },

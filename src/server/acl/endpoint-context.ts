@@ -1,6 +1,6 @@
 /** The dependencies of the ACL endpoints. */
 import type { FileStore, HttpClient, Logger, Random } from '../../interfaces/index.ts';
-import { type ACLReplicationStatus, CallError } from '../../model/index.ts';
+import { aclDisabled, type ACLReplicationStatus, CallError } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
 import type { LanServers } from '../lan-servers.ts';
 import type { Primary } from '../primary/routing.ts';
@@ -32,5 +32,5 @@ export function requireLogins({ primary }: AclEndpoint): void {
 
 /** @throws CallError outside the primary datacenter, because only the primary can bootstrap ACLs. */
 export function requirePrimary({ primary }: AclEndpoint): void {
-  if (!primary.isLocal) throw new CallError('ACL support disabled');
+  if (!primary.isLocal) throw new CallError(aclDisabled);
 }

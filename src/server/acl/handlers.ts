@@ -3,6 +3,7 @@ import { byteStringFromUtf8 } from '../../lib/index.ts';
 import {
   type ACLAuthorizationRequest,
   type AclCalls,
+  aclDisabled,
   authorizationsMax,
   CallError,
   type CallName,
@@ -48,7 +49,7 @@ export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
 
 /** Replaces each handler with one that fails, for use when ACLs are disabled. */
 function disabled<M extends CallName>(handlers: Handlers<M>): Handlers<M> {
-  const reject = (): Promise<never> => Promise.reject(new CallError('ACL support disabled'));
+  const reject = (): Promise<never> => Promise.reject(new CallError(aclDisabled));
   return Object.fromEntries(
     Object.keys(handlers).map((name): [string, Handler<M>] => [name, reject]),
   ) as unknown as Handlers<M>;

@@ -3,12 +3,17 @@
  * with a TTL. `acl.down_policy` selects the behaviour when no server responds.
  */
 import type { Clock, Logger } from '../../interfaces/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import {
+  aclDisabled,
+  aclNotFound,
   type ACLPolicy,
   type ACLRole,
   type ACLToken,
   anonymousTokenSecret,
   CallError,
+  failedWith,
+  isAclDenial,
   rpcRateLimitExceeded,
 } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
@@ -186,7 +191,7 @@ class Resolver implements RemoteResolver {
       token = await this.#load(secret);
     } catch (error) {
       // Any caller can exhaust this agent's RPC rate limit, so that error must not grant the down policy's permissions.
-      if (isTokenRejection(error) || textOf(error) === rpcRateLimitExceeded) throw error;
+      if (isAclDenial(error) || messageOf(error) === rpcRateLimitExceeded) throw error;
       return this.#downPolicyAuthorizer();
     }
     return token === undefined ? null : await this.#authorizerOf(token);
@@ -212,7 +217,7 @@ class Resolver implements RemoteResolver {
     try {
       await this.#refresh(token);
     } catch (error) {
-      if (!isAclDisabledError(error)) throw error;
+      if (!failedWith(error, aclDisabled)) throw error;
       this.#disabledUntilMs = this.#clock.monotonicMs() + disabledMs;
       this.#logger.debug('ACLs disabled on servers, will retry', { retry_interval: `${disabledMs / 1000}s` });
       return undefined;
@@ -327,8 +332,8 @@ class Resolver implements RemoteResolver {
       });
     } catch (error) {
       // Evict a rejected token, so that the cache cannot grant revoked permissions.
-      if (isTokenRejection(error)) this.#tokens.delete(secret);
-      if (textOf(error).includes(tokenNotFound().message)) this.#tokens.put(secret, null);
+      if (isAclDenial(error)) this.#tokens.delete(secret);
+      if (failedWith(error, aclNotFound)) this.#tokens.put(secret, null);
       throw error;
     }
   }
@@ -371,28 +376,14 @@ class Resolver implements RemoteResolver {
    * @throws `error` if the entries cannot be extended.
    */
   #extend<T>(error: unknown, cache: TtlCache<T>, keys: readonly string[]): void {
-    if (!isTokenRejection(error) && !isAclDisabledError(error)) {
+    if (!isAclDenial(error) && !failedWith(error, aclDisabled)) {
       if (!this.#isDown) this.#logger.error('Error resolving token', { error });
       this.#isDown = true;
     }
     const { downPolicy } = this.#settings;
-    const mayExtend = (downPolicy === 'extend-cache' || downPolicy === 'async-cache') && !isTokenRejection(error);
+    const mayExtend = (downPolicy === 'extend-cache' || downPolicy === 'async-cache') && !isAclDenial(error);
     const cached = keys.map((key) => [key, cache.get(key)] as const);
-    if (!mayExtend || isAclDisabledError(error) || cached.some(([, value]) => value === undefined)) throw error;
+    if (!mayExtend || failedWith(error, aclDisabled) || cached.some(([, value]) => value === undefined)) throw error;
     for (const [key, value] of cached) cache.put(key, value ?? null);
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
-/** Returns whether a server rejected the token, as opposed to failing to respond. */
-function isTokenRejection(error: unknown): boolean {
-  const text = textOf(error);
-  return text.includes('ACL not found') || text.includes('Permission denied');
-}
-
-function isAclDisabledError(error: unknown): boolean {
-  return textOf(error).includes('ACL support disabled');
 }

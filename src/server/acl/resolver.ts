@@ -4,10 +4,17 @@
  * map lookups.
  */
 import type { Clock } from '../../interfaces/index.ts';
-import { type ACLToken, anonymousTokenSecret, CallError, type InitialTokens } from '../../model/index.ts';
+import {
+  aclNotFound,
+  type ACLToken,
+  anonymousTokenSecret,
+  CallError,
+  type InitialTokens,
+  noClusterLeader,
+  permissionDeniedText,
+} from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { boundedKey } from '../bounded-cache-key.ts';
-import { noClusterLeader } from '../log/raft-log.ts';
 import type { Authorizer, DefaultPolicy } from './policy/authorizer.ts';
 import { AuthorizerCache, type GrantLookup } from './policy/authorizer-cache.ts';
 
@@ -58,11 +65,11 @@ const remoteResultsMax = 4096;
 
 /** Creates the error for a token that does not exist or has expired. */
 export function tokenNotFound(): CallError {
-  return new CallError('ACL not found');
+  return new CallError(aclNotFound);
 }
 
 export function permissionDenied(): CallError {
-  return new CallError('Permission denied');
+  return new CallError(permissionDeniedText);
 }
 
 /** Returns a token's expiry as Unix time in ms, or infinity if it does not expire. */

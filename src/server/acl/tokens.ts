@@ -1,6 +1,7 @@
 /** Handles `ACL.Token*` and the ACL bootstrap. */
 import { formatGoDuration } from '../../codec/index.ts';
 import { runSliced } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import {
   type ACLToken,
   type ACLTokenListRequest,
@@ -20,7 +21,6 @@ import { tokenNotFound } from './resolver.ts';
 import { requireTemplatedPolicies } from './templated-policy-validation.ts';
 import { TokenListEntry } from './token-list-entry.ts';
 
-const nsPerMs = 1_000_000;
 /** The minimum and maximum TTL of an expiring token, in ns. */
 export const tokenTtlNsMin = 60e9;
 export const tokenTtlNsMax = 24 * 3600e9;

@@ -10,6 +10,7 @@ import {
   parseGoDurationMs,
   requireSigningKey,
 } from '../../codec/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import { type CAConfiguration, CallError, type CAProviderState, type CARoot } from '../../model/index.ts';
 import { isUuid } from '../../state/index.ts';
 
@@ -191,7 +192,7 @@ function requireKeyKind(settings: StoredCaSettings): void {
 }
 
 function durationMs(key: string, given: unknown, problems: string[]): number {
-  if (typeof given === 'number') return given / 1e6;
+  if (typeof given === 'number') return given / nsPerMs;
   if (typeof given === 'string') {
     try {
       return parseGoDurationMs(given);
@@ -215,5 +216,5 @@ function providerError(text: string): CallError {
 }
 
 function formatMs(ms: number): string {
-  return formatGoDuration(ms * 1e6);
+  return formatGoDuration(ms * nsPerMs);
 }

@@ -1,6 +1,7 @@
 /** Handles `Session.*`. A session is a lease that can hold locks. */
 import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import type { Random } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import { CallError, sessionBehaviors, type SessionRequest, type SessionSpecificRequest } from '../../model/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 import type { SessionTimers } from '../leader/session-timers.ts';
@@ -9,7 +10,6 @@ import type { SessionTimers } from '../leader/session-timers.ts';
 export const sessionTtlMinMsDefault = 10_000;
 /** The maximum session TTL, in ns. */
 const ttlNsMax = 24 * 3600e9;
-const nsPerMs = 1_000_000;
 const applySample: readonly string[] = ['session', 'apply'];
 const renewSample: readonly string[] = ['session', 'renew'];
 

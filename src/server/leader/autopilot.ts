@@ -5,6 +5,7 @@
 import { GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import type { ConsulServer } from '../../gossip/index.ts';
 import type { Clock, Logger, Metrics, Timer } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import {
   autopilotDefaults,
   type AutopilotConfig,
@@ -30,7 +31,6 @@ const promotionIntervalMs = 10_000;
 
 const healthyGauge: readonly string[] = ['autopilot', 'healthy'];
 const toleranceGauge: readonly string[] = ['autopilot', 'failure_tolerance'];
-const nsPerMs = 1e6;
 /** The `LastContact` of a server that has never had contact with a leader, in ns. */
 const neverNs = -1;
 

@@ -3,7 +3,8 @@
  * errors are translated to RPC errors.
  */
 import { type Clock, type Metrics, type Random, sleep } from '../../interfaces/index.ts';
-import { CallError } from '../../model/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
+import { CallError, noClusterLeader } from '../../model/index.ts';
 import {
   type Configuration,
   diskFailureOf,
@@ -36,8 +37,6 @@ const roleCounters: Readonly<Record<Role, readonly string[]>> = {
   leader: ['raft', 'state', 'leader'],
 };
 const commitSample: readonly string[] = ['raft', 'commitTime'];
-
-export const noClusterLeader = 'No cluster leader';
 
 /** While another snapshot is in progress, a save polls at this interval (in ms), up to `snapshotAttemptsMax` times. */
 const snapshotPauseMs = 100;
@@ -121,7 +120,7 @@ export class RaftLog implements Consensus {
   }
   get lastContactNs(): number {
     const ms = this.#node.lastContactMs;
-    return ms === undefined ? neverContactedNs : Math.round(ms * 1e6);
+    return ms === undefined ? neverContactedNs : Math.round(ms * nsPerMs);
   }
 
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {

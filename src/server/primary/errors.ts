@@ -1,4 +1,5 @@
 /** Builds the error messages for calls that were forwarded to the primary datacenter and received no response. */
+import { messageOf } from '../../lib/index.ts';
 import { CallError } from '../../model/index.ts';
 import { rpcErrorKindOf, originalErrorText } from '../../rpc/index.ts';
 import { isNoRouteError } from '../forwarding.ts';
@@ -11,7 +12,7 @@ const unreachable = /dial tcp \S+:(\d+): (.+)/;
 
 /** Returns why the servers of a datacenter are unreachable, or undefined if `error` has another cause. */
 export function unreachableReason(error: unknown, datacenter: string): string | undefined {
-  const text = originalErrorText(error instanceof Error ? error.message : String(error));
+  const text = originalErrorText(messageOf(error));
   if (isNoRouteError(error)) {
     return `${text}: no server of ${datacenter} is alive in WAN gossip; check primary_datacenter, retry_join_wan and port 8302`;
   }

@@ -3,7 +3,7 @@
  * behaviour when the primary is unreachable.
  */
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { CallError } from '../../model/index.ts';
+import { aclDisabled, CallError, failedWith } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from '../acl/index.ts';
 import type { Primary } from './routing.ts';
@@ -19,7 +19,7 @@ const resolutionMethods: ReadonlySet<string> = new Set(['ACL.TokenRead', 'ACL.Po
  * calling server or client stop enforcing ACLs. The replacement makes the caller apply `acl.down_policy` instead.
  */
 export function resolutionFailure(method: string, error: unknown, primary: string): unknown {
-  const isDisabled = error instanceof Error && error.message.includes('ACL support disabled');
+  const isDisabled = failedWith(error, aclDisabled);
   if (!isDisabled || !resolutionMethods.has(method)) return error;
   return new CallError(`cannot resolve the token: acl.enabled is false in the primary datacenter ${primary}`);
 }

@@ -3,7 +3,7 @@
  * its table. If the primary's table still has its initial index, it has never held the records that this datacenter
  * replicated, so the primary must have been rebuilt.
  */
-import { CallError, type DCRequest, globalManagementPolicyId } from '../../model/index.ts';
+import { aclDisabled, CallError, type DCRequest, failedWith, globalManagementPolicyId } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { Primary } from '../primary/routing.ts';
 
@@ -49,7 +49,7 @@ async function hasInitialPolicies(primary: Primary, baseRequest: DCRequest, sign
   } catch (error) {
     // The primary has ACLs disabled, so its policies cannot be checked. The local policies are left over from when ACLs
     // were enabled, and must not block the replication of other records.
-    if (error instanceof CallError && error.message.includes('ACL support disabled')) return false;
+    if (failedWith(error, aclDisabled)) return false;
     throw error;
   }
 }

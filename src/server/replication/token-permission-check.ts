@@ -3,7 +3,17 @@
  * lists, and they would otherwise be mistaken for deleted records.
  */
 import { type Clock, runSliced } from '../../interfaces/index.ts';
-import { type ACLPolicy, aclSyntax, anonymousTokenSecret, CallError, type DCRequest } from '../../model/index.ts';
+import {
+  aclDisabled,
+  aclNotFound,
+  type ACLPolicy,
+  aclSyntax,
+  anonymousTokenSecret,
+  CallError,
+  type DCRequest,
+  failedWith,
+  permissionDeniedText,
+} from '../../model/index.ts';
 import { type NameRule, parseStoredRulesSliced, policyIdsOf } from '../acl/index.ts';
 import type { Primary } from '../primary/routing.ts';
 
@@ -42,7 +52,7 @@ export async function findMissingRight(
     if (right?.Allow !== true) return lacks(rule);
   } catch (error) {
     // A primary without ACLs returns every record to every caller, so no right is missing.
-    if (error instanceof CallError && error.message.includes('ACL support disabled')) return undefined;
+    if (failedWith(error, aclDisabled)) return undefined;
     throw error;
   }
   const denial = (await rulesOfToken({ primary, clock }, baseRequest, signal)).find(
@@ -67,7 +77,7 @@ async function rulesOfToken(
   const secret = baseRequest.Token || anonymousTokenSecret;
   const request = { ...baseRequest, Token: secret };
   const { Token } = await primary.call('ACL.TokenRead', { ...request, TokenID: secret, TokenIDType: 'secret' }, signal);
-  if (Token === null) throw new CallError('ACL not found');
+  if (Token === null) throw new CallError(aclNotFound);
   const RoleIDs = (Token.Roles ?? []).map(({ ID }) => ID);
   const { Roles = [] } =
     RoleIDs.length > 0 ? await primary.call('ACL.RoleResolve', { ...request, RoleIDs }, signal) : {};
@@ -101,7 +111,7 @@ async function resolvePolicies(
   try {
     return (await primary.call('ACL.PolicyResolve', { ...request, PolicyIDs }, signal)).Policies;
   } catch (error) {
-    if (!(error instanceof CallError && error.message.includes('Permission denied'))) throw error;
+    if (!failedWith(error, permissionDeniedText)) throw error;
     if (PolicyIDs.length === 1) return [];
     return (await Promise.all(PolicyIDs.map((id) => resolvePolicies(primary, request, [id], signal)))).flat();
   }

@@ -3,6 +3,7 @@
  * form is used only for sockets and display. It shows IPv4-mapped addresses as IPv4, which every host can dial.
  */
 import { type Cidr, cidrContains, formatIp, parseCidr, parseIp } from '../../../config/index.ts';
+import { portMax } from '../../../lib/index.ts';
 
 const mappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
@@ -76,7 +77,7 @@ export function parseJoinAddress(text: string, defaultPort: number): JoinAddress
   const [, bracketed, plain, portText] = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::(\d{1,5}))?$/.exec(rest) ?? [];
   const host = bracketed ?? plain ?? '';
   const port = portText === undefined ? defaultPort : Number(portText);
-  if (host === '' || port < 1 || port > 65_535) {
+  if (host === '' || port < 1 || port > portMax) {
     throw new Error(`cannot join ${JSON.stringify(text)}: use host, host:port, [v6]:port or name/host:port`);
   }
   return { name, host, port };

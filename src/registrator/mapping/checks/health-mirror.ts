@@ -5,6 +5,7 @@
  */
 import { formatGoDurationMs } from '../../../codec/index.ts';
 import type { ContainerInspect } from '../../../interfaces/index.ts';
+import { nsPerMs } from '../../../lib/index.ts';
 import type { CheckStatus } from '../../../model/index.ts';
 import type { EffectiveVariables } from '../../labels/parse.ts';
 import { healthStartingStatuses } from '../../options.ts';
@@ -46,7 +47,7 @@ export function mirrorHealth(
       ? []
       : [`${startingVariable.source}: "${startingVariable.value}" is not passing, warning or critical`];
   const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
-  const firstMs = (startInterval || interval) / 1e6;
+  const firstMs = (startInterval || interval) / nsPerMs;
   const undecided = 'the HEALTHCHECK has no result yet';
   const startingSetting = labelSetting(
     'SERVICE_CHECK_HEALTH_STARTING',

@@ -2,6 +2,7 @@
  * Parses container ports into one representation. The engine and Compose use several notations, such as `5433/tcp`,
  * `5433` and the range `7000-7002/udp`, because Compose passes `expose` entries to the engine unchanged.
  */
+import { portMax } from '../../../lib/index.ts';
 import { portsMax } from '../../per-container-limits.ts';
 
 export interface ContainerPort {
@@ -12,7 +13,6 @@ export interface ContainerPort {
   readonly text: string;
 }
 
-const portMax = 65_535;
 /** The maximum number of ports that a message lists. */
 const listedMax = 20;
 

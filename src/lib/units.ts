@@ -1,0 +1,2 @@
+/** Consul's protocols and Docker's API carry durations in nanoseconds, whereas Portolan computes in milliseconds. */
+export const nsPerMs = 1e6;
