@@ -1,0 +1,44 @@
+// Lists the names that users' programs and files depend on, as the source defines them today.
+import { commands } from '../../../src/cli/command-table.ts';
+import { captures, sourceText, textOf } from '../docs/source-text.ts';
+import { sourceAndManualNames, tables } from '../docs/tables.ts';
+import { parametersOf } from './route-parameters.ts';
+
+/** Returns the code spans in the first column of generated tables. Another test compares these tables with the source. */
+function firstColumnOf(...names: readonly string[]): string[] {
+  const cells = names.flatMap((name) => captures(tables[name]!, /^\| (.+?) \|/gm));
+  return cells.flatMap((cell) => captures(cell, /`([^`]+)`/g));
+}
+
+const keysOf = (...names: readonly string[]): string[] => firstColumnOf(...names).filter((key) => !key.startsWith('-'));
+
+/** Returns the names in a top-level section of the CloudFormation template. */
+function templateNamesOf(section: string): string[] {
+  const [body = ''] = captures(textOf(['ecs/template.yaml']), new RegExp(`^${section}:\\n((?:[ #].*\\n|\\n)+)`, 'gm'));
+  return captures(body, /^ {2}(\w+):/gm);
+}
+
+/** Returns one line for each entry, such as `flag kv get -recurse`. */
+export async function currentInterface(): Promise<string[]> {
+  const [, [routes]] = Object.entries(sourceAndManualNames).find(([name]) => name.startsWith('HTTP routes'))!;
+  const parameters = await parametersOf(routes);
+  const entries = {
+    alert: captures(textOf(['deploy/alerts.yaml']), /^ +- alert: (\w+)/gm),
+    command: commands.map(({ name }) => name),
+    environment: firstColumnOf('environment variables'),
+    flag: commands.flatMap(({ name, flags }) => flags.map((flag) => `${name} -${flag.name}`)),
+    key: keysOf('agent keys', 'keys without effect'),
+    'key-of-check': keysOf('check keys'),
+    'key-of-registrator': keysOf('registrator keys'),
+    'key-of-service': keysOf('service keys'),
+    'key-of-watch': keysOf('watch keys'),
+    label: firstColumnOf('labels', 'check labels', 'check options').map((label) => label.split('=')[0]!),
+    metric: firstColumnOf('metrics', 'process metrics'),
+    // This list also has the parameters that a route reads only for some results, such as `raw` for an existing key.
+    parameter: captures(sourceText, /\bquery\.(?:get|has|all|bytes)\('([\w-]+)'\)/g),
+    route: routes.flatMap((route) => [route, ...parameters.get(route)!.map((name) => `${route} ?${name}`)]),
+    'template-output': templateNamesOf('Outputs'),
+    'template-parameter': templateNamesOf('Parameters'),
+  };
+  return Object.entries(entries).flatMap(([kind, names]) => names.map((name) => `${kind} ${name}`));
+}
