@@ -2,15 +2,17 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { ApiRequest } from './request.ts';
 import type { HttpResponse } from './response.ts';
-import type { HttpMethod, RoutePattern, routePermissions, RouteWith } from './routes/permissions.ts';
+import type { HttpMethod, RoutePattern, RouteWith } from './routes/route-table.ts';
 
 export type Handler = (request: ApiRequest) => HttpResponse | Promise<HttpResponse>;
 
-/** One handler for each HTTP method that has an entry for the path pattern `P` in `routePermissions`. */
-export type HandlersOf<P extends RoutePattern> = { readonly [M in keyof (typeof routePermissions)[P]]: Handler };
+/** One handler for each HTTP method that has an entry for the path pattern `P` in the route table. */
+export type HandlersOf<P extends RoutePattern> = {
+  readonly [M in HttpMethod as [P] extends [RouteWith<M>] ? M : never]: Handler;
+};
 
 /**
- * A compile-time check that an endpoint has a handler for method `M` only if `routePermissions` has an entry for that
+ * A compile-time check that an endpoint has a handler for method `M` only if the route table has an entry for that
  * method and the endpoint's pattern.
  */
 type Declares<M extends HttpMethod> =
@@ -23,7 +25,7 @@ export type Endpoint = EndpointFields & Declares<'GET'> & Declares<'PUT'> & Decl
 interface EndpointFields {
   /** An exact path such as `/v1/agent/self`, or a prefix that ends in a slash, such as `/v1/kv/`. */
   readonly pattern: string;
-  /** The key in `routePermissions`, for endpoints whose `pattern` is configurable. */
+  /** The key in the route table, for endpoints whose `pattern` is configurable. */
   readonly declaredAs?: RoutePattern;
   /** Handlers by method, in the order of the `Allow` header. */
   readonly methods: Readonly<Record<string, Handler>>;

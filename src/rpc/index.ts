@@ -35,6 +35,7 @@ export {
   type AnyCallRequest,
   type CallServerOptions,
   type PartialReplyOptions,
+  callKinds,
   type CallServer,
   type InsecureCallName,
   type ServersCallName,
@@ -44,5 +45,4 @@ export {
   serverMethods,
 } from './server-methods.ts';
 export { withSlowCallProbe, pingTimeoutMs, isBlockingRequest } from './slow-call-probe.ts';
-export { callKinds } from './call-kinds.ts';
 export { RateLimit, type RpcLimits } from './client-rate-limit.ts';

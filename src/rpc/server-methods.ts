@@ -32,6 +32,10 @@ const {
 
 /** The request and reply shapes of the methods on ordinary RPC connections, whether plain or multiplexed. */
 export const serverMethods = { ...callShapes, ...secureServerCallShapes };
+/** The kind of each method, which selects the servers that may handle it. */
+export const callKinds = Object.fromEntries(Object.entries(serverMethods).map(([name, { kind }]) => [name, kind])) as {
+  readonly [M in keyof typeof serverMethods]: (typeof serverMethods)[M]['kind'];
+};
 /** The request and reply shapes of the methods on TLS connections without a client certificate. */
 export const insecureMethods = {
   'AutoEncrypt.Sign': autoEncryptSign,

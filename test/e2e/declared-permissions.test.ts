@@ -1,11 +1,11 @@
 /**
- * Verifies that every HTTP route and RPC method enforces the permissions that `routePermissions` and `callPermissions`
+ * Verifies that every HTTP route and RPC method enforces the permissions that the route table and `callPermissions`
  * declare for it. The agent's ACLs deny by default.
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeCertificateRequest } from '../../src/codec/index.ts';
-import { routePermissions } from '../../src/http/routes/permissions.ts';
+import { routes } from '../../src/http/routes/route-table.ts';
 import { serverMethods } from '../../src/rpc/server-methods.ts';
 import { callPermissions, type Permission } from '../../src/server/index.ts';
 import { TestAgent, type TestResponse } from '../helpers/agents/test-agent.ts';
@@ -196,9 +196,6 @@ describe('HTTP routes', () => {
     '/v1/internal/federation-state/': ['dc1'],
   });
 
-  const routes = Object.entries(routePermissions).flatMap(([pattern, methods]) =>
-    Object.entries<Permission>(methods).map(([method, permission]) => ({ pattern, method, permission })),
-  );
   type Route = (typeof routes)[number];
   const ofKind = <K extends Permission['kind']>(kind: K) =>
     routes.filter((route): route is Route & { permission: { kind: K } } => route.permission.kind === kind);

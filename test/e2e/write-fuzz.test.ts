@@ -5,7 +5,7 @@
  * inputs differs between runs.
  */
 import { expect, test } from 'vitest';
-import { routePermissions } from '../../src/http/routes/permissions.ts';
+import { routes as declaredRoutes } from '../../src/http/routes/route-table.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { Client } from './write-fuzz/client.ts';
 import { createCredentials } from './write-fuzz/credentials.ts';
@@ -28,9 +28,9 @@ const significantInputs = 100;
 const timeoutMs = 240_000 + 20 * inputs;
 
 test('the fuzzer has a generator for every write route', () => {
-  const writeRoutes = Object.entries(routePermissions).flatMap(([pattern, methods]) =>
-    Object.keys(methods).flatMap((method) => (method === 'GET' ? [] : [`${method} ${pattern}`])),
-  );
+  const writeRoutes = declaredRoutes
+    .filter(({ method }) => method !== 'GET')
+    .map(({ method, pattern }) => `${method} ${pattern}`);
   expect(new Set(routes.map(({ name }) => name))).toEqual(new Set(writeRoutes));
 });
 

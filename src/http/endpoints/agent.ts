@@ -40,7 +40,7 @@ import {
   jsonBody,
   text,
 } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
 import { collectHostInfo } from './host-info.ts';

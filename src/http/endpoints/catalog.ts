@@ -30,7 +30,7 @@ import {
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, HttpError, json, jsonBody } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 import { wanAddresses } from './wan-address-translation.ts';
 
 const nodes = new ListEncoder(nodeView);

@@ -7,7 +7,7 @@ import { jsonList } from '../json/cached-list-encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, empty, HttpError, json } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 
 const float: Decode<number> = (value, field) => {
   if (typeof value === 'number' || typeof value === 'bigint') return Number(value);

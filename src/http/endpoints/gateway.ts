@@ -10,7 +10,7 @@ import { ServiceRowEncoder } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, HttpError, json, jsonBody } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 import { summarizeServices } from './service-summary.ts';
 import { readWithStaleFallback } from './ui-nodes.ts';
 

@@ -18,7 +18,7 @@ import {
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, HttpError, jsonBody } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 import { nodeName, serviceRequest, withRequestedTags } from './catalog.ts';
 import { wanAddresses } from './wan-address-translation.ts';
 

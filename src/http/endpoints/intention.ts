@@ -22,7 +22,7 @@ import {
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, HttpError, json, jsonBody, text } from '../response.ts';
-import type { RoutePattern } from '../routes/permissions.ts';
+import type { RoutePattern } from '../routes/route-table.ts';
 import { requireIntentionWrite } from './intention-write-permission.ts';
 
 const intentionBody = struct<Intention>({

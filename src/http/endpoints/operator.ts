@@ -7,7 +7,7 @@ import { bool, decodeBody, durationNs, ignored, string, struct, uint } from '../
 import { parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, empty, HttpError, json, textType } from '../response.ts';
-import type { RoutePattern } from '../routes/permissions.ts';
+import type { RoutePattern } from '../routes/route-table.ts';
 import { parseUint64, toIndex } from './kv.ts';
 
 const autopilotBody = struct<AutopilotConfig>({

@@ -10,7 +10,7 @@ import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, Body, HttpError, text } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 import { redactedCommandLine } from './command-line-redaction.ts';
 
 /** The duration of a profile if `seconds` is omitted. */

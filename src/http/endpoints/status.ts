@@ -6,7 +6,7 @@ import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
 import { json } from '../response.ts';
-import type { RouteWith } from '../routes/permissions.ts';
+import type { RouteWith } from '../routes/route-table.ts';
 
 export function statusEndpoints(api: EndpointContext): readonly Endpoint[] {
   const get = (pattern: RouteWith<'GET'>, call: 'Status.Leader' | 'Status.Peers'): Endpoint => ({

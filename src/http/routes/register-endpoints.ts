@@ -9,7 +9,7 @@ import { apiEndpoints, profilingEndpoints, requireDebug, uiEndpoints } from '../
 import { redirect, routingMethod } from '../go-routing.ts';
 import { reauthorizing, type RouteGuard } from '../reauthorize.ts';
 import { text } from '../response.ts';
-import { requireDeclared } from './permissions.ts';
+import { requireDeclared } from './route-table.ts';
 
 interface Deps {
   readonly api: EndpointContext;

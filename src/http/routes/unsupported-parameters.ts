@@ -5,7 +5,7 @@
  */
 import type { ApiRequest } from '../request.ts';
 import { badRequest } from '../response.ts';
-import type { HttpMethod, RoutePattern, RouteWith } from './permissions.ts';
+import type { HttpMethod, RoutePattern, RouteWith } from './route-table.ts';
 
 interface Restriction {
   readonly reason: string;

@@ -1,5 +1,5 @@
 export { Authorizer } from './policy/authorizer.ts';
-export { callPermissions } from './enforcement/call-permissions.ts';
+export { callPermissions } from './enforcement/rpc-method-guards.ts';
 export { enforceAcls } from './enforcement/enforce.ts';
 export { aclHandlers } from './handlers.ts';
 export { initialiseAcl, TokenReaper } from './leader-tasks.ts';

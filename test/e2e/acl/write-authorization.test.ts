@@ -2,7 +2,7 @@
 // state with the previous one and checks that the token was allowed to make every change.
 // PORTOLAN_SEEDS=n runs n seeds; PORTOLAN_SEED=n repeats one.
 import { expect, onTestFinished, test } from 'vitest';
-import { routePermissions } from '../../../src/http/routes/permissions.ts';
+import { routes as declaredRoutes } from '../../../src/http/routes/route-table.ts';
 import { seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
@@ -55,9 +55,9 @@ function nextKindFor(c: Choices, incomplete: WriteKind): WriteKind {
 }
 
 test('every write route either has a generator or is exempt for a stated reason', () => {
-  const writeRoutes = Object.entries(routePermissions).flatMap(([pattern, methods]) =>
-    Object.keys(methods).flatMap((method) => (method === 'GET' ? [] : [`${method} ${pattern}`])),
-  );
+  const writeRoutes = declaredRoutes
+    .filter(({ method }) => method !== 'GET')
+    .map(({ method, pattern }) => `${method} ${pattern}`);
   const generated = new Set(writeKinds.map(({ route }) => route));
   const exempt = Object.keys(exemptRoutes).filter((route) => exemptRoutes[route]?.trim());
   expect([...generated, ...exempt].sort()).toEqual(writeRoutes.sort());

@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { routeParameters } from '../../../src/http/routes/unsupported-parameters.ts';
-import { type RouteWith, routePermissions } from '../../../src/http/routes/permissions.ts';
+import { type RouteWith, routes as declaredRoutes } from '../../../src/http/routes/route-table.ts';
 import type { TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { manage, managementToken } from '../support/acl.ts';
@@ -179,9 +179,9 @@ const pathOf = (pattern: string): string => lists.find((list) => list.pattern ==
 
 describe('query parameters', () => {
   const supported: Readonly<Record<string, readonly string[]>> = routeParameters;
-  const routes = Object.entries(routePermissions)
-    .filter(([pattern]) => pattern.startsWith('/v1/') && pattern !== '/v1/agent/metrics/stream')
-    .flatMap(([pattern, methods]) => Object.keys(methods).map((method) => [method, pattern] as const));
+  const routes = declaredRoutes
+    .filter(({ pattern }) => pattern.startsWith('/v1/') && pattern !== '/v1/agent/metrics/stream')
+    .map(({ method, pattern }) => [method, pattern] as const);
   const routesWith = (name: string): readonly string[] =>
     routes.filter((route) => supported[route.join(' ')]?.includes(name)).map(([, pattern]) => pattern);
 

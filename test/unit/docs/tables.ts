@@ -197,7 +197,7 @@ export const sourceAndManualNames: Readonly<
   'watch keys': [leavesOf(blocks(agentKeys.watches)).map(([path]) => path), Object.keys(watchKeyHelp)],
   'metrics (src/platform/metrics/metric-help.ts)': metricNames,
   'environment variables (src/config/schema/environment-help.ts)': environmentNames,
-  'HTTP routes (src/http/routes/help.ts)': routeNames,
+  'HTTP routes (src/http/routes/route-table.ts)': routeNames,
   labels: [controlKeys, labelKeys(labelHelp)],
   'check labels': [
     checkWords.map((word) => `check_${word}`),

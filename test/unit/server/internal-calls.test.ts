@@ -2,9 +2,8 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { makeCertificateRequest } from '../../../src/codec/index.ts';
 import { anonymousTokenSecret, emptyPolicy, emptyToken } from '../../../src/model/index.ts';
-import { callKinds } from '../../../src/rpc/call-kinds.ts';
 import type { AnyCallName, AnyCallReply } from '../../../src/rpc/server-methods.ts';
-import { insecureMethods, serverMethods } from '../../../src/rpc/server-methods.ts';
+import { insecureMethods } from '../../../src/rpc/server-methods.ts';
 import { type SingleServer, singleServer } from './single-server.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
@@ -21,10 +20,6 @@ async function rpc<M extends AnyCallName>(
   const serve = method in insecureMethods ? insecureHandler : handler;
   return (await serve(method, { Datacenter: 'dc1', ...request }, context)) as AnyCallReply<M>;
 }
-
-test('every method of the RPC port has an entry in the routing table', () => {
-  expect(Object.keys(callKinds).toSorted()).toEqual(Object.keys(serverMethods).toSorted());
-});
 
 describe('a standalone server', () => {
   let single: SingleServer;

@@ -8,7 +8,7 @@ import type { StateStore } from '../../../state/index.ts';
 import type { Handler, Handlers } from '../../endpoint-context.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
-import { type Caller, type Guard, guards, unguardedCalls } from './rpc-method-guards.ts';
+import { type Caller, type Guard, guards } from './rpc-method-guards.ts';
 
 /** Wraps each handler in its guard. Returns `handlers` unchanged if ACLs are disabled. */
 export function enforceAcls(
@@ -18,7 +18,8 @@ export function enforceAcls(
   if (!deps.resolver.enabled) return handlers;
   const wrap = <M extends CallName>(name: M): Handler<M> => {
     const handler: Handler<M> = handlers[name];
-    return unguardedCalls.has(name) ? handler : guarded(name, handler, deps);
+    // A method that needs no rights also accepts unknown tokens.
+    return 'rights' in guards[name].permission ? guarded(name, handler, deps) : handler;
   };
   const entries = (Object.keys(handlers) as CallName[]).map((name) => [name, wrap(name)]);
   return Object.fromEntries(entries) as Handlers;

@@ -5,17 +5,20 @@ import type { NameRight, SingleRight } from '../policy/authorizer.ts';
 
 export type Right = NameRight | SingleRight;
 
-export type Permission =
+export type WithoutRights =
   /** No token is needed. */
   | { readonly kind: 'public'; readonly reason: string }
-  /** The request is denied unless the token has the rights. `scope` names the objects that the rights must cover. */
-  | { readonly kind: 'required'; readonly rights: readonly Right[]; readonly scope: string }
-  /** The request succeeds, and the response contains only the objects that the token has the rights for. */
-  | { readonly kind: 'filtered'; readonly rights: readonly Right[]; readonly scope: string }
   /** The request carries a secret that the handler verifies. No policy is involved. */
   | { readonly kind: 'credential'; readonly credential: string };
 
-export function isPublic(reason: string): Permission {
+export type Permission =
+  | WithoutRights
+  /** The request is denied unless the token has the rights. `scope` names the objects that the rights must cover. */
+  | { readonly kind: 'required'; readonly rights: readonly Right[]; readonly scope: string }
+  /** The request succeeds, and the response contains only the objects that the token has the rights for. */
+  | { readonly kind: 'filtered'; readonly rights: readonly Right[]; readonly scope: string };
+
+export function isPublic(reason: string): WithoutRights {
   return { kind: 'public', reason };
 }
 
@@ -27,6 +30,6 @@ export function filteredBy(rights: Right | readonly Right[], scope = ''): Permis
   return { kind: 'filtered', rights: [rights].flat(), scope };
 }
 
-export function provenBy(credential: string): Permission {
+export function provenBy(credential: string): WithoutRights {
   return { kind: 'credential', credential };
 }

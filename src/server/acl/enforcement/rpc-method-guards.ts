@@ -1,4 +1,7 @@
-/** Defines one guard per RPC method. A guard checks the caller's permissions and filters the response. */
+/**
+ * Defines one guard per RPC method. A guard declares the permission that the method requires, checks it and filters the
+ * response.
+ */
 import { decodeUserEvent, UserEventError } from '../../../codec/index.ts';
 import { runSliced, filterSliced } from '../../../interfaces/index.ts';
 import { type ByteString } from '../../../lib/index.ts';
@@ -13,13 +16,22 @@ import {
   isConfigEntryKind,
   type NodeInfo,
   type PreparedQuery,
+  type ServerCallName,
   type TxnOp,
 } from '../../../model/index.ts';
 import { isUuid, listKeyNames, type StateStore } from '../../../state/index.ts';
 import { parseLeafCsr } from '../../ca/csr.ts';
-import type { Authorizer } from '../policy/authorizer.ts';
+import type { Authorizer, SingleRight } from '../policy/authorizer.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
 import { deniedCatalogOps, mayDeregister, mayRegister } from './catalog-guards.ts';
+import {
+  filteredBy,
+  isPublic,
+  type Permission,
+  provenBy,
+  requires,
+  type WithoutRights,
+} from './permission-declaration.ts';
 import {
   filterNodeDump,
   queryName,
@@ -49,6 +61,8 @@ export interface Caller {
 }
 
 export interface Guard<M extends CallName> {
+  /** Describes the checks below as data, for the route table, the manual and the tests. */
+  readonly permission: Permission;
   /** Returns true if the request is public, in which case its token is not validated. */
   readonly isPublic?: (request: CallRequest<M>) => boolean;
   /**
@@ -68,17 +82,32 @@ export interface Guard<M extends CallName> {
   ) => CallReply<M> | Promise<CallReply<M>>;
 }
 
-/** The type requires a guard for every method, so a missing guard is a compile error. */
-export type Guards = { readonly [M in CallName]: Guard<M> };
+/**
+ * A guard that declares rights must check them or filter the response. Only a method that is public or whose handler
+ * verifies a credential may do neither.
+ */
+type Enforced =
+  | { readonly permission: WithoutRights }
+  | { readonly allows: object }
+  | { readonly filterResponse: object };
 
-/** The guard of a method that is public or whose handler checks the token itself. */
-const unguarded = {};
+/** Creates the guard of a method that requires a right which applies to no name. */
+function requiresSingle(right: SingleRight) {
+  return { permission: requires(right), allows: ({ authorizer }: Caller): boolean => authorizer.maySingle(right) };
+}
 
-const aclRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:read') };
-const aclWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:write') };
+const aclRead = requiresSingle('acl:read');
+const aclWrite = requiresSingle('acl:write');
+const operatorRead = requiresSingle('operator:read');
+const operatorWrite = requiresSingle('operator:write');
 
-const operatorRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:read') };
-const operatorWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:write') };
+const instances = filteredBy(['node:read', 'service:read']);
+const keys = filteredBy('key:read', 'each key; with enable_key_list_policy the prefix also needs key:list');
+const queryResults = filteredBy(['node:read', 'service:read'], "each instance, with the query's token if it has one");
+const leaderDiscovery = isPublic('Agents and load balancers locate the servers before they have a token.');
+const datacenterDiscovery = isPublic('Agents need the datacenters and their distances to route requests.');
+const bootstrap = isPublic('It creates the first token, and fails once the ACL system is bootstrapped.');
+const tokenSecret = provenBy('the secret of the token that the request is about');
 
 /** Returns the rows that the caller may read. A long list is filtered in time slices. */
 const readableRows = <T>({ authorizer, resolver }: Caller, rows: readonly T[], canRead: ReadFilter<T>) =>
@@ -99,10 +128,19 @@ function filterList<K extends string, T>(field: K, canRead: ReadFilter<T>) {
   };
 }
 
-const filterChecks = filterList('HealthChecks', canReadCheck);
 const filterInstances = filterList('Nodes', canReadInstance);
-const filterSessions = filterList('Sessions', canReadSession);
-const filterConfigEntries = filterList('Entries', canReadConfigEntry);
+const readableChecks = {
+  permission: filteredBy(['node:read', 'service:read'], "the check's node and service"),
+  filterResponse: filterList('HealthChecks', canReadCheck),
+};
+const readableSessions = {
+  permission: filteredBy('session:read', "the session's node"),
+  filterResponse: filterList('Sessions', canReadSession),
+};
+const readableConfigEntries = {
+  permission: filteredBy('service:read', "the entry's name; proxy-defaults is visible to every token"),
+  filterResponse: filterList('Entries', canReadConfigEntry),
+};
 
 const filterDump = async <R extends { readonly Dump: readonly NodeInfo[] }>(
   { authorizer, resolver }: Caller,
@@ -133,15 +171,26 @@ async function filterQueryResult(
   return flagIf(readable.length < reply.Nodes.length, { ...reply, Nodes });
 }
 
-export const guards: Guards = {
-  'Status.Ping': unguarded,
-  'Status.Leader': unguarded,
-  'Status.Peers': unguarded,
-  'Catalog.ListDatacenters': unguarded,
-  'Catalog.Register': { allows: mayRegister },
-  'Catalog.Deregister': { allows: mayDeregister },
-  'Catalog.ListNodes': { filterResponse: filterList('Nodes', canReadNode) },
+/** The type requires a guard for every method, so a missing guard is a compile error. */
+export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
+  'Status.Ping': { permission: isPublic('It tests the connection and returns nothing.') },
+  'Status.Leader': { permission: leaderDiscovery },
+  'Status.Peers': { permission: leaderDiscovery },
+  'Catalog.ListDatacenters': { permission: datacenterDiscovery },
+  'Catalog.Register': {
+    permission: requires(
+      ['node:write', 'service:write'],
+      'every node and service that the request creates, changes, replaces or is a proxy for',
+    ),
+    allows: mayRegister,
+  },
+  'Catalog.Deregister': {
+    permission: requires(['node:write', 'service:write'], 'either the node or the affected service'),
+    allows: mayDeregister,
+  },
+  'Catalog.ListNodes': { permission: filteredBy('node:read'), filterResponse: filterList('Nodes', canReadNode) },
   'Catalog.ListServices': {
+    permission: filteredBy('service:read'),
     filterResponse: async ({ authorizer, resolver }, reply) => {
       const canRead = ([name]: readonly [string, unknown]): boolean => authorizer.may('service:read', name);
       const Services = await runSliced(resolver.clock, filterMap(reply.Services, canRead));
@@ -149,6 +198,7 @@ export const guards: Guards = {
     },
   },
   'Catalog.ServiceNodes': {
+    permission: instances,
     substitute: ({ authorizer }, request) => {
       if (request.Connect !== true || authorizer.may('service:read', request.ServiceName)) return undefined;
       return { Index: 0, LastContact: 0, KnownLeader: true, ServiceNodes: [] };
@@ -156,6 +206,7 @@ export const guards: Guards = {
     filterResponse: filterList('ServiceNodes', canReadServiceNode),
   },
   'Catalog.NodeServices': {
+    permission: instances,
     filterResponse: async ({ authorizer, resolver }, reply) => {
       const { NodeServices } = reply;
       if (NodeServices === null) return reply;
@@ -170,6 +221,7 @@ export const guards: Guards = {
     },
   },
   'Catalog.NodeServiceList': {
+    permission: instances,
     filterResponse: async (caller, reply) => {
       const { authorizer } = caller;
       const { Node, Services } = reply.NodeServices;
@@ -181,19 +233,27 @@ export const guards: Guards = {
       return flagIf(readable.length < Services.length, { ...reply, NodeServices: { Node, Services: readable } });
     },
   },
-  'Health.ChecksInState': { filterResponse: filterChecks },
-  'Health.NodeChecks': { filterResponse: filterChecks },
-  'Health.ServiceChecks': { filterResponse: filterChecks },
+  'Health.ChecksInState': readableChecks,
+  'Health.NodeChecks': readableChecks,
+  'Health.ServiceChecks': readableChecks,
   'Health.ServiceNodes': {
+    permission: instances,
     substitute: ({ authorizer }, { Connect, Ingress, ServiceName }) => {
       if ((Connect !== true && Ingress !== true) || authorizer.may('service:read', ServiceName)) return undefined;
       return { Index: 0, LastContact: 0, KnownLeader: true, Nodes: [] };
     },
     filterResponse: filterInstances,
   },
-  'KVS.Apply': { allows: ({ authorizer }, { Op, DirEnt }) => mayWriteKey(authorizer, Op, DirEnt.Key) },
-  'KVS.Get': { allows: ({ authorizer }, { Key }) => authorizer.may('key:read', Key) },
+  'KVS.Apply': {
+    permission: requires('key:write', 'the key, or every key below the prefix of a recursive delete'),
+    allows: ({ authorizer }, { Op, DirEnt }) => mayWriteKey(authorizer, Op, DirEnt.Key),
+  },
+  'KVS.Get': {
+    permission: requires('key:read', 'the key'),
+    allows: ({ authorizer }, { Key }) => authorizer.may('key:read', Key),
+  },
   'KVS.List': {
+    permission: keys,
     allows: (caller, { Key }) => mayListKeys(caller, Key),
     filterResponse: async (caller, reply) => {
       const filtered = await filterList('Entries', canReadEntry)(caller, reply);
@@ -201,6 +261,7 @@ export const guards: Guards = {
     },
   },
   'KVS.ListKeys': {
+    permission: keys,
     allows: (caller, { Prefix }) => mayListKeys(caller, Prefix),
     // The separator is removed from the request so that the handler returns full keys, which the ACL rules apply to.
     // `filterResponse` truncates the keys at the separator after filtering.
@@ -215,6 +276,7 @@ export const guards: Guards = {
     },
   },
   'Session.Apply': {
+    permission: requires('session:write', "the session's node"),
     allows: (caller, { Op, Session }) => {
       const { authorizer, store } = caller;
       if (Op === 'create') return mayWriteOnNode(caller, 'session:write', Session.Node ?? '');
@@ -223,10 +285,11 @@ export const guards: Guards = {
       return found === null || authorizer.may('session:write', found[0].Node);
     },
   },
-  'Session.Get': { filterResponse: filterSessions },
-  'Session.List': { filterResponse: filterSessions },
-  'Session.NodeSessions': { filterResponse: filterSessions },
+  'Session.Get': readableSessions,
+  'Session.List': readableSessions,
+  'Session.NodeSessions': readableSessions,
   'Session.Renew': {
+    permission: requires('session:write', "the session's node"),
     allows: ({ authorizer, store }, request) => {
       const id = request.SessionID || request.Session || '';
       const found = id === '' ? null : store.session(id).result;
@@ -234,6 +297,10 @@ export const guards: Guards = {
     },
   },
   'Txn.Apply': {
+    permission: requires(
+      ['key:write', 'node:write', 'service:write', 'session:write'],
+      'the objects of each write operation; the results of reads are filtered',
+    ),
     substitute: (caller, { Ops }) => {
       const Errors = txnErrors(caller, Ops ?? []);
       return Errors.length === 0 ? undefined : { Results: null, Errors };
@@ -241,6 +308,7 @@ export const guards: Guards = {
     filterResponse: filterTxnResults,
   },
   'Txn.Read': {
+    permission: filteredBy(['key:read', 'node:read', 'service:read'], 'the objects of each operation'),
     substitute: (caller, { Ops }) => {
       const Errors = txnErrors(caller, Ops ?? []);
       return Errors.length === 0 ? undefined : { Results: null, Errors, Index: 0, LastContact: 0, KnownLeader: true };
@@ -250,15 +318,23 @@ export const guards: Guards = {
       return flagIf(filtered.Results?.length !== reply.Results?.length, filtered);
     },
   },
-  'Coordinate.Update': { allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node) },
-  'Coordinate.ListDatacenters': unguarded,
-  'Coordinate.ListNodes': { filterResponse: filterList('Coordinates', canReadNode) },
+  'Coordinate.Update': {
+    permission: requires('node:write', 'the node'),
+    allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node),
+  },
+  'Coordinate.ListDatacenters': { permission: datacenterDiscovery },
+  'Coordinate.ListNodes': {
+    permission: filteredBy('node:read'),
+    filterResponse: filterList('Coordinates', canReadNode),
+  },
   'Coordinate.Node': {
+    permission: requires('node:read', 'the node'),
     allows: ({ authorizer }, { Node }) => authorizer.may('node:read', Node),
     // The lookup ignores case, so the stored node name can differ from the requested one.
     filterResponse: filterList('Coordinates', canReadNode),
   },
   'PreparedQuery.Apply': {
+    permission: requires('query:write', 'the old and the new name; a query without a name needs no permission'),
     allows: ({ authorizer, store }, { Op, Query }) => {
       const mayWrite = (query: PreparedQuery): boolean => {
         const name = queryName(query);
@@ -269,6 +345,7 @@ export const guards: Guards = {
     },
   },
   'PreparedQuery.Get': {
+    permission: requires('query:read', "the query's name; the ID is enough for a query without a name"),
     filterResponse: ({ authorizer }, reply) => {
       const Queries = reply.Queries.filter((query) => queryName(query) === null || canReadQuery(authorizer)(query));
       if (Queries.length === 0) throw permissionDenied();
@@ -276,6 +353,7 @@ export const guards: Guards = {
     },
   },
   'PreparedQuery.List': {
+    permission: filteredBy('query:read'),
     filterResponse: async (caller, reply) => {
       const { authorizer } = caller;
       const readableItems = await readableRows(caller, reply.Queries, canReadQuery);
@@ -288,12 +366,14 @@ export const guards: Guards = {
     },
   },
   'PreparedQuery.Explain': {
+    permission: requires('query:read', "the query's name"),
     filterResponse: ({ authorizer }, reply) => {
       if (!canReadQuery(authorizer)(reply.Query)) throw permissionDenied();
       return { ...reply, Query: redactToken(authorizer, reply.Query) };
     },
   },
   'PreparedQuery.Execute': {
+    permission: queryResults,
     rewrite: withoutLimit,
     filterResponse: (caller, reply, { QueryIDOrName, Agent, Limit }) => {
       const query = caller.store.queries.resolve(QueryIDOrName, Agent.Segment ?? '');
@@ -301,10 +381,12 @@ export const guards: Guards = {
     },
   },
   'PreparedQuery.ExecuteRemote': {
+    permission: queryResults,
     rewrite: withoutLimit,
     filterResponse: (caller, reply, { Query, Limit }) => filterQueryResult(caller, reply, Query.Token, Limit),
   },
   'Intention.Apply': {
+    permission: requires('intention:write', 'the old and the new destination'),
     allows: ({ authorizer, store }, { Op, Intention }) => {
       const before =
         Op === 'create' || !isUuid(Intention.ID ?? '') ? undefined : store.intentions.get(Intention.ID!).result;
@@ -315,39 +397,58 @@ export const guards: Guards = {
     },
   },
   'Intention.Get': {
+    permission: requires('intention:read', 'the source or the destination'),
     filterResponse: ({ authorizer }, reply) => {
       const Intentions = reply.Intentions.filter(canReadIntention(authorizer));
       if (reply.Intentions.length > 0 && Intentions.length === 0) throw permissionDenied();
       return { ...reply, Intentions };
     },
   },
-  'Intention.List': { filterResponse: filterList('Intentions', canReadIntention) },
+  'Intention.List': {
+    permission: filteredBy('intention:read', 'the source or the destination'),
+    filterResponse: filterList('Intentions', canReadIntention),
+  },
   'Intention.Match': {
+    permission: requires('intention:read', 'each name'),
     allows: ({ authorizer }, { Match }) =>
       (Match?.Entries ?? []).every(({ Name }) => authorizer.may('intention:read', Name)),
   },
   'Intention.Check': {
+    permission: requires('service:read', 'the destination'),
     allows: ({ authorizer }, { Check }) => !Check || authorizer.may('service:read', Check.DestinationName),
   },
   'ConfigEntry.Apply': {
+    permission: requires(
+      ['service:write', 'operator:write'],
+      "service:write on the entry's name and service:read on the services that it routes to; operator:write instead for proxy-defaults and gateways",
+    ),
     allows: (caller, { Entry }) =>
       mayWriteConfigEntry(caller, Entry) &&
       targetServices(Entry).every((name) => !name || caller.authorizer.may('service:read', name)),
   },
-  'ConfigEntry.Delete': { allows: (caller, { Entry }) => mayWriteConfigEntry(caller, Entry) },
+  'ConfigEntry.Delete': {
+    permission: requires(
+      ['service:write', 'operator:write'],
+      "service:write on the entry's name; operator:write instead for proxy-defaults and gateways",
+    ),
+    allows: (caller, { Entry }) => mayWriteConfigEntry(caller, Entry),
+  },
   'ConfigEntry.Get': {
+    permission: requires('service:read', "the entry's name; proxy-defaults is visible to every token"),
     allows: (caller, { Kind, Name = '' }) =>
       Kind === 'proxy-defaults' || !isConfigEntryKind(Kind) || mayAccessConfigEntry(caller, 'service:read', Kind, Name),
   },
-  'ConfigEntry.List': { filterResponse: filterConfigEntries },
-  'ConfigEntry.ListAll': { filterResponse: filterConfigEntries },
+  'ConfigEntry.List': readableConfigEntries,
+  'ConfigEntry.ListAll': readableConfigEntries,
   'ConfigEntry.ResolveServiceConfig': {
+    permission: requires('service:read', 'the service'),
     allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name),
   },
   'FederationState.Apply': operatorWrite,
   'FederationState.Get': operatorRead,
   'FederationState.List': operatorRead,
   'FederationState.ListMeshGateways': {
+    permission: instances,
     filterResponse: async (caller, reply) => {
       const readable = new Map<string, readonly CheckServiceNode[]>();
       let wasFiltered = false;
@@ -360,6 +461,7 @@ export const guards: Guards = {
     },
   },
   'Internal.KeyringOperation': {
+    permission: requires(['keyring:read', 'keyring:write'], 'keyring:read is enough to list keys'),
     allows: ({ authorizer }, { Operation }) => {
       if (Operation !== 'list' && !authorizer.maySingle('keyring:write')) {
         throw new CallError('Modifying keyring denied due to ACLs');
@@ -369,17 +471,22 @@ export const guards: Guards = {
     },
   },
   'Catalog.GatewayServices': {
+    permission: requires('service:read', 'the gateway; linked services are filtered'),
     allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
     filterResponse: filterList('Services', canReadGatewayService),
   },
-  'Internal.ServiceDump': { filterResponse: filterInstances },
+  'Internal.ServiceDump': { permission: instances, filterResponse: filterInstances },
   // A summary aggregates all instances and nodes, so it cannot be filtered. A caller that may not read all of them is
   // denied and must request the individual records instead.
   'Internal.Summary': {
+    permission: requires(['node:read', 'service:read'], 'all names'),
     allows: ({ authorizer }) => authorizer.mayAll('service:read') && authorizer.mayAll('node:read'),
   },
-  'Internal.Copies': unguarded,
+  'Internal.Copies': {
+    permission: isPublic('It reports the progress of replication and contains no replicated data.'),
+  },
   'Internal.GatewayServiceDump': {
+    permission: requires('service:read', 'the gateway; linked services are filtered'),
     allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
     filterResponse: filterList('Dump', canReadServiceInfo),
   },
@@ -390,10 +497,13 @@ export const guards: Guards = {
   'Operator.AutopilotGetConfiguration': operatorRead,
   'Operator.AutopilotSetConfiguration': operatorWrite,
   'Operator.ServerHealth': operatorRead,
-  'ConnectCA.Roots': unguarded,
+  'ConnectCA.Roots': {
+    permission: isPublic('Root certificates are public, and every peer needs them to verify others.'),
+  },
   'ConnectCA.ConfigurationGet': operatorWrite,
   'ConnectCA.ConfigurationSet': operatorWrite,
   'ConnectCA.Sign': {
+    permission: requires(['service:write', 'node:write'], 'the service or the agent that the certificate is for'),
     allows: async ({ authorizer }, { CSR }) => {
       const { id } = await parseLeafCsr(CSR);
       return id.kind === 'service'
@@ -401,22 +511,26 @@ export const guards: Guards = {
         : authorizer.may('node:write', id.agent);
     },
   },
-  'DiscoveryChain.Get': { allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name) },
-  'Internal.NodeInfo': {
-    filterResponse: filterDump,
+  'DiscoveryChain.Get': {
+    permission: requires('service:read', 'the service'),
+    allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name),
   },
-  'Internal.NodeDump': {
-    filterResponse: filterDump,
-  },
+  'Internal.NodeInfo': { permission: instances, filterResponse: filterDump },
+  'Internal.NodeDump': { permission: instances, filterResponse: filterDump },
   'Internal.EventFire': {
+    permission: requires('event:write', "the event's name"),
     allows: ({ authorizer }, { Name, Payload }) =>
       [Name, eventNameIn(Payload) ?? Name].every((name) => authorizer.may('event:write', name)),
   },
-  'ACL.BootstrapTokens': unguarded,
+  'ACL.BootstrapTokens': { permission: bootstrap },
   'ACL.TokenRead': {
+    permission: requires(
+      'acl:read',
+      'a read by accessor; secrets need acl:write; a read by secret needs no permission',
+    ),
     // A caller that has a token's secret may read that token without any other permission.
     isPublic: ({ TokenIDType }) => TokenIDType === 'secret',
-    ...aclRead,
+    allows: aclRead.allows,
     filterResponse: ({ authorizer }, reply) =>
       reply.Token === null || authorizer.maySingle('acl:write')
         ? reply
@@ -442,19 +556,41 @@ export const guards: Guards = {
   'ACL.AuthMethodSet': aclWrite,
   'ACL.AuthMethodDelete': aclWrite,
   'ACL.AuthMethodList': aclRead,
-  'ACL.Login': unguarded,
-  'ACL.Logout': unguarded,
-  'ACL.Authorize': unguarded,
-  'ACL.ReplicationStatus': unguarded,
+  'ACL.Login': { permission: provenBy('a bearer token that the auth method accepts') },
+  'ACL.Logout': { permission: tokenSecret },
+  'ACL.Authorize': { permission: isPublic("It reports only what the caller's own token may do.") },
+  'ACL.ReplicationStatus': {
+    permission: isPublic('It reports the progress of replication and contains no replicated data.'),
+  },
   'ACL.Apply': aclWrite,
-  'ACL.Get': unguarded,
+  'ACL.Get': { permission: tokenSecret },
   'ACL.List': aclWrite,
 };
 
-/** The methods that have no ACL check and accept unknown tokens. */
-export const unguardedCalls: ReadonlySet<CallName> = new Set(
-  (Object.keys(guards) as CallName[]).filter((name) => guards[name] === unguarded),
-);
+/** The snapshot operations, which use their own connection protocol and therefore have no RPC method names. */
+type SnapshotOperation = 'Snapshot.Save' | 'Snapshot.Restore';
+
+/** The permission of every operation. Those without a guard are listed here, and their handlers check the token. */
+export const callPermissions: { readonly [M in CallName | ServerCallName | SnapshotOperation]: Permission } = {
+  ...(Object.fromEntries(Object.entries(guards).map(([name, { permission }]) => [name, permission])) as Record<
+    CallName,
+    Permission
+  >),
+  'Status.RaftStats': isPublic("Consul's autopilot requests the term and last index of each server without a token."),
+  'Catalog.ServiceList': filteredBy('service:read'),
+  'ConnectCA.SignIntermediate': operatorWrite.permission,
+  'ACL.Bootstrap': bootstrap,
+  'ACL.TokenBatchRead': requires('acl:read', 'secrets need acl:write'),
+  'ACL.PolicyBatchRead': aclRead.permission,
+  'ACL.PolicyResolve': tokenSecret,
+  'ACL.RoleBatchRead': aclRead.permission,
+  'ACL.RoleResolve': tokenSecret,
+  'ACL.GetPolicy': isPublic('It always fails, because policies from before Consul 1.4 are not supported.'),
+  'AutoEncrypt.Sign': requires('node:write', 'the agent that the certificate is for'),
+  'AutoConfig.InitialConfiguration': isPublic('It always fails, because auto_config is not supported.'),
+  'Snapshot.Save': aclWrite.permission,
+  'Snapshot.Restore': aclWrite.permission,
+};
 
 function mayWriteKey(authorizer: Authorizer, op: string, key: ByteString): boolean {
   return op === 'delete-tree' ? authorizer.mayWriteKeysUnder(key) : authorizer.may('key:write', key);

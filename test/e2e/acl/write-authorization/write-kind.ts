@@ -26,7 +26,7 @@ export interface WriteContext {
 }
 
 export interface WriteKind {
-  /** The method and the pattern from `routePermissions`, such as `PUT /v1/kv/`. */
+  /** The method and the pattern from the route table, such as `PUT /v1/kv/`. */
   readonly route: string;
   /** Distinguishes the kinds that share a route. */
   readonly variant?: string;

@@ -1,9 +1,9 @@
 import { expect, expectTypeOf, test } from 'vitest';
 import type { Endpoint, Handler } from '../../../../src/http/endpoint.ts';
 import { redactedCommandLine } from '../../../../src/http/endpoints/command-line-redaction.ts';
-import { requireDeclared } from '../../../../src/http/routes/permissions.ts';
+import { requireDeclared } from '../../../../src/http/routes/route-table.ts';
 import { insecureMethods, serverMethods } from '../../../../src/rpc/server-methods.ts';
-import { unguardedCalls } from '../../../../src/server/acl/enforcement/rpc-method-guards.ts';
+import { guards } from '../../../../src/server/acl/enforcement/rpc-method-guards.ts';
 import { callPermissions } from '../../../../src/server/index.ts';
 
 test('an endpoint with an undeclared pattern or method is a type error', () => {
@@ -25,8 +25,11 @@ test('every RPC method on every listener declares a permission', () => {
   expect(Object.keys(callPermissions).sort()).toEqual(served.sort());
 });
 
-test('an RPC method that has no ACL check does not claim to require permissions', () => {
-  expect([...unguardedCalls].filter((method) => 'rights' in callPermissions[method])).toEqual([]);
+test('an RPC method has an ACL check if and only if it declares rights', () => {
+  const inconsistent = Object.entries(guards).filter(
+    ([, { permission, ...checks }]) => 'rights' in permission !== Object.keys(checks).length > 0,
+  );
+  expect(inconsistent).toEqual([]);
 });
 
 test.each([
