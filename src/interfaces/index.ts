@@ -1,5 +1,5 @@
 export type { AppendFile } from './append-file.ts';
-export { Backoff } from './backoff.ts';
+export { Backoff, backoffMs } from './backoff.ts';
 export { type Clock, sleep, type Timer } from './clock.ts';
 export type { DatagramNetwork, DatagramSocket } from './datagram.ts';
 export type * from './docker-engine.ts';

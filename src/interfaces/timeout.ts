@@ -8,11 +8,11 @@ export function withTimeout<T>(
   clock: Clock,
   timeoutMs: number,
   timeoutError: () => Error,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
   request: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    if (signal.aborted) {
+    if (signal?.aborted) {
       reject(signal.reason as Error);
       return;
     }
@@ -22,13 +22,13 @@ export function withTimeout<T>(
       settle();
       reject(reason);
     };
-    const onAbort = (): void => abort(signal.reason as Error);
+    const onAbort = (): void => abort(signal?.reason as Error);
     const timer = clock.after(timeoutMs, () => abort(timeoutError()));
     const settle = (): void => {
       timer.cancel();
-      signal.removeEventListener('abort', onAbort);
+      signal?.removeEventListener('abort', onAbort);
     };
-    signal.addEventListener('abort', onAbort, { once: true });
+    signal?.addEventListener('abort', onAbort, { once: true });
     const run = async (): Promise<void> => {
       try {
         resolve(await request(controller.signal));

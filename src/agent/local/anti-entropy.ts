@@ -7,6 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../codec/index.ts';
 import {
+  backoffMs,
   type Clock,
   type Logger,
   pacer,
@@ -306,7 +307,7 @@ export class AntiEntropy {
     const stagger = this.#random.next() * scaleFactor(this.#memberCount());
     if (this.#serversChanged) return stagger * serversChangedMs;
     if (this.#failures === 0) return fullSyncIntervalMs * (1 + stagger);
-    return Math.min(retryMs * 2 ** (this.#failures - 1), retryMsMax) * (1 + stagger);
+    return backoffMs(this.#failures, retryMs, retryMsMax) * (1 + stagger);
   }
 
   async #compareWithServers(): Promise<void> {

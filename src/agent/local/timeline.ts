@@ -7,7 +7,7 @@
  * - check status changes, with the output before and after
  */
 import type { Clock, EngineEvent } from '../../interfaces/index.ts';
-import { ChangeIndex } from '../../lib/index.ts';
+import { BoundedMap, ChangeIndex } from '../../lib/index.ts';
 import type { NodeService, TimelineEvent } from '../../model/index.ts';
 import { ownershipOf } from '../../registrator/index.ts';
 import type { LocalStateEvent } from './local-state.ts';
@@ -26,7 +26,7 @@ export class Timeline {
   readonly #events: TimelineEvent[] = [];
   #last = 0;
   /** The container names by ID. */
-  readonly #names = new Map<string, string>();
+  readonly #names = new BoundedMap<string>({ entriesMax: namesMax });
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -65,9 +65,7 @@ export class Timeline {
     const kind = kinds.get(action);
     if (kind === undefined) return;
     const container = nameOf(attributes['name'] ?? id);
-    this.#names.delete(id);
     this.#names.set(id, container);
-    if (this.#names.size > namesMax) this.#names.delete(this.#names.keys().next().value!);
     this.#add({
       kind,
       container,

@@ -1,5 +1,6 @@
 import { createHttpBackend } from '../../api-client/index.ts';
 import { sleep } from '../../interfaces/index.ts';
+import { BoundedMap } from '../../lib/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import {
@@ -93,10 +94,11 @@ export const compare = command({
         return first.differences.length === 0 ? exitCodes.same : exitCodes.different;
       }
 
-      const reported = new Set<string>();
+      const reported = new BoundedMap<true>({ entriesMax: reportedMax });
       const reportNew = ({ differences }: Comparison): void => {
         const newCauses = groupByCause(differences.filter((each) => !reported.has(causeKey(each))));
-        for (const each of differences) markReported(reported, causeKey(each));
+        // A difference that persists is set again, so that it is not evicted and reported twice.
+        for (const each of differences) reported.set(causeKey(each), true);
         const at = new Date(clock.wallMs()).toISOString();
         for (const cause of newCauses) {
           if (json) out(JSON.stringify({ at, ...cause }));
@@ -131,15 +133,6 @@ export const compare = command({
 });
 
 const keyOf = (difference: Difference): string => `${difference.service} ${causeKey(difference)}`;
-
-function markReported(reported: Set<string>, cause: string): void {
-  // Deleting and adding the cause moves it to the end of the set, so that a difference that persists is not evicted and
-  // reported again.
-  reported.delete(cause);
-  reported.add(cause);
-  const [oldest] = reported;
-  if (reported.size > reportedMax && oldest !== undefined) reported.delete(oldest);
-}
 
 function report(comparison: Comparison, agent: string, color: boolean): readonly string[] {
   const others = othersText(comparison);

@@ -6,7 +6,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
 import type { Clock } from '../../interfaces/index.ts';
-import { isIssuedInFuture } from '../../lib/index.ts';
+import { BoundedMap, isIssuedInFuture } from '../../lib/index.ts';
 import {
   type CachedCaller,
   defaultNamespace,
@@ -48,7 +48,7 @@ export class LeafCertificateCache {
   readonly #cache: CachedCaller;
   readonly #clock: Clock;
   readonly #agent: Pick<AgentApi, 'acl'> | undefined;
-  readonly #leaves = new Map<string, CachedLeaf>();
+  readonly #leaves = new BoundedMap<CachedLeaf>({ entriesMax: certificatesMax });
 
   constructor({
     caller,
@@ -94,13 +94,6 @@ export class LeafCertificateCache {
       const isRateLimited = failedWith(error, signingRateExceeded);
       if (!isRateLimited || cached === undefined || this.#isExpired(cached.leaf)) throw error;
       return { leaf: cached.leaf, hit: true };
-    }
-    this.#leaves.delete(key);
-    if (this.#leaves.size >= certificatesMax) {
-      for (const oldest of this.#leaves.keys()) {
-        this.#leaves.delete(oldest);
-        break;
-      }
     }
     const isSkewed = isIssuedInFuture(Date.parse(leaf.ValidAfter), this.#clock.wallMs());
     const skewRetryAtMs = this.#clock.monotonicMs() + (isSkewed ? skewRetryMs : 0);

@@ -2,7 +2,8 @@
  * `/v1/internal/ui/datacenters`: reports each datacenter's reachability, leader and replication lag. Datacenters are
  * queried in parallel with a timeout, so an unreachable one does not block the others.
  */
-import { hostPort } from '../../lib/index.ts';
+import { withTimeout } from '../../interfaces/index.ts';
+import { hostPort, messageOf } from '../../lib/index.ts';
 import type { CheckServiceNode, ReplicationState, WriteRequest } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -57,16 +58,12 @@ interface State {
 }
 
 async function stateOf(api: EndpointContext, target: WriteRequest): Promise<State> {
-  const timeout = new AbortController();
-  const timer = api.clock.after(timeoutMs, () => timeout.abort(new Error('late')));
+  const late = (): Error => new Error(`no response within ${timeoutMs / 1000} s`);
   try {
-    return await queryDatacenter(api, target, timeout.signal);
+    return await withTimeout(api.clock, timeoutMs, late, undefined, (signal) => queryDatacenter(api, target, signal));
   } catch (error) {
-    const reason = timeout.signal.aborted ? `no response within ${timeoutMs / 1000} s` : (error as Error).message;
     const emptyFields = { Leader: '', Servers: 0, Healthy: 0, Copies: null };
-    return { view: { Name: target.Datacenter, ...emptyFields, Error: reason }, primary: undefined };
-  } finally {
-    timer.cancel();
+    return { view: { Name: target.Datacenter, ...emptyFields, Error: messageOf(error) }, primary: undefined };
   }
 }
 

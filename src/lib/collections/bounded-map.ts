@@ -42,6 +42,14 @@ export class BoundedMap<V> {
     return this.#slots.get(key)?.value;
   }
 
+  has(key: string): boolean {
+    return this.#slots.has(key);
+  }
+
+  *entries(): Generator<[string, V]> {
+    for (const [key, { value }] of this.#slots) yield [key, value];
+  }
+
   *values(): Generator<V> {
     for (const { value } of this.#slots.values()) yield value;
   }

@@ -27,7 +27,7 @@ import {
   type Random,
   sleep,
 } from '../../interfaces/index.ts';
-import { TailBuffer } from '../../lib/index.ts';
+import { BoundedMap, TailBuffer } from '../../lib/index.ts';
 
 /** The environment variable that marks a command and its children. */
 const markerVariable = 'PORTOLAN_EXEC';
@@ -112,9 +112,11 @@ export class DockerExec {
   readonly #metrics: Metrics;
   readonly #procPath: string;
   /** For each container, whether its commands need a terminal. */
-  readonly #terminals = new Map<string, Promise<boolean>>();
+  readonly #terminals = new BoundedMap<Promise<boolean>>({ entriesMax: cachedContainersMax });
   /** For each container, the commands that could not be killed. */
-  readonly #orphans = new Map<string, { readonly mark: string; readonly user: string | undefined }[]>();
+  readonly #orphans = new BoundedMap<{ readonly mark: string; readonly user: string | undefined }[]>({
+    entriesMax: cachedContainersMax,
+  });
 
   constructor(options: {
     readonly transport: EngineTransport;
@@ -322,7 +324,7 @@ export class DockerExec {
     });
     const list = this.#orphans.get(started.containerId) ?? [];
     if (list.length < orphansMax) list.push({ mark: started.mark, user: started.user });
-    setBounded(this.#orphans, started.containerId, list);
+    this.#orphans.set(started.containerId, list);
   }
 
   async #killOrphans(containerId: string): Promise<void> {
@@ -332,7 +334,7 @@ export class DockerExec {
     for (const { mark, user } of list) {
       const failed = await this.#killByShell(containerId, mark, user);
       if (failed === undefined) continue;
-      setBounded(this.#orphans, containerId, list);
+      this.#orphans.set(containerId, list);
       return;
     }
     this.#logger.info('killed commands that had timed out earlier in a container', { container: containerId });
@@ -349,7 +351,7 @@ export class DockerExec {
         this.#terminals.delete(containerId);
         return false;
       });
-      setBounded(this.#terminals, containerId, known);
+      this.#terminals.set(containerId, known);
     }
     return known;
   }
@@ -579,13 +581,4 @@ function outputOf(output: TailBuffer, onTerminal: boolean): Pick<ExecResult, 'ou
     ? Buffer.from(Buffer.from(bytes).toString('latin1').replaceAll('\r\n', '\n'), 'latin1')
     : bytes;
   return { output: plain, outputBytesTotal: output.bytesTotal };
-}
-
-/** Sets `key`, and drops the oldest entries beyond the limit. */
-function setBounded<V>(map: Map<string, V>, key: string, value: V): void {
-  map.set(key, value);
-  for (const oldest of map.keys()) {
-    if (map.size <= cachedContainersMax) return;
-    map.delete(oldest);
-  }
 }

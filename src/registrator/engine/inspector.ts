@@ -13,6 +13,7 @@ import {
   type EngineVersion,
   type NetworkInspect,
 } from '../../interfaces/index.ts';
+import { BoundedMap } from '../../lib/index.ts';
 import { isImageId } from '../mapping/naming.ts';
 import { ingressNetwork } from '../mapping/addresses/network-selection.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
@@ -47,7 +48,7 @@ export class EngineInspector {
   /**
    * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart.
    */
-  readonly #healthy = new Map<string, ContainerInspect['State']>();
+  readonly #healthy = new BoundedMap<ContainerInspect['State']>({ entriesMax: healthyMax });
   #ownContainerId: string | undefined;
   readonly #networks = new Map<string, NetworkInspect>();
   readonly #images = new Map<string, readonly string[]>();
@@ -134,7 +135,6 @@ export class EngineInspector {
     const inspect = withRestoredHealth(response, this.#healthy.get(response.Id));
     this.#healthy.delete(inspect.Id);
     if (inspect.State?.Health?.Status === 'healthy') this.#healthy.set(inspect.Id, inspect.State);
-    if (this.#healthy.size > healthyMax) this.#healthy.delete(this.#healthy.keys().next().value!);
     return inspect;
   }
 

@@ -1,5 +1,6 @@
 /** Reads the parts of a swarm service that affect its tasks: its labels and the ports of the routing mesh. */
 import type { ContainerInspect, ServiceInspect } from '../../interfaces/index.ts';
+import { BoundedMap } from '../../lib/index.ts';
 import { ingressNetwork } from '../mapping/addresses/network-selection.ts';
 import { containerPort } from '../mapping/ports/container-port.ts';
 import { type ContainerFacts, labelsOf, swarmLabels } from './container-facts.ts';
@@ -13,7 +14,7 @@ export class SwarmServices {
    * The last known state of each swarm service. While the swarm has no leader, managers reject requests and this state
    * is used instead. Otherwise, the registered services would be renamed or removed.
    */
-  readonly #lastKnown = new Map<string, ServiceInspect>();
+  readonly #lastKnown = new BoundedMap<ServiceInspect>({ entriesMax: servicesMax });
 
   /** @param inspectService Returns undefined if the engine rejects the request, as every worker does. */
   constructor(inspectService: (id: string) => Promise<ServiceInspect | undefined>) {
@@ -25,9 +26,7 @@ export class SwarmServices {
     if (id === undefined) return {};
     const service = (await this.#inspectService(id)) ?? this.#lastKnown.get(id);
     if (service === undefined) return {};
-    this.#lastKnown.delete(id);
     this.#lastKnown.set(id, service);
-    if (this.#lastKnown.size > servicesMax) this.#lastKnown.delete(this.#lastKnown.keys().next().value!);
 
     const isOnMesh = Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork);
     const mesh = service.Endpoint?.Ports?.flatMap(({ Protocol, TargetPort = 0, PublishedPort = 0, PublishMode }) =>

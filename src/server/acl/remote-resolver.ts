@@ -3,7 +3,7 @@
  * with a TTL. `acl.down_policy` selects the behaviour when no server responds.
  */
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { BoundedMap, messageOf } from '../../lib/index.ts';
 import {
   aclDisabled,
   aclNotFound,
@@ -84,7 +84,9 @@ export function createRemoteResolver(options: {
 class TtlCache<T> {
   readonly #clock: Clock;
   readonly #ttlMs: number;
-  readonly #entries = new Map<string, { readonly value: T | null; readonly atMs: number }>();
+  readonly #entries = new BoundedMap<{ readonly value: T | null; readonly atMs: number }>({
+    entriesMax: cacheEntriesMax,
+  });
 
   constructor(clock: Clock, ttlMs: number) {
     this.#clock = clock;
@@ -102,13 +104,7 @@ class TtlCache<T> {
   }
 
   put(key: string, value: T | null): void {
-    this.#entries.delete(boundedKey(key));
     this.#entries.set(boundedKey(key), { value, atMs: this.#clock.monotonicMs() });
-    if (this.#entries.size <= cacheEntriesMax) return;
-    for (const oldest of this.#entries.keys()) {
-      this.#entries.delete(oldest);
-      break;
-    }
   }
 
   delete(key: string): void {

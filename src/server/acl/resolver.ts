@@ -4,6 +4,7 @@
  * map lookups.
  */
 import type { Clock } from '../../interfaces/index.ts';
+import { BoundedMap } from '../../lib/index.ts';
 import {
   aclNotFound,
   type ACLToken,
@@ -91,7 +92,7 @@ export class AclResolver {
   readonly #grants: GrantLookup;
   readonly #remoteTokens: RemoteTokenSource | undefined;
   /** The latest result of remote resolution for each token. */
-  readonly #remoteResults = new Map<string, Authorizer | CallError>();
+  readonly #remoteResults = new BoundedMap<Authorizer | CallError>({ entriesMax: remoteResultsMax });
   #generation: AclGeneration = {
     number: 0,
     replacements: 0,
@@ -174,14 +175,7 @@ export class AclResolver {
       if (!(error instanceof CallError)) throw error;
       resolution = error;
     }
-    const key = boundedKey(secret);
-    this.#remoteResults.delete(key);
-    this.#remoteResults.set(key, resolution);
-    if (this.#remoteResults.size <= remoteResultsMax) return;
-    for (const oldest of this.#remoteResults.keys()) {
-      this.#remoteResults.delete(oldest);
-      break;
-    }
+    this.#remoteResults.set(boundedKey(secret), resolution);
   }
 
   /**

@@ -3,7 +3,7 @@
  * they become the initial Raft configuration. This happens only once.
  */
 import type { ConsulServer } from '../../gossip/index.ts';
-import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
+import { backoffMs, type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 import { suffrage } from '../../raft/index.ts';
 import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
@@ -135,7 +135,7 @@ export class Bootstrapper {
       } catch (error) {
         if (this.#stopped.signal.aborted) throw error;
         this.#logger.warn('failed to fetch the peers of a server, will retry', { server: server.name, error });
-        await sleep(this.#clock, retryDelayMs * 2 ** (attempt - 1), this.#stopped.signal);
+        await sleep(this.#clock, backoffMs(attempt, retryDelayMs), this.#stopped.signal);
       }
     }
     return [];

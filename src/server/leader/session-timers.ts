@@ -4,7 +4,7 @@
  * timers.
  */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
-import type { Clock, Logger, Metrics, Timer } from '../../interfaces/index.ts';
+import { backoffMs, type Clock, type Logger, type Metrics, type Timer } from '../../interfaces/index.ts';
 import type { Session } from '../../model/index.ts';
 import type { SessionChange, StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
@@ -104,7 +104,7 @@ export class SessionTimers {
         return;
       }
       this.#logger.warn('failed to destroy an expired session, will retry', { session: id, error });
-      this.#set(id, destroyRetryMs * 2 ** (attempt - 1), () => this.#expire(id, attempt + 1));
+      this.#set(id, backoffMs(attempt, destroyRetryMs), () => this.#expire(id, attempt + 1));
     } finally {
       this.#metrics.sample(invalidateSample, this.#clock.monotonicMs() - startMs);
     }

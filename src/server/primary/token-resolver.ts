@@ -2,7 +2,7 @@
  * Resolves tokens through the primary datacenter's servers and caches the results. `acl.down_policy` selects the
  * behaviour when the primary is unreachable.
  */
-import type { Clock, Logger } from '../../interfaces/index.ts';
+import { type Clock, type Logger, withTimeout } from '../../interfaces/index.ts';
 import { aclDisabled, CallError, failedWith } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from '../acl/index.ts';
@@ -43,13 +43,12 @@ export function createPrimaryTokenResolver(
   },
 ): PrimaryTokens | undefined {
   if (acl?.enabled !== true || acl.remote === undefined) return undefined;
+  const notResponding = (): Error => new Error('the primary datacenter is not responding');
   const call: ServersCaller['call'] = async (method, request) => {
-    const abort = new AbortController();
-    const timer = clock.after(requestTimeoutMs, () =>
-      abort.abort(new Error('the primary datacenter is not responding')),
-    );
     try {
-      const response = await primary.call(method, request, abort.signal);
+      const response = await withTimeout(clock, requestTimeoutMs, notResponding, undefined, (signal) =>
+        primary.call(method, request, signal),
+      );
       // Older servers omit `SourceDatacenter`, so it is set to the primary's name here. The resolver uses this field to
       // reject tokens that are valid only in the primary datacenter.
       return method === 'ACL.TokenRead'
@@ -57,8 +56,6 @@ export function createPrimaryTokenResolver(
         : response;
     } catch (error) {
       throw resolutionFailure(method, error, primary.datacenter);
-    } finally {
-      timer.cancel();
     }
   };
   const resolver = createRemoteResolver({ caller: { call }, datacenter, settings: acl.remote, clock, logger });

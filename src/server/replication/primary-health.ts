@@ -3,7 +3,7 @@
  * this, because they wait in blocking queries for minutes. Until such a query's connection times out, dropped packets
  * look the same as unchanged data.
  */
-import { type Clock, sleep } from '../../interfaces/index.ts';
+import { type Clock, sleep, withTimeout } from '../../interfaces/index.ts';
 
 /** Both the delay between probes and the timeout of a probe, in ms. An outage is detected within twice this time. */
 const probeIntervalMs = 2_000;
@@ -46,16 +46,12 @@ export class PrimaryHealth {
   }
 
   async #probe(signal: AbortSignal): Promise<void> {
-    const limit = new AbortController();
-    const timer = this.#clock.after(probeIntervalMs, () => limit.abort(new Error('no response')));
     try {
-      await this.#sendProbe(AbortSignal.any([signal, limit.signal]));
+      await withTimeout(this.#clock, probeIntervalMs, () => new Error('no response'), signal, this.#sendProbe);
       this.#lastSuccessMs = this.#clock.wallMs();
       this.#failedAtMs = undefined;
     } catch {
       this.#failedAtMs = this.#clock.wallMs();
-    } finally {
-      timer.cancel();
     }
   }
 }

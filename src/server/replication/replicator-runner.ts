@@ -5,6 +5,7 @@
  * logged only when it starts and ends.
  */
 import {
+  backoffMs,
   type Clock,
   type Logger,
   type ProblemReporter,
@@ -175,14 +176,14 @@ export class ReplicatorRunner {
   async #runLoop(replicator: Replicator, signal: AbortSignal): Promise<never> {
     const limit = new RateLimit(this.#clock, () => roundLimits);
     let after = 0;
-    let pauseMs = pauseMsMin;
+    let pauses = 0;
     let failures = 0;
     for (;;) {
       while (!limit.take()) await sleep(this.#clock, 1000 / roundLimits.rpcRate, signal);
       try {
         after = await replicator.replicate(after, signal);
         signal.throwIfAborted();
-        pauseMs = pauseMsMin;
+        pauses = 0;
         failures = 0;
         this.#markInSync(replicator);
       } catch (error) {
@@ -198,8 +199,8 @@ export class ReplicatorRunner {
           await sleep(this.#clock, pollIntervalMs, signal);
           continue;
         }
+        const pauseMs = backoffMs(++pauses, pauseMsMin, pauseMsMax);
         await this.#pause(pauseMs * (1 + this.#random.next() * pauseJitter), signal);
-        pauseMs = Math.min(pauseMs * 2, pauseMsMax);
       }
     }
   }

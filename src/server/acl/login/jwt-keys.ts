@@ -6,7 +6,7 @@
 import type { KeyObject } from 'node:crypto';
 import type { CompactVerifyGetKey, JWK } from 'jose';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
-import type { Clock, HttpClient } from '../../../interfaces/index.ts';
+import { type Clock, type HttpClient, withTimeout } from '../../../interfaces/index.ts';
 import { redactUrlAndQuery } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import { invalidMethod, type JwtAlgorithm, type KeyOrigin } from './jwt-settings.ts';
@@ -153,14 +153,13 @@ class StatusError extends Error {
   }
 }
 
-async function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetchDeps): Promise<Page> {
+function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetchDeps): Promise<Page> {
   let url = firstUrl;
   // Credentials in the URL are redacted, because unauthenticated callers receive this error when their login fails.
   const failed = (reason: string): Error => new Error(`Get ${JSON.stringify(redactUrlAndQuery(url))}: ${reason}`);
-  const abortController = new AbortController();
-  const timer = clock.after(fetchTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
-  const request = { method: 'GET', headers: {}, signal: abortController.signal, ...(ca === '' ? {} : { ca }) } as const;
-  try {
+  const late = (): Error => failed('context deadline exceeded');
+  return withTimeout(clock, fetchTimeoutMs, late, undefined, async (signal) => {
+    const request = { method: 'GET', headers: {}, signal, ...(ca === '' ? {} : { ca }) } as const;
     for (let redirects = 0; redirects < redirectsMax; redirects++) {
       const scheme = /^([a-z][a-z\d+.-]*):/i.exec(url)?.[1]?.toLowerCase() ?? '';
       if (scheme !== 'http' && scheme !== 'https')
@@ -180,9 +179,7 @@ async function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetch
       url = next.href;
     }
     throw failed(`stopped after ${redirectsMax} redirects`);
-  } finally {
-    timer.cancel();
-  }
+  });
 }
 
 function parseJsonObject(text: string, problem: string): Readonly<Record<string, unknown>> {

@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
-import type { Clock, HttpClient } from '../../../interfaces/index.ts';
+import { type Clock, type HttpClient, withTimeout } from '../../../interfaces/index.ts';
 import { redactUrlAndQuery, trimTrailing } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
@@ -142,11 +142,10 @@ async function callApi(
   path: string,
   body?: object,
 ): Promise<Document> {
-  const abortController = new AbortController();
-  const timer = clock.after(requestTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
   const url = `${host}${path}`;
-  try {
-    const { status, ...response } = await http({
+  const late = (): Error => new Error('context deadline exceeded');
+  const { status, ...response } = await withTimeout(clock, requestTimeoutMs, late, undefined, (signal) =>
+    http({
       method,
       url,
       headers: {
@@ -156,20 +155,18 @@ async function callApi(
       },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       ca,
-      signal: abortController.signal,
-    }).catch((error: unknown) => {
-      const verb = method === 'GET' ? 'Get' : 'Post';
-      // Credentials in the URL are redacted, because unauthenticated callers receive this error.
-      throw new CallError(`${verb} ${JSON.stringify(redactUrlAndQuery(url))}: ${(error as Error).message}`, {
-        cause: error,
-      });
+      signal,
+    }),
+  ).catch((error: unknown) => {
+    const verb = method === 'GET' ? 'Get' : 'Post';
+    // Credentials in the URL are redacted, because unauthenticated callers receive this error.
+    throw new CallError(`${verb} ${JSON.stringify(redactUrlAndQuery(url))}: ${(error as Error).message}`, {
+      cause: error,
     });
-    const document = parseDocument(response.body);
-    if (status >= 200 && status <= 299) return document;
-    throw new CallError(textOf(document['message']) || `the Kubernetes API returned ${status} ${response.statusText}`);
-  } finally {
-    timer.cancel();
-  }
+  });
+  const document = parseDocument(response.body);
+  if (status >= 200 && status <= 299) return document;
+  throw new CallError(textOf(document['message']) || `the Kubernetes API returned ${status} ${response.statusText}`);
 }
 
 function parseDocument(text: string): Document {
