@@ -167,17 +167,19 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   );
   created.membership = membership;
 
-  const cache = new AgentCache({
-    caller: role.watchCaller,
-    ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
-    tokenTtlMs: config.acl.tokenTtlMs,
-    clock,
-    random,
-    metrics,
-    limits: () => settings.config.cache,
-    defaultQueryTimeMs: config.defaultQueryTimeMs,
-    maxQueryTimeMs: config.maxQueryTimeMs,
-  });
+  const cache =
+    role.agentCache ??
+    new AgentCache({
+      caller: role.caller,
+      ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
+      tokenTtlMs: config.acl.tokenTtlMs,
+      clock,
+      random,
+      metrics,
+      limits: () => settings.config.cache,
+      defaultQueryTimeMs: config.defaultQueryTimeMs,
+      maxQueryTimeMs: config.maxQueryTimeMs,
+    });
   const coordinateReports = new CoordinateReports({
     caller: role.caller,
     datacenter: config.datacenter,

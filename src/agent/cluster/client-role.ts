@@ -14,12 +14,10 @@ import type {
   TlsClient,
 } from '../../interfaces/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
-import { createRouter, ServerMonitor } from '../../router/index.ts';
 import { toCallServer, createRpcClient, serverMethods } from '../../rpc/index.ts';
-import { createRemoteResolver, type Snapshots } from '../../server/index.ts';
-import { remoteAclSettings } from '../security/acl-settings.ts';
+import type { Snapshots } from '../../server/index.ts';
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
-import { ServiceView } from '../service-view/service-view.ts';
+import { createClientLookups } from './client-lookups.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
 import type { ClusterRole } from './role.ts';
 
@@ -42,66 +40,12 @@ export interface ClientRoleOptions {
 }
 
 export function createClientRole(options: ClientRoleOptions): ClusterRole {
-  const { clock, random, logger, metrics, streams, tls } = options;
+  const { clock, streams, tls } = options;
   const config = options.config();
   const rpc = createOutgoingRpc(config, { clock, streams, tls }, options.autoEncrypt);
   const callServer = toCallServer(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock }));
-  const router = createRouter({
-    clock,
-    random,
-    logger,
-    metrics,
-    callServer,
-    pool: rpc.pool,
-    dial: rpc.dial,
-    datacenter: config.datacenter,
-    limits: () => options.config().limits,
-    rpcHoldTimeoutMs: config.performance.rpcHoldTimeoutMs,
-    memberCount: options.memberCount,
-    onServerUp: () => {
-      view.serversAvailable();
-      options.onServerUp();
-    },
-  });
-  const monitor = new ServerMonitor({
-    clock,
-    problems: options.problems,
-    callServer,
-    datacenter: config.datacenter,
-    servers: () => router.servers,
-    memberCount: options.memberCount,
-    onLeader: () => {
-      view.serversAvailable();
-      tokens.serversAvailable();
-    },
-    onUnreachable: () => view.serversUnreachable(),
-  });
-  const tokens = createRemoteResolver({
-    caller: router.caller,
-    datacenter: config.datacenter,
-    settings: remoteAclSettings(config),
-    clock,
-    logger,
-  });
-  const view: ServiceView = new ServiceView({
-    caller: router.caller,
-    watchCaller: router.watchCaller,
-    pingWatchedServers: () => router.pingWatchedServers(),
-    isEnabled: () => options.config().performance.serviceView,
-    datacenter: config.datacenter,
-    nodeName: config.nodeName,
-    acl: {
-      resolve: config.acl.enabled ? (secret) => tokens.resolveWithExpiry(secret) : undefined,
-      tokenTtlMs: config.acl.tokenTtlMs,
-      deniesWhenDown: config.acl.downPolicy === 'deny',
-    },
-    defaultQueryTimeMs: config.defaultQueryTimeMs,
-    maxQueryTimeMs: config.maxQueryTimeMs,
-    clock,
-    random,
-    metrics,
-    problems: options.problems,
-  });
+  const lookups = createClientLookups({ ...options, callServer, pool: rpc.pool, dial: rpc.dial });
+  const { router, view } = lookups;
   const snapshots: Snapshots = {
     save: async ({ datacenter, token, stale }, signal) => {
       const request = { Op: 'save', Datacenter: datacenter, Token: token, AllowStale: stale } as const;
@@ -122,18 +66,14 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
   };
   return {
     caller: view,
-    watchCaller: view.agentCacheCaller(),
+    agentCache: lookups.cache,
     serviceView: view,
     serviceGeneration: () => undefined,
     snapshots,
-    hasLeader: () => monitor.hasLeader,
+    hasLeader: lookups.hasLeader,
     servesReadsLocally: () => false,
-    resolveToken: (secret) =>
-      tokens.resolveToken(secret).catch((error: unknown) => {
-        view.dropIfRefused(secret, error);
-        throw error;
-      }),
-    accessorOf: (secret) => tokens.accessorOf(secret),
+    resolveToken: lookups.resolveToken,
+    accessorOf: lookups.accessorOf,
     aclGeneration: () => undefined,
     trustedRoots: () => [],
     stats: () => ({
@@ -148,21 +88,18 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     },
     prepare: async () => options.autoEncrypt?.obtain(),
     start: () => {
-      router.start();
-      monitor.start();
+      lookups.start();
       void options.autoEncrypt?.renewPeriodically(router.caller);
       return Promise.resolve();
     },
     prepareLeave: () => {
-      monitor.stop();
+      lookups.stopMonitoring();
       return Promise.resolve();
     },
     finishLeave: () => Promise.resolve(),
     stop: () => {
       options.autoEncrypt?.stop();
-      monitor.stop();
-      view.clear();
-      router.stop();
+      lookups.stop();
       rpc.pool.close();
       return Promise.resolve();
     },

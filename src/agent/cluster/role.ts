@@ -7,13 +7,14 @@ import type { AgentSelf } from '../../http/index.ts';
 import type { Generation } from '../../lib/index.ts';
 import type { NamedCaller } from '../../model/index.ts';
 import type { Authorizer, Snapshots } from '../../server/index.ts';
+import type { AgentCache } from '../agent-cache.ts';
 import type { ServiceView } from '../service-view/service-view.ts';
 import type { PoolKind } from './gossip-pool.ts';
 
 export interface ClusterRole {
   readonly caller: NamedCaller;
-  /** The RPC caller for the agent cache. It bypasses `serviceView` and reports every failure of a blocking query. */
-  readonly watchCaller: NamedCaller;
+  /** A client agent's cache for `?cached` reads. A server's cache needs only `caller`, so the role does not build it. */
+  readonly agentCache?: AgentCache;
   /** A client agent's local copy of the services that it looks up. A server needs none, because it has all state. */
   readonly serviceView: ServiceView | undefined;
   /**

@@ -240,7 +240,6 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
 
   return {
     caller: server.caller,
-    watchCaller: server.caller,
     serviceView: undefined,
     serviceGeneration: (service, usesIndex) => serviceGenerations.of(service, usesIndex),
     snapshots: server.snapshots,
