@@ -14,7 +14,7 @@ import type { RegisteredService } from './backend-interface.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
-import { mapContainerSliced, type Mapping } from './mapping/map-container.ts';
+import { emptyMapping, mapContainerSliced, type Mapping } from './mapping/map-container.ts';
 import { ownershipOf } from './reconcile/ownership-metadata.ts';
 import type { Settings } from './option-validation.ts';
 
@@ -40,6 +40,8 @@ export interface ContainerExplanation {
   readonly services: readonly ServiceExplanation[];
   readonly skipped: readonly Skipped[];
   readonly notes: readonly string[];
+  /** The notes that report a probable mistake. The field is omitted if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 export interface ServiceExplanation {
@@ -116,16 +118,16 @@ async function inspectAndExplain(
 ): Promise<ContainerExplanation | undefined> {
   const inspect = await inspector.inspect(id);
   if (inspect === undefined) return undefined;
-  if (!isRunning(inspect)) return explainMapping(inspect, undefined, []);
+  if (!isRunning(inspect)) return explainMapping(inspect, undefined, emptyMapping);
   const mapping = await runSliced(clock, mapContainerSliced(await inspector.factsOf(inspect, undefined), settings));
-  return explainMapping(inspect, mapping, mapping.notes);
+  return explainMapping(inspect, mapping, mapping);
 }
 
 /** @param mapping Undefined if the container has no services because it is stopped or stopping. */
 export function explainMapping(
   inspect: ContainerInspect,
   mapping: Mapping | undefined,
-  notes: readonly string[],
+  { notes, warnings }: Pick<Mapping, 'notes' | 'warnings'>,
 ): ContainerExplanation {
   const { State: state } = inspect;
   const name = containerName(inspect);
@@ -148,6 +150,7 @@ export function explainMapping(
     })),
     skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))],
     notes,
+    ...(warnings.length === 0 ? {} : { warnings }),
   };
 }
 

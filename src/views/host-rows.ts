@@ -20,6 +20,8 @@ export interface HostRow {
   /** The service, if it was registered through the API or a configuration file. */
   readonly own?: NodeService;
   readonly skipped?: Skipped;
+  /** The container's warnings, such as a label that was not applied. Only its first row has them. */
+  readonly warnings: readonly string[];
   readonly checks: readonly HealthCheck[];
   readonly state: State;
   /** The wall-clock time of the last state change in ms, or undefined if it is unknown. */
@@ -29,7 +31,7 @@ export interface HostRow {
 export interface HostView {
   readonly rows: readonly HostRow[];
   /** The containers that are intentionally not registered. */
-  readonly excluded: readonly { readonly name: string; readonly reason: string }[];
+  readonly excluded: readonly { readonly name: string; readonly reason: string; readonly hint: string }[];
   /** The number of containers that are not running. */
   readonly stoppedCount: number;
 }
@@ -76,7 +78,7 @@ export function hostView(input: {
   for (const { kind, serviceId, at } of events)
     if (kind === 'turned' || kind === 'registered') changedAt.set(serviceId, at);
   const rows: HostRow[] = [];
-  const excluded: { name: string; reason: string }[] = [];
+  const excluded: HostView['excluded'][number][] = [];
   let stoppedCount = 0;
   const known = new Set<string>();
   const usedKeys = new Set<string>();
@@ -84,6 +86,7 @@ export function hostView(input: {
   const ordered = [...containers].sort((a, b) => Number(a.state === 'removed') - Number(b.state === 'removed'));
   const byContainer = ordered.map((container) => {
     const own: HostRow[] = [];
+    const { warnings = [] } = container;
     const startedMs = Date.parse(container.startedAt) || undefined;
     for (const service of container.services) {
       known.add(service.id);
@@ -95,6 +98,7 @@ export function hostView(input: {
         isFirst: own.length === 0,
         port,
         service,
+        warnings: own.length === 0 ? warnings : [],
         checks: found,
         state: stateOfChecks(found),
         since: changedAt.get(service.id) ?? startedMs,
@@ -109,14 +113,16 @@ export function hostView(input: {
         isFirst: own.length === 0,
         port,
         skipped,
+        warnings: own.length === 0 ? warnings : [],
         checks: [],
         state: 'none',
         since: startedMs,
       });
     }
     if (own.length === 0) {
+      const { reason = '', hint = '' } = container.skipped[0] ?? {};
       if (container.startedAt === '') stoppedCount++;
-      else excluded.push({ name: container.name, reason: container.skipped[0]?.reason ?? '' });
+      else excluded.push({ name: container.name, reason, hint });
     }
     return { own, startedMs: startedMs ?? 0 };
   });
@@ -129,7 +135,7 @@ export function hostView(input: {
       const since = changedAt.get(own.ID);
       const port = portText(String(own.Port));
       return {
-        own: [{ key: `=${own.ID}`, isFirst: true, port, own, checks: found, state, since }],
+        own: [{ key: `=${own.ID}`, isFirst: true, port, own, warnings: [], checks: found, state, since }],
         startedMs: since ?? 0,
       };
     });
@@ -137,10 +143,26 @@ export function hostView(input: {
   // Containers are sorted by the worst state among their rows, then newest first. The rows of a container stay
   // together.
   const sorted = groups
-    .map((group) => ({ ...group, worst: worstOf(group.own.map(({ state }) => state)) }))
+    .map((group) => ({ ...group, worst: worstOf(group.own.map(severityOf)) }))
     .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);
   for (const { own } of sorted) rows.push(...own);
   return { rows, excluded, stoppedCount };
+}
+
+/** Returns the state by which a row is sorted. A healthy row with a warning ranks like a check with a warning. */
+export function severityOf({ state, warnings }: HostRow): State {
+  return warnings.length > 0 ? worstOf([state, 'warning']) : state;
+}
+
+/** Returns the first warning of a row and the number of further ones, or "" if it has none. */
+export function summarizeWarnings({ warnings: [first, ...others] }: HostRow): string {
+  if (first === undefined) return '';
+  return others.length === 0 ? first : `${first} (and ${others.length} more)`;
+}
+
+/** Counts the containers that have a warning. */
+export function countMisconfigured({ rows }: HostView): number {
+  return rows.filter(({ warnings }) => warnings.length > 0).length;
 }
 
 /** Returns a short summary of a check's output. */
@@ -169,6 +191,7 @@ export function summarizeHost(view: HostView, isRegistering: boolean): string {
   if (critical + warning + none + passing + unchecked === 0) {
     return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';
   }
+  const misconfigured = countMisconfigured(view);
   const problems = [
     ...(critical > 0 ? [`${count(critical, 'service')} ${critical === 1 ? 'is' : 'are'} critical`] : []),
     ...(warning > 0
@@ -179,6 +202,7 @@ export function summarizeHost(view: HostView, isRegistering: boolean): string {
         ]
       : []),
     ...(none > 0 ? [`${count(none, 'port')} ${none === 1 ? 'is' : 'are'} not registered`] : []),
+    ...(misconfigured > 0 ? [`${count(misconfigured, 'container is', 'containers are')} misconfigured`] : []),
   ];
   if (problems.length === 0 && unchecked === 0 && passing > 1) return `All ${passing} services are passing.`;
   const others = [

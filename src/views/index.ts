@@ -2,7 +2,17 @@
 export { type QueryTarget, curlCommand, digCommand } from './query-snippets.ts';
 export { datacenterRows, summarizeDatacenters } from './datacenter-rows.ts';
 export { describeEvent, precedingEvents } from './event-text.ts';
-export { countStates, summarizeOutput, type HostRow, type HostView, hostView, summarizeHost } from './host-rows.ts';
+export {
+  countMisconfigured,
+  countStates,
+  severityOf,
+  summarizeOutput,
+  summarizeWarnings,
+  type HostRow,
+  type HostView,
+  hostView,
+  summarizeHost,
+} from './host-rows.ts';
 export { asSentence, capitalize, formatTime, count, hostPort, formatList, formatDuration } from './format.ts';
 export { type DisplayedProblem, leaderlessProblem, problemHeading } from './problem-text.ts';
 export {

@@ -69,7 +69,7 @@ describe.skipIf(skip)('host page with containers', () => {
   });
 
   test('an unregistered container shows the setting that would register it', async () => {
-    await engine.run('--name', 'worker', '--expose', '9000', 'acme/plain');
+    await engine.run('--name', 'worker', '--expose', '9000', '-l', 'SERVICE_NAME=worker', 'acme/plain');
     await page.getByRole('row').filter({ hasText: 'worker' }).getByRole('link', { name: 'Not registered' }).click();
     const panel = page.getByRole('complementary', { name: 'Details' });
     await panel.getByText('not published on the host').waitFor();
@@ -77,13 +77,34 @@ describe.skipIf(skip)('host page with containers', () => {
   });
 
   test('the phone layout also shows which port is not registered', async () => {
-    await engine.run('--name', 'depot', '-p', '8083:80', '--expose', '9001', 'acme/one');
+    await engine.run(
+      '--name',
+      'depot',
+      '-p',
+      '8083:80',
+      '--expose',
+      '9001',
+      '-l',
+      'SERVICE_9001_TAGS=admin',
+      'acme/one',
+    );
     await page.setViewportSize({ width: 360, height: 760 });
     await page.goto(base);
     const row = page.getByRole('row').filter({ hasText: 'Not registered' }).filter({ hasText: 'depot' });
     await row.getByText('port 9001').waitFor();
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360);
     await page.setViewportSize({ width: 1280, height: 720 });
+  });
+
+  test('a misspelled label marks the row, and the details begin with the warning', async () => {
+    await engine.run('--name', 'typo', '-p', '8103:80', '-l', 'SERVICE_NAEM=admin', 'acme/one');
+    const row = page.getByRole('row').filter({ hasText: 'typo' });
+    await row.getByText('did you mean SERVICE_NAME?').waitFor();
+    await page.getByRole('main').getByText('1 container is misconfigured').waitFor();
+    await row.getByRole('link').click();
+    const headings = page.getByRole('complementary', { name: 'Details' }).getByRole('heading', { level: 3 });
+    await expect.poll(() => headings.first().textContent()).toBe('Warnings');
+    await engine.docker('rm', '-f', 'typo');
   });
 
   test('search finds an unregistered container by name', async () => {
@@ -109,7 +130,8 @@ describe.skipIf(skip)('host page with containers', () => {
     const folder = await mkdtemp(join(tmpdir(), 'portolan-compose-'));
     const compose = (...args: readonly string[]): Promise<string> => build.cli(['compose', ...args], { cwd: folder });
     try {
-      const file = 'name: office\nservices:\n  printer:\n    image: acme/one\n    expose: ["80"]\n';
+      const file =
+        'name: office\nservices:\n  printer:\n    image: acme/one\n    expose: ["80"]\n    labels: [SERVICE_TAGS=laser]\n';
       await writeFile(join(folder, 'compose.yaml'), file);
       await compose('up', '-d');
       const row = page.getByRole('row').filter({ hasText: 'office-printer-1' });

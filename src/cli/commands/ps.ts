@@ -27,7 +27,7 @@ export const ps = command({
   summary: 'List local containers, their services and their health',
   description: [
     'Lists the containers on this host and the services that are registered for them. Problems are listed first, then the newest containers. Given a container or service name, it shows where each registered value comes from, or why the container is not registered and how to register it.',
-    'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy or a port is not registered, and 2 on an error. For a live view, use "portolan top".',
+    'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy or a port is unintentionally not registered, and 2 on an error. Warnings about labels and ports that are only exposed do not change it. For a live view, use "portolan top".',
   ],
   flags: { ...clientFlags, ...formatFlag },
   usageExitCode: exitCodes.error,

@@ -11,6 +11,7 @@ import {
   formatDuration,
   isHealthy,
   stateName,
+  summarizeWarnings,
 } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
 import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from './split-table.ts';
@@ -62,6 +63,7 @@ export function drawHostTable(
   ].join('; ');
   const rowOptions = {
     stateOf: ({ state }: HostRow) => state,
+    warning: summarizeWarnings,
     rightOverride: (line: HostRow) => (line.skipped === undefined ? undefined : `not registered: ${reasonOf(line)}`),
   };
   if (isWide(renderOptions.width)) {

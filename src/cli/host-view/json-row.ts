@@ -17,6 +17,7 @@ export function toJsonRow(line: HostRow): object {
     state: state === 'unchecked' ? 'passing' : stateName(state),
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,
+    ...(container?.warnings && { warnings: container.warnings }),
     checks: checks.map(({ CheckID, Name, Status, Output }) => ({
       id: CheckID,
       name: Name,

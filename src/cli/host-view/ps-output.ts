@@ -1,7 +1,15 @@
 /**
  * Renders the output of `ps`, which is either all containers of the host or the details of one. The functions are pure.
  */
-import { curlCommand, digCommand, type HostRow, isHealthy, shellQuote, taskLabelsExample } from '../../views/index.ts';
+import {
+  curlCommand,
+  digCommand,
+  formatList,
+  type HostRow,
+  isHealthy,
+  shellQuote,
+  taskLabelsExample,
+} from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { healthSummary, nameOf } from './row-field-formatting.ts';
 import { drawHostTable, isWide } from './host-table.ts';
@@ -44,7 +52,8 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
             renderOptions.width,
           ),
         ];
-    return start;
+    const ignored = `Ignored: ${formatList(view.excluded.map(({ name }) => name))}. For the reason, run "portolan ps CONTAINER".`;
+    return view.excluded.length === 0 ? start : [...start, [], ...paragraph(ignored, renderOptions.width)];
   }
   const { head, rows } = drawHostTable(view, renderOptions);
   const detailsHint = `Details: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
@@ -99,7 +108,12 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
   if (lines.length === 0) {
     const hasName = ({ name }: { readonly name: string }): boolean => name === target;
     const [excluded, ended] = [host.view.excluded.find(hasName), host.stoppedContainers.find(hasName)];
-    if (excluded !== undefined) return paragraph(`${target} is ignored: ${excluded.reason}.`, renderOptions.width);
+    if (excluded !== undefined) {
+      const advice = excluded.hint === '' ? [] : [`Hint: ${excluded.hint}.`];
+      return [`${target} is ignored: ${excluded.reason}.`, ...advice].flatMap((text) =>
+        paragraph(text, renderOptions.width),
+      );
+    }
     if (ended === undefined) return undefined;
     const last = host.isTaskSidecar
       ? 'View the status of its task in ECS.'

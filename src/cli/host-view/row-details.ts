@@ -19,6 +19,8 @@ import {
   shellQuote,
   snippetOf,
   formatDuration,
+  formatList,
+  portText,
   isHealthy,
 } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, styleOf } from './row-field-formatting.ts';
@@ -48,8 +50,24 @@ export function rowDetails(line: HostRow, options: RowDetailsOptions): readonly 
   const width = Math.min(options.width, textWidthMax);
   const sections =
     line.skipped === undefined ? registered(line, options, width) : notRegistered(line, line.skipped.set, width);
-  const notes = (line.container?.notes ?? []).flatMap((note) => paragraph(asSentence(note), width));
-  return [...sections, notes].filter(({ length }) => length > 0);
+  const { notes = [], warnings = [] } = line.container ?? {};
+  const warningLines = line.warnings.flatMap((text) => paragraph(`Warning: ${text}.`, width));
+  const information = notes
+    .filter((note) => !warnings.includes(note))
+    .flatMap((note) => paragraph(asSentence(note), width));
+  return [warningLines, ...sections, information, privatePorts(line, width)].filter(({ length }) => length > 0);
+}
+
+/** Lists the unpublished ports of a registered container, because the user may have published the wrong one. */
+function privatePorts({ container, isFirst, service, port }: HostRow, width: number): Line[] {
+  const ports = container?.skipped.filter(({ meant, set }) => meant && set[0]?.what === 'port') ?? [];
+  if (!isFirst || service === undefined || ports.length === 0) return [];
+  const names = ports.map((each) => portText(each.port));
+  const advice =
+    ports.length === 1 && container?.services.length === 1
+      ? ` If the program listens on ${names[0]} instead of ${port}, publish it with -p ${service.port}:${names[0]}.`
+      : '';
+  return paragraph(`Exposed, but not published or registered: ${formatList(names)}.${advice}`, width);
 }
 
 const paragraph = (text: string, width: number, indent = 0): Line[] =>
@@ -122,7 +140,8 @@ function table(rows: readonly (readonly string[])[], width: number): Line[] {
 function notRegistered(line: HostRow, set: readonly Setting[], width: number): Section[] {
   const container = line.container!;
   const [best, ...others] = set;
-  const head = paragraph(`${container.name} is not registered: ${reasonOf(line)}.`, width);
+  const subject = container.services.length === 0 ? container.name : `A port of ${container.name}`;
+  const head = paragraph(`${subject} is not registered: ${reasonOf(line)}.`, width);
   if (best === undefined) return [head, paragraph(asSentence(line.skipped!.hint), width)];
   const effect = best.effect ?? 'changes that';
   const apply = composeUpCommand(container);

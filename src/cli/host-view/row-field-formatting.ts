@@ -1,5 +1,12 @@
 /** Formats the fields of a host row for the terminal. A host row is one line of `ps`: a container port or a service. */
-import { countStates, type HostRow, type HostView, hostPort, summarizeHost } from '../../views/index.ts';
+import {
+  countMisconfigured,
+  countStates,
+  type HostRow,
+  type HostView,
+  hostPort,
+  summarizeHost,
+} from '../../views/index.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';
 
 export const nameOf = ({ service, own: agentService }: HostRow): string => service?.name ?? agentService?.Service ?? '';
@@ -25,10 +32,12 @@ export function reasonOf({ skipped }: HostRow): string {
 /** Summarizes the host's health as counts, or as a sentence if the terminal is wide. */
 export function healthSummary(view: HostView, isRegistering: boolean, isWide: boolean): Line {
   const { critical, warning, none, passing, unchecked } = countStates(view);
+  const misconfigured = countMisconfigured(view);
   const counts = [
     ...(critical > 0 ? [`${critical} critical`] : []),
     ...(warning > 0 ? [`${warning} warning`] : []),
     ...(none > 0 ? [`${none} not registered`] : []),
+    ...(misconfigured > 0 ? [`${misconfigured} misconfigured`] : []),
     ...(passing > 0 ? [`${passing} passing`] : []),
     ...(unchecked > 0 ? [`${unchecked} no check`] : []),
   ];

@@ -53,6 +53,8 @@ export interface Columns<T> {
    * divider.
    */
   readonly secondLine?: (item: T) => string;
+  /** Returns a warning that is shown in full width below the row, or "" for none. */
+  readonly warning?: (item: T) => string;
 }
 
 interface SplitTableRow {
@@ -79,7 +81,7 @@ export function drawSplitTable<T>(
   renderOptions: RenderOptions,
 ): SplitTable {
   const { glyphs, width, range: [from, to] = [0, items.length] } = renderOptions;
-  const { left, right, tail, stateOf, rightOverride, secondLine } = layout;
+  const { left, right, tail, stateOf, rightOverride, secondLine, warning } = layout;
   const columns = [...left, ...right];
   const overrides = items.map((item) => rightOverride?.(item));
   const texts = items.map((item) => columns.map(({ text }) => printable(text(item))));
@@ -109,21 +111,24 @@ export function drawSplitTable<T>(
   const row = (before: Line, state: State, after: Line): Line =>
     truncateLine([...before, styled(` ${glyphs.status[state]} `), ...after], width, glyphs.ellipsis);
 
-  const rows = items.slice(from, to).flatMap((item, index): SplitTableRow[] => {
-    const itemIndex = from + index;
+  const itemLines = (item: T, itemIndex: number): Line[] => {
     const state = stateOf(item);
     const before = leftSpans(texts[itemIndex]!, 'dim');
     const override = overrides[itemIndex];
-    if (override !== undefined) return [{ itemIndex, line: row(before, 'none', [styled(override)]) }];
+    if (override !== undefined) return [row(before, 'none', [styled(override)])];
     const tailSpans = tail === undefined ? [] : [styled(tail.text(item), 'dim')];
     const line = row(before, state, [...rightSpans(texts[itemIndex]!, state), ...tailSpans]);
     const extraLine = secondLine?.(item) ?? '';
-    if (extraLine === '') return [{ itemIndex, line }];
+    if (extraLine === '') return [line];
     const indent = styled(' '.repeat(widths[left.length]! + gap));
-    return [
-      { itemIndex, line },
-      { itemIndex, line: row(leftSpans([]), 'none', [indent, styled(extraLine, 'dim')]) },
-    ];
+    return [line, row(leftSpans([]), 'none', [indent, styled(extraLine, 'dim')])];
+  };
+  const warningLines = (text = ''): Line[] =>
+    text === '' ? [] : [row(leftSpans([]), 'none', [styled('warning', 'warning'), styled(`: ${text}`)])];
+
+  const rows = items.slice(from, to).flatMap((item, index): SplitTableRow[] => {
+    const itemIndex = from + index;
+    return [...itemLines(item, itemIndex), ...warningLines(warning?.(item))].map((line) => ({ itemIndex, line }));
   });
   if (footer !== '' && to >= items.length)
     rows.push({ itemIndex: -1, line: row(leftSpans([]), 'none', [styled(footer, 'dim')]) });

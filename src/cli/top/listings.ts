@@ -65,12 +65,15 @@ export function hostListing(host: Host): Listing {
       const { container, port, state, service, own: agentService, skipped } = line;
       const tags = service?.tags ?? agentService?.Tags ?? [];
       const status = state === 'none' ? 'not registered' : state;
+      const marks = line.warnings.length > 0 ? ['warning', 'misconfigured'] : [];
       // Pressing `e` copies a setting. For a skipped port, it is the setting that would register the port. For a
       // registered service, it is the first setting that can change one of the service's values.
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
       return {
         key: line.key,
-        words: [container?.name, container?.image, port, nameOf(line), status, ...tags].join(' ').toLowerCase(),
+        words: [container?.name, container?.image, port, nameOf(line), status, ...tags, ...marks]
+          .join(' ')
+          .toLowerCase(),
         service: skipped === undefined ? nameOf(line) : undefined,
         setting: set === undefined || container === undefined ? undefined : snippetOf(set, container),
         explain: (options) => rowDetails(line, options),

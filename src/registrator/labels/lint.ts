@@ -10,7 +10,14 @@ import { checkWords } from '../mapping/checks/checks.ts';
 import { formatPorts } from '../mapping/ports/container-port.ts';
 import type { ContainerNotes } from '../mapping/container-notes.ts';
 import { type Candidate, hostPortsOf } from '../mapping/ports/service-candidate.ts';
-import { type EffectiveVariables, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
+import {
+  type EffectiveVariables,
+  controlKeys,
+  isMetadataKey,
+  type Variable,
+  type Variables,
+  variablePrefix,
+} from './parse.ts';
 
 /** Returns a message with a suggested fix for each variable of a service that is neither metadata nor a known key. */
 export function lintVariables(applied: EffectiveVariables): readonly string[] {
@@ -64,10 +71,12 @@ export function* lintTyposSliced(
   ];
   for (const [origin, name] of written) {
     yield;
-    const [, word = '', rest = ''] = /^([A-Z]+)(_(?:\d+_)?[A-Z_]+)$/.exec(name) ?? [];
+    // Only labels are matched in other spellings, because an application may read a variable such as `service_name`.
+    const spelled = origin === 'label' ? name.toUpperCase().replaceAll('-', '_') : name;
+    const [, word = '', rest = ''] = /^([A-Z]+)(_(?:\d+_)?[A-Z_]+)$/.exec(spelled) ?? [];
     const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
     const isRegistratorKey = controlKeys.includes(key) || key.startsWith('check_');
-    if (isRegistratorKey && editDistance(word, service, 1) === 1) {
+    if (isRegistratorKey && !name.startsWith(variablePrefix) && editDistance(word, service, 1) <= 1) {
       notes.add(`${origin} ${name} is ignored; did you mean ${service}${rest}?`);
     }
   }
@@ -76,7 +85,7 @@ export function* lintTyposSliced(
   for (const variable of variables.all()) {
     yield;
     const { key, source, scope } = variable;
-    const near = controlKeys.includes(key) ? undefined : nearestControlKey(key);
+    const near = isMetadataKey(key) ? nearestKey(key) : undefined;
     if (key === 'tags' && variable.value.includes('{{')) {
       notes.add(`${source} is not a template; for a template, use ${renamed(variable, key, 'template_tags')}`);
     }
@@ -95,6 +104,20 @@ export function* lintTyposSliced(
 /** Returns the variable's name with its trailing `part` replaced by `word`. */
 function renamed({ name, dotted }: Variable, part: string, word: string): string {
   return name.slice(0, name.length - part.length) + (dotted ? word.replaceAll('_', '.') : word.toUpperCase());
+}
+
+/** Returns the key that a metadata key was probably meant to be. */
+function nearestKey(key: string): string | undefined {
+  const normalized = key.replaceAll('-', '_');
+  const [, beforePort = '', port] = /^(.+)_(\d+)$/.exec(normalized) ?? [];
+  if (controlKeys.includes(beforePort)) return `${port}_${beforePort}`;
+  if (/^(?:health_?check|check)$/.test(normalized)) return 'check_http';
+  // Matches the forms `http_check`, `healthcheck_http`, `checks_http` and `chek_http`.
+  const [, first = '', rest = ''] = /^(health_check|[a-z]+)_(.+)$/.exec(normalized) ?? [];
+  const isCheck = (word: string): boolean => /^health_?check$/.test(word) || editDistance(word, 'check', 1) <= 1;
+  if (isCheck(first) && checkWords.includes(rest)) return `check_${rest}`;
+  if (isCheck(rest) && checkWords.includes(first)) return `check_${first}`;
+  return controlKeys.includes(normalized) ? normalized : nearestControlKey(key);
 }
 
 /**

@@ -118,7 +118,7 @@ export function* readVariablesSliced(
     else if (!isMetadataKey(variable.key)) variables.push(withoutPassword(variable));
     else if (!looksSecret(variable.key, variable.value)) variables.push(variable);
     else {
-      notes.add(
+      notes.addInformation(
         `${variable.source} looks like a secret and is not published as metadata; to publish it, add the label SERVICE_PUBLISH_ENV=${variable.name}`,
       );
     }

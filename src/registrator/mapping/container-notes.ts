@@ -1,17 +1,27 @@
 /**
  * Collects the notes about one container. Notes quote its labels and appear in the log and the API, so their number and
  * length are limited and secrets are redacted.
+ *
+ * A note is a warning unless it is added with `addInformation`. A warning marks the container's row in `ps`, `top` and
+ * the web UI.
  */
 import { noteLengthMax, notesMax } from '../per-container-limits.ts';
 import { withoutUrlSecrets } from './secret-redaction.ts';
 
 export class ContainerNotes {
   readonly #notes = new Set<string>();
+  readonly #information = new Set<string>();
   #isIncomplete = false;
 
   add(note: string): void {
     if (this.#notes.size < notesMax) this.#notes.add(printable(note));
     else this.#isIncomplete ||= !this.#notes.has(printable(note));
+  }
+
+  /** Adds a note that needs no action from the user. It appears only in the details of the container. */
+  addInformation(note: string): void {
+    this.add(note);
+    if (this.#notes.has(printable(note))) this.#information.add(printable(note));
   }
 
   addAll(notes: Iterable<string>): void {
@@ -21,6 +31,10 @@ export class ContainerNotes {
   /** Adds a note that explains why services are missing. It is kept even if the list is full. */
   addImportant(note: string): void {
     this.#notes.add(printable(note));
+  }
+
+  warnings(): string[] {
+    return [...this.#notes].filter((note) => !this.#information.has(note));
   }
 
   list(): string[] {

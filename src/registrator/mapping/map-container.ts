@@ -40,7 +40,11 @@ export interface Mapping {
   readonly skipped: readonly Skipped[];
   /** Describes the values that were corrected or dropped, and the variables that caused it. */
   readonly notes: readonly string[];
+  /** The notes that report a probable mistake. */
+  readonly warnings: readonly string[];
 }
+
+export const emptyMapping: Mapping = { services: [], skipped: [], notes: [], warnings: [] };
 
 /** Maps one running container. */
 export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping {
@@ -57,7 +61,7 @@ export function* mapContainerSliced(facts: ContainerFacts, settings: Settings): 
   } catch (error) {
     const reason = printable(`the container could not be mapped to services: ${String(error)}`);
     const skipped = { port: '', reason, hint: 'check its labels, and report this as a bug', set: [], meant: false };
-    return { services: [], skipped: [skipped], notes: [reason] };
+    return { services: [], skipped: [skipped], notes: [reason], warnings: [reason] };
   }
 }
 
@@ -72,7 +76,7 @@ function withServiceLabels(facts: ContainerFacts): ContainerFacts {
 function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const { inspect } = facts;
   const notes = new ContainerNotes();
-  const none = (skipped: Skipped): Mapping => ({ services: [], skipped: [skipped], notes: [] });
+  const none = (skipped: Skipped): Mapping => ({ ...emptyMapping, skipped: [skipped] });
   const variables = yield* readVariablesSliced(inspect, settings.namespace, notes);
   const general = variables.for(undefined);
   const refused =
@@ -102,6 +106,10 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   notes.addAll(found.notes);
   yield* lintTyposSliced(inspect, variables, found.candidates, notes);
   const several = found.candidates.length > 1;
+  const isContainerRequested =
+    found.candidates.every(({ reach, declaredBy }) => reach.kind === 'unpublished' && declaredBy === undefined) &&
+    !found.candidates.some((each) => internalOf(variables.for(each), settings).value) &&
+    (notes.warnings().length > 0 || describesService(general));
   const unreachable: Skipped[] = [];
   const unwanted: Skipped[] = [];
   const wanted: Candidate[] = [];
@@ -109,7 +117,11 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     const { reach, text, port } = candidate;
     const applied = variables.for(candidate);
     if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
-      const { reason, hint, set, meant } = reach;
+      const { reason, hint, set } = reach;
+      // A port that is only exposed is usually private, so it is a problem only if a label asks for its registration.
+      const isRequested =
+        isContainerRequested || candidate.declaredBy !== undefined || variables.mentionsPort(candidate);
+      const meant = reach.meant && !isRequested;
       // If the container has several ports, the suggested labels are scoped to this port.
       const portSettings = several ? set.map((setting) => forPort(setting, port)) : set;
       unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: portSettings, meant });
@@ -147,8 +159,19 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     skipped.push(withoutPorts(facts, internalOf(general, settings).value));
   }
   const joined = yield* mergeRangesSliced(skipped);
-  if (joined.length > skippedMax) notes.add(`only the first ${skippedMax} ports that are not registered are listed`);
-  return { services: builder.services, skipped: joined.slice(0, skippedMax), notes: notes.list() };
+  if (joined.length > skippedMax)
+    notes.addInformation(`only the first ${skippedMax} ports that are not registered are listed`);
+  return {
+    services: builder.services,
+    skipped: joined.slice(0, skippedMax),
+    notes: notes.list(),
+    warnings: notes.warnings(),
+  };
+}
+
+/** Returns whether a variable names, tags or checks a service, which shows that the user expects one. */
+function describesService(applied: EffectiveVariables): boolean {
+  return [...applied.all()].some(({ key }) => /^(?:name|id|tags|alias|check_.*)$/.test(key));
 }
 
 /**
@@ -165,13 +188,19 @@ function isPortlessRequested(applied: EffectiveVariables): boolean {
 function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: ContainerNotes): Skipped | undefined {
   const ignore = applied.nonEmpty('ignore');
   if (ignore === undefined || !isIgnored(applied)) return undefined;
-  if (!isTrue(ignore.value)) {
+  const meant = isTrue(ignore.value);
+  if (!meant) {
     notes.add(
       `${ignore.source}=${ignore.value} excludes the port, because any non-empty value does; remove it to register the port`,
     );
   }
-  const reason = `ignored by ${ignore.source}`;
-  return { port: candidate.text, reason, hint: `remove ${ignore.source}`, set: [], meant: true };
+  return {
+    port: candidate.text,
+    reason: `ignored by ${ignore.source}`,
+    hint: `remove ${ignore.source}`,
+    set: [],
+    meant,
+  };
 }
 
 /** Returns why the port is skipped because of `SERVICE_IGNORE` or `-explicit`, or undefined if it is not. */

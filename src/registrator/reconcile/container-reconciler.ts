@@ -8,7 +8,7 @@ import { asRestarted } from '../engine/inferred-state.ts';
 import type { EngineInspector } from '../engine/inspector.ts';
 import { explainMapping, explainRegistered } from '../explain.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
-import { type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
+import { emptyMapping, type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { Settings } from '../option-validation.ts';
 import { type ContainerRecord, takeExitInspect, takeCachedInspect } from './container-record.ts';
@@ -81,7 +81,7 @@ export class ContainerReconciler {
     record.lifecycle.observe(inspect, settings, nowMs, wallMs);
     if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
     const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
-    let mapping: Mapping | undefined = { services: [], skipped: [], notes: [] };
+    let mapping: Mapping | undefined = emptyMapping;
     let recheckMs = verdict.recheckMs;
     if (verdict.kind === 'present') {
       this.#recordHealth(record, inspect!);

@@ -61,7 +61,8 @@ export interface ContainerRecord {
   lastLogged: string;
   /** The last logged reason for which the backend rejected a service as invalid. */
   rejection: string | undefined;
-  problems: readonly string[];
+  /** The notes of the last mapping, and the problems that occurred when it was applied. */
+  problems: Pick<Mapping, 'notes' | 'warnings'>;
   /** The result of the last step, which `explain` returns. */
   explanation: ContainerExplanation | undefined;
   /** The wall-clock time of the event that is being processed, in ms. */
@@ -90,7 +91,7 @@ export function createRecord(id: string, random: Random): ContainerRecord {
     hasQualifiedIds: false,
     lastLogged: '',
     rejection: undefined,
-    problems: [],
+    problems: { notes: [], warnings: [] },
     explanation: undefined,
     eventMs: undefined,
   };

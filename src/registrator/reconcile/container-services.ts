@@ -158,7 +158,7 @@ export class ContainerServices {
     notes.addAll(found);
     notes.addAll(this.#nameCollisions.update(record.id, record.inspect, mapping.services));
     const problems = [...mapping.notes, ...notes.list()];
-    record.problems = problems;
+    record.problems = { notes: problems, warnings: [...mapping.warnings, ...notes.warnings()] };
     this.#report(record, mapping, problems);
     if (failure !== undefined) throw failure;
     record.writtenRun = startedAt;

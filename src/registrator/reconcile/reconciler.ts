@@ -160,7 +160,7 @@ class Reconciler implements Registrator {
   status(): RegistratorStatus {
     const problems: { container: string; text: string }[] = [];
     for (const record of this.#records.values()) {
-      for (const text of record.problems)
+      for (const text of record.problems.notes)
         if (problems.length < problemsMax) problems.push({ container: record.name, text });
     }
     return {
@@ -491,8 +491,8 @@ class Reconciler implements Registrator {
       });
       this.#enqueueLater(record, delayMs);
     }
-    record.problems = [error.message];
-    if (record.explanation !== undefined) record.explanation = { ...record.explanation, notes: record.problems };
+    record.problems = { notes: [error.message], warnings: [error.message] };
+    if (record.explanation !== undefined) record.explanation = { ...record.explanation, ...record.problems };
     this.#changes.increment();
   }
 

@@ -80,7 +80,7 @@ export const stackContainers: readonly StackContainer[] = [
   web(0, 2),
   single(0, 'shop-postgres-1', 'postgres:16', 5432, { SERVICE_TAGS: 'primary' }),
   single(0, 'shop-redis-1', 'redis:7.4', 6379),
-  { ...single(0, 'shop-worker-1', 'shop/worker:5.1', 9000), published: null },
+  { ...single(0, 'shop-worker-1', 'shop/worker:5.1', 9000, { SERVICE_NAME: 'worker' }), published: null },
   single(0, 'edge-traefik-1', 'traefik:v3.7', 443, { SERVICE_TAGS: 'public' }),
   single(0, 'monitoring-grafana-1', 'grafana/grafana:12.1', 3000, {
     ...traefik('grafana', 'Host(`grafana.example.com`)'),

@@ -19,6 +19,7 @@ export interface SampleContainer {
   readonly compose?: boolean;
   readonly services?: readonly (Partial<ServiceExplanation> & { readonly name: string; readonly check?: Check })[];
   readonly skipped?: ContainerExplanation['skipped'];
+  readonly warnings?: readonly string[];
 }
 
 const name = (value: string): ServiceExplanation['decisions'][number] => ({
@@ -52,7 +53,7 @@ export function sampleRoutes(
 export function sampleResponses(containers: readonly SampleContainer[], options: SampleOptions = {}): HostResponses {
   const checks: Record<string, unknown> = {};
   const explained = containers.map(
-    ({ name: containerName, image = 'acme:1', ageMs = day, compose, services = [], skipped }) => ({
+    ({ name: containerName, image = 'acme:1', ageMs = day, compose, services = [], skipped, warnings }) => ({
       id: `${containerName}0123456789ab`.slice(0, 12),
       name: containerName,
       image,
@@ -67,7 +68,8 @@ export function sampleResponses(containers: readonly SampleContainer[], options:
         return { ...own, decisions: [name(service.name), address], ...service };
       }),
       skipped: skipped ?? [],
-      notes: [],
+      notes: warnings ?? [],
+      ...(warnings && { warnings }),
     }),
   );
   const engine = { name: 'unix:///run/docker.sock', state: 'up' };

@@ -287,3 +287,38 @@ test('ps accepts an agent address without a host', async () => {
   expect(stderr).toBe('');
   expect(stdout).toContain('dig @127.0.0.1 ');
 });
+
+describe('warnings and private ports', () => {
+  const set = [{ what: 'port', name: '443/tcp', value: '443' }] as const;
+  const exposed = {
+    port: '443/tcp',
+    reason: 'not published on the host',
+    hint: 'publish it with -p',
+    set,
+    meant: true,
+  };
+  const routes = of(
+    { name: 'new', ageMs: 1, services: [{ name: 'api' }], skipped: [exposed] },
+    { name: 'typo', services: [{ name: 'nginx' }], warnings: ['label SERVICE_NAEM becomes metadata', 'other'] },
+    { name: 'db', skipped: [exposed] },
+  );
+
+  test('a container with a warning is marked, counted and listed first', async () => {
+    const { exit, stdout } = await ps(routes);
+    expect(stdout).toContain('host-1: 1 misconfigured, 2 no check\n');
+    expect(stdout).toMatch(/typo .*\n +│ +warning: label SERVICE_NAEM becomes metadata \(and 1 more\)\n +new /);
+    expect(exit).toBe(0);
+  });
+
+  test('the details begin with the warnings', async () => {
+    const { stdout } = await ps(routes, ['typo']);
+    expect(stdout).toMatch(/^Warning: label SERVICE_NAEM becomes metadata\.\nWarning: other\.\n/);
+  });
+
+  test.each([
+    ['new', 'Exposed, but not published or registered: 443.'],
+    ['db', 'Hint: publish it with -p.'],
+  ])('the private port of %s is explained, but is not a problem', async (name, text) => {
+    expect(await ps(routes, [name])).toMatchObject({ exit: 0, stdout: expect.stringContaining(text) });
+  });
+});

@@ -41,7 +41,7 @@ export function serviceTags(
   for (const tag of tags) {
     const problem = serviceTagDnsProblem(tag);
     if (problem !== undefined) {
-      notes.add(
+      notes.addInformation(
         `the tag ${JSON.stringify(tag)} cannot be queried through DNS: ${problem}; it is still available through the HTTP API`,
       );
     }

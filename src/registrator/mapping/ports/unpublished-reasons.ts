@@ -31,24 +31,26 @@ export function whyUnpublished(
     "registers the container's address for clients on the same network",
   );
   const ignore = labelSetting('SERVICE_IGNORE', 'yes', 'marks the port as intentionally not registered');
-  const publish = publishSetting(text, String(port), 'publishes the port on this host');
+  const publish = publishSetting(text, String(port), 'opens the port to all clients of this host');
   const set = [publish, internally, ignore];
+  const requestedBindings = network.HostConfig?.PortBindings ?? {};
+  const meant =
+    !Object.hasOwn(requestedBindings, text) && !(protocol === 'tcp' && Object.hasOwn(requestedBindings, port));
   if (inspect !== network) {
     const owner = containerName(network);
     return {
       reason: `${notPublished} by ${owner}, whose network it uses`,
       hint: `publish it there: -p ${port}:${port} for ${owner}; or set SERVICE_INTERNAL=true`,
       set: [{ ...publish, container: owner }, internally, ignore],
-      meant: false,
+      meant,
     };
   }
   if (onlyInternalNetworks(facts)) {
-    const requestedBindings = inspect.HostConfig?.PortBindings ?? {};
     return {
       reason: `${notPublished}: Docker does not publish ports on an internal network`,
       hint: 'also attach it to a non-internal network, or set SERVICE_INTERNAL=true for clients on the same network',
       set: [internally, ignore],
-      meant: !Object.hasOwn(requestedBindings, text) && !(protocol === 'tcp' && Object.hasOwn(requestedBindings, port)),
+      meant,
     };
   }
   const labels = labelsOf(inspect);
@@ -62,9 +64,9 @@ export function whyUnpublished(
   }
   if (labels[ecsLabels.task] !== undefined) {
     const hint = 'add it to portMappings in the task definition, or set SERVICE_INTERNAL=true';
-    return { reason: notPublished, hint, set, meant: false };
+    return { reason: notPublished, hint, set, meant };
   }
-  return { reason: notPublished, hint: 'publish it with -p or -P, or set SERVICE_INTERNAL=true', set, meant: false };
+  return { reason: notPublished, hint: 'publish it with -p or -P, or set SERVICE_INTERNAL=true', set, meant };
 }
 
 function isOnIngress(inspect: ContainerInspect): boolean {

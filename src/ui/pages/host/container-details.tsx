@@ -12,6 +12,7 @@ import {
   describeEvent,
   formatDuration,
   type HostRow,
+  type HostView,
   hostPort,
   precedingEvents,
   snippetOf,
@@ -66,6 +67,7 @@ export function ContainerDetails(props: {
           </p>
         )}
       </div>
+      <Notes title="Warnings" notes={line.container?.warnings} />
       <div class="bar">
         {logs}
         <a href={instanceUrl(name, node, serviceIdOf(line))}>Instance details and maintenance</a>
@@ -113,7 +115,7 @@ export function ContainerDetails(props: {
           </div>
         </section>
       )}
-      <Notes line={line} />
+      <Notes title="Notes" notes={informationOf(line)} />
     </>
   );
 }
@@ -126,21 +128,24 @@ const Back = ({ node }: { readonly node: string }): JSX.Element => (
 
 /**
  * The details panel for a container that is not in the host's table. A bookmark or a timeline link can lead to it.
- * @param props.reason Why the container is intentionally excluded, if it is.
+ * @param props.exclusion Why the container is intentionally excluded, if it is.
  */
 export function MissingContainer(props: {
   readonly name: string;
   readonly node: string;
-  readonly reason: string | undefined;
+  readonly exclusion: HostView['excluded'][number] | undefined;
 }): JSX.Element {
-  const { name, node, reason } = props;
+  const { name, node, exclusion } = props;
   return (
     <div>
       <Back node={node} />
       <h2 class="service-name">{name.replace(/^=/, '')}</h2>
       <p>
-        {reason === undefined ? 'This container is not running on this host.' : `This container is ignored: ${reason}.`}
+        {exclusion === undefined
+          ? 'This container is not running on this host.'
+          : `This container is ignored: ${exclusion.reason}.`}
       </p>
+      {exclusion !== undefined && exclusion.hint !== '' && <p class="muted">Hint: {exclusion.hint}.</p>}
       <p class="muted">
         <a href={pageUrl('nodes', node, 'timeline')}>Timeline of {node}</a>
       </p>
@@ -198,6 +203,7 @@ function NotRegistered(props: {
           {line.since !== undefined && <span class="muted">(started at {clock(line.since)})</span>}
         </p>
       </div>
+      <Notes title="Warnings" notes={container.warnings} />
       <div class="bar">{logs}</div>
       <section>
         <h3>Reason</h3>
@@ -228,17 +234,21 @@ function NotRegistered(props: {
           </p>
         </section>
       )}
-      <Notes line={line} />
+      <Notes title="Notes" notes={informationOf(line)} />
     </>
   );
 }
 
-function Notes({ line }: { readonly line: HostRow }): JSX.Element | null {
-  const notes = line.container?.notes ?? [];
+function informationOf({ container }: HostRow): readonly string[] | undefined {
+  return container?.notes.filter((note) => container.warnings?.includes(note) !== true);
+}
+
+function Notes(props: { readonly title: string; readonly notes: readonly string[] | undefined }): JSX.Element | null {
+  const { title, notes = [] } = props;
   if (notes.length === 0) return null;
   return (
     <section>
-      <h3>Warnings</h3>
+      <h3>{title}</h3>
       <ul class="lines">
         {notes.map((note) => (
           <li key={note}>{capitalize(note)}</li>

@@ -4,7 +4,7 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../model/index.ts';
-import { bySeverity, hostView, type HostView } from '../../../views/index.ts';
+import { bySeverity, severityOf, hostView, type HostView } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { type Live, useLive } from '../../data/live-query.ts';
@@ -30,7 +30,7 @@ const flapRecheckMs = 30_000;
 const flapClock = computed(() => now.value - (now.value % flapRecheckMs));
 
 const states: StateFilters<HostItem> = {
-  problems: ({ state, flaps }) => state === 'critical' || state === 'warning' || state === 'none' || flaps > 0,
+  problems: (item) => ['critical', 'warning', 'none'].includes(severityOf(item)) || item.flaps > 0,
   maintenance: ({ state }) => state === 'stopping',
 };
 
@@ -113,7 +113,7 @@ function Containers(props: { readonly node: string; readonly selected: string; r
   // If the URL selects no row, the panel shows the row that had the worst health when the page loaded. It keeps showing
   // that row when the health changes.
   const initialKey = useRef<string>(undefined);
-  initialKey.current ??= [...items].sort((a, b) => bySeverity(a.state, b.state))[0]?.key;
+  initialKey.current ??= [...items].sort((a, b) => bySeverity(severityOf(a), severityOf(b)))[0]?.key;
   const key = selected || (initialKey.current ?? '');
   // If the selected port's row no longer exists, the panel shows the first row of the same container.
   const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
@@ -137,7 +137,7 @@ function Containers(props: { readonly node: string; readonly selected: string; r
       </div>
       <aside id="details" class="panel follows" aria-label="Details" tabIndex={-1}>
         {item === undefined ? (
-          <MissingContainer name={key} node={node} reason={view.excluded.find(({ name }) => name === key)?.reason} />
+          <MissingContainer name={key} node={node} exclusion={view.excluded.find(({ name }) => name === key)} />
         ) : (
           <ContainerDetails line={item} node={node} events={events} hasLogs={registrator.settings.exposeLogs} />
         )}

@@ -1,7 +1,7 @@
 /** The table of the host page, with a heading for each Compose project and ECS task. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { capitalize, count, formatList, hostPort, type HostView } from '../../../views/index.ts';
+import { capitalize, count, formatList, hostPort, type HostView, summarizeWarnings } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { age } from '../../components/live-time.ts';
 import { type Cell, Row, SplitTable } from '../../components/split-table.tsx';
@@ -218,7 +218,13 @@ function ItemRow(props: {
               <RowLink node={node} rowKey={key}>
                 {serviceNameOf(item)}
               </RowLink>
-              <TagSummary tags={tagsOf(item)} />
+              {item.warnings.length > 0 && !isRemoved ? (
+                <small title={summarizeWarnings(item)}>
+                  <b class="warn">Warning:</b> {summarizeWarnings(item)}
+                </small>
+              ) : (
+                <TagSummary tags={tagsOf(item)} />
+              )}
             </>
           ),
         },

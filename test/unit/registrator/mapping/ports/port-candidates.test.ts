@@ -117,7 +117,7 @@ describe('which ports become services', () => {
         reason: 'not published on the host',
         hint: 'publish it with -p or -P, or set SERVICE_INTERNAL=true',
         set: [
-          { what: 'port', name: '80/tcp', value: '80', effect: 'publishes the port on this host' },
+          { what: 'port', name: '80/tcp', value: '80', effect: 'opens the port to all clients of this host' },
           {
             what: 'label',
             name: 'SERVICE_INTERNAL',
@@ -131,7 +131,7 @@ describe('which ports become services', () => {
             effect: 'marks the port as intentionally not registered',
           },
         ],
-        meant: false,
+        meant: true,
       },
     ]);
     expect(map({}).skipped[0]?.reason).toBe('no exposed or published ports');
