@@ -1,6 +1,5 @@
 // The entry point of the process. V8 compiles only this file at each start. The rest of the program is loaded from V8's
 // cache of compiled code (see chunk-loader.ts).
-import { loadEntryPoint } from './cli/entry-points/index.ts';
 import { saveCodeCache } from './platform/runtime/chunk-loader.ts';
 
-void loadEntryPoint(process.argv[2]).then(({ runProcess }) => runProcess(saveCodeCache));
+void import('./cli/process-main.ts').then(({ runProcess }) => runProcess(saveCodeCache));

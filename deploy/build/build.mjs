@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { buildUi } from './build-ui.mjs';
@@ -78,7 +78,7 @@ const splitChunks = (chunk) => ({
       if (!importer.startsWith(sources) || pluginData?.isResolving) return undefined;
       const found = await resolve(path, { kind, importer, resolveDir, pluginData: { isResolving: true } });
       if (found.external || found.errors.length > 0) return found;
-      return { path: chunkName(path, found.path), namespace: 'part', pluginData: { entry: found.path, isLazy } };
+      return { path: chunkName(path), namespace: 'part', pluginData: { entry: found.path, isLazy } };
     });
     onLoad({ filter: /./, namespace: 'of-node' }, ({ path }) => ({
       contents: lazyModuleSource(`process.getBuiltinModule('${path}')`),
@@ -94,13 +94,9 @@ const splitChunks = (chunk) => ({
   },
 });
 
-/**
- * Returns the name of a chunk: `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, and `cli-agent` for the
- * file `cli/entry-points/agent.ts`.
- */
-function chunkName(path, file) {
-  const name = basename(path.replace(/\/index\.ts$/, ''), '.ts');
-  return basename(dirname(file)) === 'entry-points' ? `cli-${name}` : name;
+/** Returns the name of a chunk: `agent` for `./agent/index.ts`, and `grpc-js` for `@grpc/grpc-js`. */
+function chunkName(path) {
+  return basename(path.replace(/\/index\.ts$/, ''), '.ts');
 }
 
 /** Builds the chunk for an entry file and returns its file name in `dist/parts/`. */

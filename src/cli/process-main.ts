@@ -8,7 +8,6 @@ import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/run
 import { withSourcePositions } from '../platform/runtime/stack-trace-mapping.ts';
 import { StandardOutput } from '../platform/runtime/standard-output.ts';
 import { processTerminal } from '../platform/terminal.ts';
-import type { Command } from './command.ts';
 import { runCli } from './run.ts';
 
 /** 128 + SIGPIPE, the exit code that a shell reports for a process killed by that signal. */
@@ -47,17 +46,7 @@ function reportWriteError(path: string, error: NodeJS.ErrnoException): number {
  * Runs the process's command line and exits with its exit code.
  * @param saveCodeCache Saves the compiled code to the cache for the next start.
  */
-export type RunProcess = (saveCodeCache: () => void) => Promise<void>;
-
-/**
- * Creates the function that runs the process's command line.
- * @param preloadedCommands Commands that are found without loading the command table.
- */
-export function createEntryPoint(preloadedCommands: readonly Command[]): RunProcess {
-  return (saveCodeCache) => runProcess(preloadedCommands, saveCodeCache);
-}
-
-async function runProcess(preloadedCommands: readonly Command[], saveCodeCache: () => void): Promise<void> {
+export async function runProcess(saveCodeCache: () => void): Promise<void> {
   // Without a listener, SIGUSR1 makes Node.js open its debugger port, on which any local user can run code.
   process.on('SIGUSR1', () => undefined);
   // This listener maps the stack trace from bundle positions to source files. It is registered first, so that both the
@@ -147,7 +136,6 @@ async function runProcess(preloadedCommands: readonly Command[], saveCodeCache: 
       },
       version: { version: portolanVersion, revision: portolanRevision, consul: compatibleVersion },
     },
-    preloadedCommands,
   );
   // Output to a pipe may still be buffered, so it is flushed before the exit.
   await Promise.all([stdout.flushed(), stderr.flushed(), logOutput?.flushed(), errorOutput?.flushed()]);

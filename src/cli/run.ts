@@ -3,28 +3,35 @@
  * to stdout with exit code 0.
  * Without a command, the command list goes to stderr with exit code 127, as scripts expect.
  */
-import { hasHelpFlag, type CliDependencies, type CliIo, type Command } from './command.ts';
-import { writeVersion } from './commands/version.ts';
+import { hasHelpFlag, type CliDependencies, type CliIo } from './command.ts';
+import { agent } from './commands/agent.ts';
+import { catalogNodes } from './commands/catalog-nodes.ts';
+import { catalogServices } from './commands/catalog-services.ts';
+import { health } from './commands/health.ts';
+import { info } from './commands/info.ts';
+import { kvDelete } from './commands/kv-delete.ts';
+import { kvGet } from './commands/kv-get.ts';
+import { kvPut } from './commands/kv-put.ts';
+import { members } from './commands/members.ts';
+import { version, writeVersion } from './commands/version.ts';
 
 const noCommandExitCode = 127;
 
 /**
- * Runs the command line `argv` (without the program name) and resolves with the exit code. It never exits the process.
- * @param preloadedCommands Commands that are found without loading the command table.
+ * The commands that users, scripts and health probes run frequently. They are matched before the much larger command
+ * table is loaded, so none of their names may be a prefix of another command's name.
  */
-export async function runCli(
-  argv: readonly string[],
-  io: CliIo,
-  dependencies: CliDependencies,
-  preloadedCommands: readonly Command[] = [],
-): Promise<number> {
+const frequentCommands = [agent, catalogNodes, catalogServices, health, info, kvDelete, kvGet, kvPut, members, version];
+
+/** Runs the command line `argv` (without the program name) and resolves with the exit code. It never exits the process. */
+export async function runCli(argv: readonly string[], io: CliIo, dependencies: CliDependencies): Promise<number> {
   const [first] = argv;
   if (first === '-v' || first === '-version' || first === '--version') {
     writeVersion(io, dependencies.version);
     return 0;
   }
-  const preloaded = preloadedCommands.find(({ name }) => name.split(' ').every((word, i) => word === argv[i]));
-  if (preloaded !== undefined) return preloaded.execute(argv.slice(preloaded.name.split(' ').length), io, dependencies);
+  const frequent = frequentCommands.find(({ name }) => name.split(' ').every((word, i) => word === argv[i]));
+  if (frequent !== undefined) return frequent.execute(argv.slice(frequent.name.split(' ').length), io, dependencies);
   const { completionNodes, findCommand, overview } = await import('./command-table.ts');
   const isHelp = first === 'help';
   const words = isHelp ? argv.slice(1) : argv;

@@ -1,22 +1,21 @@
-// Checks the size and imports of the CLI entry points. Scripts run some commands every few seconds, so these commands
+// Checks the size and imports of the CLI entry point. Scripts run some commands every few seconds, so these commands
 // must load little code and few Node.js modules to start quickly.
-import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
 
 const root = join(import.meta.dirname, '../../..');
-/** The only Node.js modules that an entry point may import statically. All others must be loaded lazily. */
+/** The only Node.js modules that the entry point may import statically. All others must be loaded lazily. */
 const allowedModules = ['node:buffer', 'node:fs', 'node:path'];
 
 test.each([
   { entry: 'src/main.ts', why: 'it is compiled at every start', bytesMax: 10_000 },
-  ...readdirSync(join(root, 'src/cli/entry-points')).map((file) => ({
-    entry: `src/cli/entry-points/${file}`,
-    why: 'it is read at each start of its commands and is verified without node:crypto',
-    bytesMax: 70_000,
-  })),
+  {
+    entry: 'src/cli/process-main.ts',
+    why: 'it is read at each start and is verified without node:crypto',
+    bytesMax: 100_000,
+  },
 ])('the entry point $entry stays small: $why', async ({ entry, bytesMax }) => {
   const { metafile } = await build({
     absWorkingDir: root,

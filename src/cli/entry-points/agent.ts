@@ -1,4 +1,0 @@
-import { agent } from '../commands/agent.ts';
-import { createEntryPoint } from '../process-main.ts';
-
-export const runProcess = createEntryPoint([agent]);

@@ -1,4 +1,0 @@
-import { info } from '../commands/info.ts';
-import { createEntryPoint } from '../process-main.ts';
-
-export const runProcess = createEntryPoint([info]);
