@@ -21,6 +21,11 @@ const curves: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp384r
 /** The maximum length of a common name (RFC 5280 appendix A.1), in characters. Longer names are truncated. */
 export const commonNameLengthMax = 64;
 
+/** The maximum length of a signing request in PEM. A request with an RSA key of 8,192 bits has 3,100 characters. */
+const requestLengthMax = 16 * 1024;
+/** The tag of an ASN.1 sequence, which is the first byte of every certificate and signing request. */
+const sequenceTag = 0x30;
+
 const subjectAltName = '2.5.29.17';
 const subjectKeyId = '2.5.29.14';
 const authorityKeyId = '2.5.29.35';
@@ -72,9 +77,7 @@ function x509KeyId(key: KeyObject): Uint8Array {
  * @throws CertificateError
  */
 export async function signingKeyId(authority: string): Promise<Uint8Array> {
-  const x509 = await load();
-  const certificate = read('certificate', () => new x509.X509Certificate(authority));
-  const id = keyIdIn(certificate);
+  const id = keyIdIn(await readCertificate(authority));
   return id === undefined ? x509KeyId(createPublicKey(authority)) : Buffer.from(id, 'hex');
 }
 
@@ -83,8 +86,7 @@ export async function makeCertificate(options: CertificateOptions): Promise<stri
   const x509 = await load();
   const { signingKey, isAuthority, purposes = ['client', 'server'], permittedDomains = [] } = options;
   const { KeyUsageFlags: flag, ExtendedKeyUsage } = x509;
-  const issuer =
-    options.issuer === undefined ? undefined : read('certificate', () => new x509.X509Certificate(options.issuer!));
+  const issuer = options.issuer === undefined ? undefined : await readCertificate(options.issuer);
   const subject = new x509.Name(subjectOf(options.commonName));
   const issuerKeyId = issuer === undefined ? undefined : keyIdIn(issuer);
   const names = alternativeNames(options);
@@ -135,8 +137,8 @@ export async function crossSign(
   by: Pick<CertificateOptions, 'serial' | 'notBeforeMs' | 'notAfterMs' | 'signingKey'> & { readonly issuer: string },
 ): Promise<string> {
   const x509 = await load();
-  const original = read('certificate', () => new x509.X509Certificate(certificate));
-  const issuer = read('certificate', () => new x509.X509Certificate(by.issuer));
+  const original = await readCertificate(certificate);
+  const issuer = await readCertificate(by.issuer);
   const signed = await x509.X509CertificateGenerator.create({
     serialNumber: by.serial.toString(16),
     subject: original.subjectName,
@@ -182,10 +184,12 @@ export interface CertificateRequest {
  * @throws CertificateError if the request is malformed or its signature is invalid.
  */
 export async function readCertificateRequest(pem: string): Promise<CertificateRequest> {
-  if (!/-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----/.test(pem))
-    throw new CertificateError('no PEM-encoded data found');
+  if (pem.length > requestLengthMax) {
+    throw new CertificateError(`the request has ${pem.length} characters, but the limit is ${requestLengthMax}`);
+  }
+  const der = decodePem(pem, ['CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST']);
   const x509 = await load();
-  const request = read('certificate request', () => new x509.Pkcs10CertificateRequest(pem));
+  const request = read('certificate request', () => new x509.Pkcs10CertificateRequest(der));
   const isVerified = await request.verify().catch((error: unknown) => {
     throw new CertificateError('x509: malformed public key', { cause: error });
   });
@@ -202,6 +206,31 @@ export async function readCertificateRequest(pem: string): Promise<CertificateRe
       ipAddresses: texts('ip'),
     };
   });
+}
+
+async function readCertificate(pem: string): Promise<X509Certificate> {
+  const der = decodePem(pem, ['CERTIFICATE', 'X509 CERTIFICATE', 'TRUSTED CERTIFICATE']);
+  const x509 = await load();
+  return read('certificate', () => new x509.X509Certificate(der));
+}
+
+/**
+ * Returns the DER bytes of the first PEM block with one of these labels, in linear time. The library must never receive
+ * text, because its pattern for PEM needs exponential time for some input.
+ * @throws CertificateError
+ */
+function decodePem(text: string, labels: readonly string[]): Uint8Array<ArrayBuffer> {
+  const blocks = labels.map((label) => ({ label, at: text.indexOf(`-----BEGIN ${label}-----`) }));
+  const [first] = blocks.filter(({ at }) => at >= 0).sort((a, b) => a.at - b.at);
+  const start = first === undefined ? text.length : first.at + `-----BEGIN ${first.label}-----`.length;
+  const end = text.indexOf('-----END ', start);
+  if (end < 0) throw new CertificateError('no PEM-encoded data found');
+  // Header lines, which contain a colon, are skipped.
+  const lines = text.slice(start, end).split('\n');
+  const der = Buffer.from(lines.filter((line) => !line.includes(':')).join(''), 'base64');
+  // The library would treat bytes that do not begin with a sequence as text.
+  if (der[0] !== sequenceTag) throw new CertificateError('x509: malformed PEM block');
+  return Uint8Array.from(der);
 }
 
 async function load() {

@@ -1,5 +1,6 @@
 export type { AppendFile } from './append-file.ts';
 export { Backoff, backoffMs } from './backoff.ts';
+export { CertificateDeadlines } from './certificate-deadlines.ts';
 export { type Clock, sleep, type Timer } from './clock.ts';
 export type { DatagramNetwork, DatagramSocket } from './datagram.ts';
 export type * from './docker-engine.ts';
@@ -11,6 +12,7 @@ export type { MetricLabels, Metrics } from './metrics.ts';
 export type { ProblemCode, ProblemReport, ProblemReporter } from './problems.ts';
 export type { ProcessResult, ProcessRunner } from './process-runner.ts';
 export { type Random, shuffled } from './random.ts';
+export { rateLimitedLogger } from './rate-limited-logger.ts';
 export type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';
 export type { Disk, DiskFile } from './disk.ts';
 export type { TerminalSession, Terminal, TerminalEvents } from './terminal.ts';

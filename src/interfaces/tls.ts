@@ -33,6 +33,8 @@ export interface TlsServer {
 }
 
 export interface TlsClient {
+  /** The certificate that new connections present in PEM, or "" if there is none. */
+  readonly certificate: string;
   /**
    * Performs the client side of the handshake on `stream`.
    * @param options.serverName the name to send as SNI and to require in the certificate. null sends no name and only

@@ -10,6 +10,7 @@ export { flattenString } from './flatten-string.ts';
 export { invariant, unreachable } from './invariant.ts';
 export { isLoopback, isUnspecified } from './ip-classification.ts';
 export { ConcurrencyLimiter } from './concurrency-limiter.ts';
+export { ConnectionLimit } from './connection-limit.ts';
 export { messageOf, multiErrorText } from './error-text.ts';
 export { nsPerMs } from './units.ts';
 export { PeerMemoryBudget } from './peer-memory-budget.ts';

@@ -2,8 +2,16 @@
  * Accepts connections on the server RPC port (8300), reads the protocol selector byte and dispatches each connection to
  * its handler. As in Consul, connections that are invalid, too slow or over a limit are closed without a response.
  */
-import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
-import { messageOf } from '../lib/index.ts';
+import { X509Certificate } from 'node:crypto';
+import {
+  CertificateDeadlines,
+  type Clock,
+  type Logger,
+  rateLimitedLogger,
+  type Stream,
+  type TlsServer,
+} from '../interfaces/index.ts';
+import { ConnectionLimit, messageOf } from '../lib/index.ts';
 import { PeekableStream } from './peekable-stream.ts';
 import { alpnProtocols, type Protocol, selectorMax, selectors } from './protocol-selector.ts';
 import { StreamLimit } from './stream-limit.ts';
@@ -23,6 +31,13 @@ const connectionsPerClientMaxDefault = 100;
 const streamsPerClientMaxDefault = 131_072;
 /** The maximum total number of connections. It is twice what a cluster with 10,000 clients needs. */
 const connectionsMax = 20_000;
+/**
+ * The maximum number of connections that are in their handshake or have no certificate yet. It is a small part of
+ * `connectionsMax`, so that callers without a credential cannot use up that limit.
+ */
+const unauthenticatedMax = 2_048;
+/** The lifetime of a connection on which a client requests its first certificate, in ms. It carries one call. */
+const insecureLifetimeMs = 60_000;
 
 /**
  * The maximum number of addresses that are remembered as having been warned about for using gRPC streaming. When the
@@ -59,6 +74,14 @@ export interface RpcAcceptorOptions {
   readonly streamsPerClientMax?: number;
 }
 
+/** The result of a connection's handshake. */
+interface Selection {
+  readonly stream: Stream;
+  readonly protocol: Protocol | 'insecure';
+  /** The client's verified certificates (DER, leaf first), if it has presented any. */
+  readonly peerChain: readonly Uint8Array[];
+}
+
 export class RpcAcceptor {
   readonly #options: RpcAcceptorOptions;
   readonly #handshakeTimeoutMs: number;
@@ -68,11 +91,14 @@ export class RpcAcceptor {
   readonly #grpcClients = new Set<string>();
   readonly #logger: Logger;
   readonly #streamLimit: StreamLimit;
+  readonly #unauthenticated = new ConnectionLimit({ total: unauthenticatedMax, perAddress: Infinity });
+  readonly #certificateDeadlines: CertificateDeadlines;
   #closed = false;
 
   constructor(options: RpcAcceptorOptions) {
     this.#options = options;
-    this.#logger = options.logger.named('rpc');
+    this.#logger = rateLimitedLogger(options.logger.named('rpc'), options.clock);
+    this.#certificateDeadlines = new CertificateDeadlines(options.clock);
     this.#handshakeTimeoutMs = options.handshakeTimeoutMs ?? handshakeTimeoutMsDefault;
     const { connectionsPerClientMax = connectionsPerClientMaxDefault } = options;
     this.#perClientMax = connectionsPerClientMax > 0 ? connectionsPerClientMax : Infinity;
@@ -88,30 +114,47 @@ export class RpcAcceptor {
   /** Handles a new connection. It never throws. */
   accept(connection: Stream): void {
     const from = connection.remote.address;
-    const count = this.#perClient.get(from) ?? 0;
-    if (this.#closed || count >= this.#perClientMax || this.#connections.size >= connectionsMax) {
+    // Connections without a credential give way, so that they cannot lock out an agent with the same address.
+    const isFull = (this.#perClient.get(from) ?? 0) >= this.#perClientMax && !this.#unauthenticated.evictOldest(from);
+    if (this.#closed || isFull || this.#connections.size >= connectionsMax) {
       if (!this.#closed) this.#logger.error('rejecting RPC conn because the connection limit is reached', { from });
       connection.destroy();
       return;
     }
-    this.#perClient.set(from, count + 1);
+    this.#perClient.set(from, (this.#perClient.get(from) ?? 0) + 1);
     this.#connections.add(connection);
+    const { clock } = this.#options;
+    const destroy = (): void => connection.destroy();
+    const release = this.#unauthenticated.admit(from, destroy);
+    let deadline = clock.after(this.#handshakeTimeoutMs, destroy);
+    let stopWatching: (() => void) | undefined;
     const handover = new PeekableStream(connection, () => {
+      release();
+      deadline.cancel();
+      stopWatching?.();
       this.#connections.delete(connection);
       const left = this.#perClient.get(from)! - 1;
       if (left === 0) this.#perClient.delete(from);
       else this.#perClient.set(from, left);
     });
-    const deadline = this.#options.clock.after(this.#handshakeTimeoutMs, () => connection.destroy());
     this.#select(handover)
+      .then(({ stream, protocol, peerChain }) => {
+        // A connection that closed during the handshake needs no deadline.
+        if (this.#connections.has(connection)) {
+          deadline.cancel();
+          if (protocol === 'insecure') deadline = clock.after(insecureLifetimeMs, destroy);
+          else release();
+          stopWatching = this.#closeAtExpiry(connection, peerChain[0]);
+        }
+        this.#dispatch(stream, protocol, peerChain);
+      })
       .catch((error: unknown) => {
         const err = messageOf(error);
         if (error instanceof GrpcUnsupportedError) this.#logGrpcRejection(from);
         else if (error instanceof RaftUnauthorizedError) this.#logger.warn('refused a Raft connection', { from, err });
         else if (err !== 'EOF') this.#logger.warn('failed to read the first byte of a connection', { from, err });
         connection.destroy();
-      })
-      .finally(() => deadline.cancel());
+      });
   }
 
   /** Closes all connections, so that clients with pending calls get an error. */
@@ -135,7 +178,17 @@ export class RpcAcceptor {
     });
   }
 
-  async #select(handover: PeekableStream): Promise<void> {
+  /** @returns a function that cancels the closing, if the client has a certificate. */
+  #closeAtExpiry(connection: Stream, certificate: Uint8Array | undefined): (() => void) | undefined {
+    if (certificate === undefined) return undefined;
+    const from = connection.remote.address;
+    return this.#certificateDeadlines.watch(new X509Certificate(certificate), () => {
+      this.#logger.info('closing a connection because its client certificate has expired', { from });
+      connection.destroy();
+    });
+  }
+
+  async #select(handover: PeekableStream): Promise<Selection> {
     const { tls, verifyIncoming } = this.#options;
     const isNativeTls = (byte: number): boolean => byte > selectorMax && tls?.mutual === true;
     const byte = await handover.firstByte(isNativeTls);
@@ -144,10 +197,10 @@ export class RpcAcceptor {
     if (byte === selectors.insecure) return this.#acceptInsecure(handover);
     if (byte === selectors.grpc) throw new GrpcUnsupportedError();
     if (verifyIncoming) throw new Error('rejected a non-TLS connection because verify_incoming is set');
-    this.#dispatch(handover, protocolOf(byte), null);
+    return { stream: handover, protocol: protocolOf(byte), peerChain: [] };
   }
 
-  async #acceptWrappedTls(handover: PeekableStream): Promise<void> {
+  async #acceptWrappedTls(handover: PeekableStream): Promise<Selection> {
     const { tls, verifyIncoming, authorizeRaft } = this.#options;
     if (tls === null) throw new Error('TLS connection attempted, server not configured for TLS');
     // If Raft connections must be authorized, every connection is asked for a client certificate, because the
@@ -157,11 +210,12 @@ export class RpcAcceptor {
       clientCertificate: verifyIncoming ? 'required' : modeUnlessRequired,
       timeoutMs: this.#handshakeTimeoutMs,
     });
+    const peerChain = stream.peerChain();
     const inner = new PeekableStream(stream);
-    this.#dispatch(inner, protocolOf(await inner.firstByte()), stream);
+    return { stream: inner, protocol: protocolOf(await inner.firstByte()), peerChain };
   }
 
-  async #acceptNativeTls(handover: PeekableStream): Promise<void> {
+  async #acceptNativeTls(handover: PeekableStream): Promise<Selection> {
     const stream = await this.#options.tls!.accept(handover, {
       clientCertificate: 'required',
       alpn: Object.keys(alpnProtocols),
@@ -169,20 +223,19 @@ export class RpcAcceptor {
     });
     const protocol = stream.alpn === null ? undefined : alpnProtocols[stream.alpn];
     if (protocol === undefined) throw new Error('the TLS connection did not negotiate a supported protocol');
-    this.#dispatch(stream, protocol, stream);
+    return { stream, protocol, peerChain: stream.peerChain() };
   }
 
-  async #acceptInsecure(handover: PeekableStream): Promise<void> {
+  async #acceptInsecure(handover: PeekableStream): Promise<Selection> {
     const { tls, handlers } = this.#options;
     if (tls === null || handlers.insecure === undefined) throw new Error('insecure RPC is not enabled on this server');
-    handlers.insecure(
-      await tls.accept(handover, { clientCertificate: 'ignored', timeoutMs: this.#handshakeTimeoutMs }),
-    );
+    const stream = await tls.accept(handover, { clientCertificate: 'ignored', timeoutMs: this.#handshakeTimeoutMs });
+    return { stream, protocol: 'insecure', peerChain: [] };
   }
 
-  #dispatch(stream: Stream, protocol: Protocol, tls: TlsStream | null): void {
+  #dispatch(stream: Stream, protocol: Selection['protocol'], peerChain: Selection['peerChain']): void {
     const { handlers } = this.#options;
-    if (protocol === 'raft') this.#authorizeRaft(tls);
+    if (protocol === 'raft') this.#authorizeRaft(peerChain);
     if (protocol === 'multiplex') {
       this.#multiplex(stream);
       return;
@@ -205,9 +258,9 @@ export class RpcAcceptor {
     });
   }
 
-  #authorizeRaft(tls: TlsStream | null): void {
+  #authorizeRaft(peerChain: Selection['peerChain']): void {
     try {
-      this.#options.authorizeRaft?.(tls?.peerChain() ?? []);
+      this.#options.authorizeRaft?.(peerChain);
     } catch (error) {
       throw new RaftUnauthorizedError((error as Error).message, { cause: error });
     }

@@ -22,6 +22,8 @@ export const idleConnectionMsOfServer = 120_000;
 export interface RpcPoolOptions {
   readonly clock: Clock;
   readonly dial: RpcDial;
+  /** Returns the client certificate that `dial` currently presents. */
+  readonly certificate?: () => string;
   readonly idleStreamsMax?: number;
   readonly idleConnectionMs?: number;
 }
@@ -42,6 +44,7 @@ export interface Lease {
 export class RpcPool {
   readonly #options: RpcPoolOptions;
   readonly #connections = new Map<string, Connection>();
+  #certificate: string | undefined;
   #closed = false;
 
   constructor(options: RpcPoolOptions) {
@@ -82,12 +85,24 @@ export class RpcPool {
 
   #connection(to: RpcServerAddress): Connection {
     if (this.#closed) throw new RpcError('connect', 'rpc error: shutdown');
+    this.#retireAfterRenewal();
     const key = keyOf(to);
     const known = this.#connections.get(key);
     if (known !== undefined) return known;
     const created: Connection = new Connection(to, key, this.#options, () => this.#drop(created));
     this.#connections.set(key, created);
     return created;
+  }
+
+  /**
+   * Stops using the connections that presented an earlier certificate. A server closes them when that certificate
+   * expires, which would fail the calls in flight.
+   */
+  #retireAfterRenewal(): void {
+    const certificate = this.#options.certificate?.();
+    if (certificate === this.#certificate) return;
+    this.#certificate = certificate;
+    for (const connection of this.#connections.values()) connection.retire();
   }
 
   #drop(connection: Connection): void {

@@ -3,7 +3,15 @@
  * each other.
  */
 import { decodeShape, MsgpackStreamSplitter, type Shape } from '../codec/index.ts';
-import { type Clock, type Endpoint, type Logger, yieldToEventLoop, type Stream } from '../interfaces/index.ts';
+import {
+  type Clock,
+  type Endpoint,
+  type Logger,
+  rateLimitedLogger,
+  sliceMsMax,
+  yieldToEventLoop,
+  type Stream,
+} from '../interfaces/index.ts';
 import { messageOf, PeerMemoryBudget, type Reservation, SharedMemoryBudget } from '../lib/index.ts';
 import { methodNotFound } from '../model/index.ts';
 import {
@@ -26,6 +34,13 @@ const requestBytesDefault = 8 * 1024 * 1024;
 const requestElementsMax = 131_072;
 /** The memory limit for the partially received requests of all clients, as a multiple of the maximum request size. */
 const unfinishedLargestRequests = 4;
+/**
+ * The request size limit for callers without a certificate, in bytes. Their requests hold a signing request and a
+ * token.
+ */
+const insecureRequestBytesMax = 32 * 1024;
+/** The memory limit for the partially received requests of all callers without a certificate, in bytes. */
+const insecureUnfinishedBytesMax = 4 * 1024 * 1024;
 /** The longest wait for a client to read the part of a response that was written, in ms. */
 const writeDeadlineMs = 60_000;
 /** The number of pipelined request bytes that are buffered before the stream is paused. */
@@ -64,12 +79,19 @@ export function createRpcServer(options: {
    * Returns the current size limit of a KV value or transaction, in bytes. A high value raises the limit of a request.
    */
   readonly payloadBytesMax?: () => number;
+  /** Whether the callers have no certificate, in which case much lower size limits apply. */
+  readonly isInsecure?: boolean;
 }): RpcServer {
+  const { isInsecure = false } = options;
+  const logger = rateLimitedLogger(options.logger, options.clock);
   const services = new Set(Object.keys(options.shapes).map((method) => method.slice(0, method.lastIndexOf('.'))));
   const budget = new PeerMemoryBudget(clientBytesMax);
-  const requestBytesMax = (): number => Math.max(requestBytesDefault, 2 * (options.payloadBytesMax?.() ?? 0));
-  const unfinished = new SharedMemoryBudget(() => unfinishedLargestRequests * requestBytesMax());
-  const shared = { ...options, services, budget, requestBytesMax, unfinished };
+  const requestBytesMax = (): number =>
+    isInsecure ? insecureRequestBytesMax : Math.max(requestBytesDefault, 2 * (options.payloadBytesMax?.() ?? 0));
+  const unfinished = new SharedMemoryBudget(() =>
+    isInsecure ? insecureUnfinishedBytesMax : unfinishedLargestRequests * requestBytesMax(),
+  );
+  const shared = { ...options, logger, services, budget, requestBytesMax, unfinished };
   return { serve: (stream) => void new StreamHandler(stream, shared) };
 }
 
@@ -97,6 +119,8 @@ class StreamHandler {
   readonly #abort = new AbortController();
   #head: Head | undefined;
   #busy = false;
+  /** The end of the time slice of the pipelined requests, in monotonic ms. */
+  #sliceEndMs: number | undefined;
   /** The size of the request that is being handled. */
   #requestBytes = 0;
   /** The memory use of this stream, as last reported to the budget. */
@@ -159,7 +183,7 @@ class StreamHandler {
     this.#head = undefined;
     this.#busy = true;
     this.#requestBytes = body.length;
-    void this.#handle(head, body).finally(() => {
+    void this.#handleInTurn(head, body).finally(() => {
       this.#busy = false;
       this.#requestBytes = 0;
       if (this.#finished) return;
@@ -168,6 +192,17 @@ class StreamHandler {
       this.#updateBudget();
       if (this.#ended && !this.#busy) this.#finish();
     });
+  }
+
+  /** Handles a request. If further requests are buffered, they share one time slice with it. */
+  async #handleInTurn(head: Head, body: Uint8Array): Promise<void> {
+    const { clock } = this.#options;
+    if (this.#input.bufferedBytes > 0) this.#sliceEndMs ??= clock.monotonicMs() + sliceMsMax;
+    await this.#handle(head, body);
+    if (this.#input.bufferedBytes === 0) this.#sliceEndMs = undefined;
+    if (this.#sliceEndMs === undefined || clock.monotonicMs() < this.#sliceEndMs) return;
+    this.#sliceEndMs = undefined;
+    await yieldToEventLoop(clock);
   }
 
   #readHead(): Head | undefined {

@@ -61,10 +61,10 @@ export interface ServerOptions {
   /** The domain in the certificate name of servers, `server.<dc>.<domain>`. The default is `consul`. */
   readonly domain?: string;
   /**
-   * The ACL settings. ACLs are disabled by default. `masterToken` is the secret of the initial management token, or ""
-   * for none. `remote` configures the resolution of tokens through the primary datacenter.
+   * The ACL settings. ACLs are disabled by default. `remote` configures the resolution of tokens through the primary
+   * datacenter.
    */
-  readonly acl?: AclSettings & { readonly masterToken: string; readonly remote?: RemoteAclSettings };
+  readonly acl?: AclSettings & { readonly remote?: RemoteAclSettings };
   /** The client for requests to identity providers. Without it, only auth methods that need no network access work. */
   readonly http?: HttpClient;
   /** The data directory, where an operator can put the ACL bootstrap reset file. */

@@ -45,6 +45,7 @@ export function createOutgoingRpc(
   const pool = new RpcPool({
     clock: deps.clock,
     dial,
+    certificate: () => deps.tls.certificate,
     idleStreamsMax: server.enabled ? idleStreamsMaxOfServer : idleStreamsMaxOfClient,
     idleConnectionMs: server.enabled ? idleConnectionMsOfServer : idleConnectionMsOfClient,
   });

@@ -209,6 +209,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   const insecureServer = createRpcServer({
     shapes: insecureMethods,
     handler: server.rpc.insecureHandler,
+    isInsecure: true,
     logger,
     clock,
   });

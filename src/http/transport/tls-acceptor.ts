@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { createServer, type SecureVersion, type Server, type TLSSocket } from 'node:tls';
-import type { Clock, Logger } from '../../interfaces/index.ts';
+import { CertificateDeadlines, type Clock, type Logger } from '../../interfaces/index.ts';
 import { nodeTlsVersions, opensslCipherSuite } from '../../lib/index.ts';
 
 export interface TlsOptions {
@@ -43,6 +43,7 @@ export class TlsAcceptor {
   readonly #onSecure: (socket: TLSSocket) => void;
   /** All connections, including those that are still in the handshake. */
   readonly #open = new Set<Socket>();
+  readonly #certificateDeadlines: CertificateDeadlines;
   #options: TlsOptions;
   #server: Server;
 
@@ -56,6 +57,7 @@ export class TlsAcceptor {
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#onSecure = deps.onSecure;
+    this.#certificateDeadlines = new CertificateDeadlines(deps.clock);
     this.#options = deps.options;
     this.#server = this.#createServer(deps.options);
   }
@@ -116,7 +118,16 @@ export class TlsAcceptor {
       ALPNProtocols: ['h2', 'http/1.1'],
       handshakeTimeout: handshakeTimeoutMs,
     });
-    server.on('secureConnection', this.#onSecure);
+    server.on('secureConnection', (socket) => {
+      const certificate = verifyIncoming ? socket.getPeerX509Certificate() : undefined;
+      if (certificate !== undefined) {
+        socket.once(
+          'close',
+          this.#certificateDeadlines.watch(certificate, () => socket.destroy()),
+        );
+      }
+      if (!socket.destroyed) this.#onSecure(socket);
+    });
     server.on('tlsClientError', (error, socket) => {
       this.#logger.debug('TLS handshake error', { from: socket.remoteAddress ?? '', error });
       // Node.js reports a handshake timeout but does not close the connection.

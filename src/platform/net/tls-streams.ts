@@ -29,6 +29,9 @@ const minVersionDefault = 'TLSv1.2';
 
 export function createTlsClient(settings: TlsSettings): TlsClient {
   return {
+    get certificate() {
+      return settings.identity().cert;
+    },
     connect: (stream, { serverName, verify = true, sendCloseNotify = true, alpn, timeoutMs }) => {
       const { ca, cert, key } = settings.identity();
       const duplex = new StreamDuplex(stream);

@@ -48,14 +48,9 @@ session_prefix "" {
 	policy = "write"
 }`;
 
-interface InitialAcl extends AclSettings {
-  /** The secret of the initial management token, or "" for none. */
-  readonly masterToken: string;
-}
-
 export async function initialiseAcl(
   endpoint: AclEndpoint,
-  { masterToken, initialTokens }: InitialAcl,
+  { masterToken = '', initialTokens }: AclSettings,
   logger: Logger,
 ): Promise<void> {
   const { store, log } = endpoint;

@@ -29,6 +29,8 @@ export interface AclSettings {
   readonly keyListPolicy: boolean;
   /** The tokens from the cluster secret, which the first leader creates. */
   readonly initialTokens?: InitialTokens;
+  /** The secret of the management token that the leader creates (`acl.tokens.master`). It is "" or absent for none. */
+  readonly masterToken?: string;
 }
 
 export const aclSettingsOff: AclSettings = { enabled: false, defaultPolicy: 'allow', keyListPolicy: false };

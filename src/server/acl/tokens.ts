@@ -68,6 +68,18 @@ export function bootstrapIndexOf({ store: { acl } }: AclEndpoint): number {
   return oldest === Infinity ? 0 : oldest;
 }
 
+/**
+ * Rejects a bootstrap request while the leader has yet to create the management token from the configuration. That is
+ * the case in a new cluster, and after a snapshot without ACL data has been restored.
+ * @throws CallError
+ */
+export function rejectConfiguredBootstrap(endpoint: AclEndpoint): void {
+  const { initialTokens, masterToken = '' } = endpoint.resolver.settings;
+  if ((initialTokens === undefined && masterToken === '') || bootstrapIndexOf(endpoint) !== 0) return;
+  const source = initialTokens === undefined ? 'acl.tokens.master' : 'the cluster secret';
+  throw new CallError(`ACL bootstrap no longer allowed (the management token comes from ${source})`);
+}
+
 export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
   const { store, log, queries, resolver, primary, clock } = endpoint;
   const visible = (token: ACLToken | null): ACLToken | null =>
@@ -76,6 +88,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
     'ACL.BootstrapTokens': async (request) => {
       requireDatacenter(endpoint, request);
       requirePrimary(endpoint);
+      rejectConfiguredBootstrap(endpoint);
       const bootstrapIndex = bootstrapIndexOf(endpoint);
       const ResetIndex = bootstrapIndex === 0 ? 0 : await resetIndex(endpoint);
       if (bootstrapIndex !== 0 && ResetIndex === 0) {

@@ -40,12 +40,6 @@ export async function parseLeafCsr(csr: string): Promise<LeafCsr> {
   return { ...request, id };
 }
 
-/** @throws CallError unless `csr` is a valid request for the certificate of an agent. */
-export async function requireAgentRequest(csr: string): Promise<void> {
-  const { id } = await parseCsr(csr);
-  if (id?.kind !== 'agent') throw new CallError('SPIFFE ID in CSR must be an agent ID');
-}
-
 export function requireTrustDomain(id: SpiffeId, trustDomain: string): void {
   if (id.trustDomain.toLowerCase() === trustDomain.toLowerCase()) return;
   throw new CallError(`SPIFFE ID in CSR from a different trust domain: ${id.trustDomain}, we are ${trustDomain}`);

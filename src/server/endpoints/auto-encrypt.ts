@@ -3,7 +3,6 @@
  */
 import { type AutoEncryptReply, CallError, type ServerCalls } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
-import { requireAgentRequest } from '../ca/csr.ts';
 import { requireDatacenter } from '../endpoint-context.ts';
 
 /** The settings that are sent to a client agent with its first certificate. */
@@ -32,8 +31,10 @@ export async function signClientCertificate(
   if (settings === undefined) {
     throw new CallError('AutoEncrypt.AllowTLS must be enabled in order to use this endpoint');
   }
-  await requireAgentRequest(request.CSR);
   const IssuedCert = await caller.call('ConnectCA.Sign', request, signal);
+  // The kind of certificate is checked after signing, because the CSR must not be parsed before the token is checked.
+  // The certificate of a service is discarded.
+  if (!IssuedCert.Agent) throw new CallError('SPIFFE ID in CSR must be an agent ID');
   const ConnectCARoots = await caller.call(
     'ConnectCA.Roots',
     { Datacenter: datacenter, Token: request.Token ?? '' },

@@ -74,16 +74,19 @@ export class BackgroundTasks implements Duties<MemberChange> {
     if (cluster !== undefined) this.#options.broadcastEvent?.(newLeaderEvent, Buffer.from(nodeName));
   }
 
+  async initialize(): Promise<void> {
+    const { acl } = this.#options;
+    const { endpoint } = this.#deps;
+    // A secondary datacenter replicates the built-in policy and the initial tokens from the primary.
+    if (acl?.enabled === true && endpoint.primary.isLocal) await initialiseAcl(endpoint, acl, endpoint.logger);
+  }
+
   async establish(): Promise<void> {
     const { acl, autopilot, configEntries = [], store } = this.#options;
     const { endpoint, connectCa, replication } = this.#deps;
-    // Only the primary creates the built-in policy, the initial tokens and the config entries. A secondary replicates
-    // them.
+    // Only the primary creates the config entries. A secondary replicates them.
     const isPrimary = endpoint.primary.isLocal;
-    if (acl?.enabled === true) {
-      if (isPrimary) await initialiseAcl(endpoint, acl, endpoint.logger);
-      this.#tokenReaper.start();
-    }
+    if (acl?.enabled === true) this.#tokenReaper.start();
     this.#tombstoneGc.start();
     this.sessionTimers.start();
     if (autopilot !== undefined && store.autopilot.config === undefined) await this.#writeAutopilotConfig(autopilot);

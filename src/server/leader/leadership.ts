@@ -26,6 +26,8 @@ const memberSample: readonly string[] = ['leader', 'reconcileMember'];
 export interface Duties<Item> {
   /** Announces that this server is the new leader. */
   announce(): void;
+  /** Writes the state that requests depend on. The leader serves no requests until this has succeeded or failed. */
+  initialize(): Promise<void>;
   /** Starts the duties. */
   establish(): Promise<void>;
   /** Stops the duties. It is also called after `establish` has partly failed. */
@@ -62,8 +64,8 @@ export class Leadership<Item> {
   }
 
   /**
-   * Whether this server is the leader, holds the leader lease (so that no other server can be the leader) and has
-   * applied all entries that earlier leaders committed.
+   * Whether this server is the leader, holds the leader lease (so that no other server can be the leader), has
+   * applied all entries that earlier leaders committed and has initialized the state.
    */
   get isReady(): boolean {
     return this.#isCaughtUp && this.#log.isLeader && this.#log.isLeaseHeld;
@@ -196,12 +198,15 @@ class LeaderLoop<Item> {
     const { log, duties, onCaughtUp } = this.#deps;
     await this.#timed(barrierSample, () => log.barrier());
     if (this.#ended.signal.aborted) return;
-    onCaughtUp();
     if (this.#isEstablished) return;
     // The flag is set before `establish` runs, because a concurrent `reestablish` call clears the flag. Setting it
     // afterwards would undo that call.
     this.#isEstablished = true;
     try {
+      // Requests are served even after a failure, because an operator may need them to correct its cause.
+      await duties.initialize().finally(() => {
+        if (!this.#ended.signal.aborted) onCaughtUp();
+      });
       await duties.establish();
     } catch (error) {
       this.#isEstablished = false;

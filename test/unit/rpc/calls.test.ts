@@ -69,7 +69,8 @@ function setUp(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
     a.write(Uint8Array.of(selector));
     return a;
   };
-  const pool = new RpcPool({ clock, dial });
+  const identity = { certificate: 'first' };
+  const pool = new RpcPool({ clock, dial, certificate: () => identity.certificate });
   const client = createRpcClient({ pool, shapes, clock });
   /** Delivers data and runs promises until both sides are idle. */
   const settle = async (chunkBytes?: number): Promise<void> => {
@@ -79,7 +80,7 @@ function setUp(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
     }
     await clock.advance(0);
   };
-  return { clock, pool, client, acceptor, connections, calls, waiting, settle };
+  return { clock, pool, client, acceptor, connections, calls, waiting, identity, settle };
 }
 
 /** Makes the peer send the given bytes in response to the first data that it receives. */
@@ -243,6 +244,20 @@ describe('a call', () => {
 });
 
 describe('the pool', () => {
+  test('after a certificate renewal, the pool opens a new connection and lets the calls in flight finish', async () => {
+    const { client, settle, connections, waiting, identity } = setUp();
+    const inFlight = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
+    await settle();
+    identity.certificate = 'second';
+    outcome(client.call(server, 'Status.Ping', {}));
+    await settle();
+    expect(connections.map(({ b }) => b.closed)).toEqual([false, false]);
+    waiting.get('x')!.respond([]);
+    await settle();
+    expect(inFlight).toHaveProperty('value');
+    expect(connections.map(({ b }) => b.closed)).toEqual([true, false]);
+  });
+
   test('the pool closes a connection after 127 s of inactivity and leaves no timer', async () => {
     const { client, settle, pool, clock, connections } = setUp();
     const call = outcome(client.call(server, 'Status.Ping', {}));
@@ -624,6 +639,12 @@ describe('the acceptor', () => {
     expect(acceptor.connectionCount).toBe(100);
     first.b.destroy();
     expect((await open('00')).seen.closed).toBeUndefined();
+  });
+
+  test('at the limit of an address, the acceptor closes the oldest connection that is still in its handshake', async () => {
+    const { open } = setUpAcceptor({ connectionsPerClientMax: 3 });
+    const connections = [await open('00'), await open(), await open(), await open('00')];
+    expect(connections.map(({ b }) => b.closed)).toEqual([false, true, false, false]);
   });
 
   test('the acceptor closes open and new connections after it stops', async () => {

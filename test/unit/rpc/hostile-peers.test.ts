@@ -10,6 +10,7 @@ import {
   type RpcServerAddress,
   YamuxSession,
 } from '../../../src/rpc/index.ts';
+import { BusyClock } from '../../helpers/busy-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { MemoryStream, type Recorder, record, streamPair } from '../../helpers/stream-pair.ts';
@@ -59,6 +60,18 @@ function setUpServer(handler: () => Promise<unknown> = () => Promise.resolve({ D
 }
 
 describe('a server', () => {
+  test('the pipelined requests of a client share one time slice', async () => {
+    const clock = new BusyClock(1);
+    let handled = 0;
+    const handler = () => Promise.resolve({ Data: Uint8Array.of(handled++) });
+    const { near, far } = connectionFrom('10.6.6.6');
+    createRpcServer({ shapes, handler, logger: recordingLogger().logger, clock }).serve(far);
+    near.write(Buffer.concat(Array.from({ length: 100 }, () => Buffer.concat([requestHead, partialBody(0)]))));
+    deliver(near);
+    await expect.poll(() => handled).toBe(100);
+    expect(clock.yields).toBeGreaterThan(10);
+  });
+
   test('a server limits the total memory of unfinished requests across all clients', () => {
     const { from, lines } = setUpServer();
     const chunk = Buffer.alloc(60 * MiB);

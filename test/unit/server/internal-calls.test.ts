@@ -210,10 +210,11 @@ describe('certificates', () => {
   });
 
   test.each([
-    ['spiffe://unknown/ns/default/dc/dc1/svc/web', 'SPIFFE ID in CSR must be an agent ID'],
-    ['spiffe://unknown/agent/client/dc/dc2/id/n1', 'from a different datacenter: dc2'],
-  ])('AutoEncrypt.Sign rejects %s', async (uri, message) => {
-    await expect(rpc(single, 'AutoEncrypt.Sign', { CSR: await request(uri) })).rejects.toThrow(message);
+    ['ns/default/dc/dc1/svc/web', 'SPIFFE ID in CSR must be an agent ID'],
+    ['agent/client/dc/dc2/id/n1', 'from a different datacenter: dc2'],
+  ])('AutoEncrypt.Sign rejects %s', async (path, message) => {
+    const CSR = await request(`spiffe://${trustDomain}/${path}`);
+    await expect(rpc(single, 'AutoEncrypt.Sign', { CSR })).rejects.toThrow(message);
   });
 
   test('another datacenter receives an intermediate signed by the root', async () => {

@@ -505,6 +505,8 @@ export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
   'ConnectCA.Sign': {
     permission: requires(['service:write', 'node:write'], 'the service or the agent that the certificate is for'),
     allows: async ({ authorizer }, { CSR }) => {
+      // The CSR is not parsed for a caller who cannot get any certificate.
+      if (!authorizer.mayAny('service:write') && !authorizer.mayAny('node:write')) return false;
       const { id } = await parseLeafCsr(CSR);
       return id.kind === 'service'
         ? authorizer.may('service:write', id.service)

@@ -13,6 +13,7 @@ let lead: (now: boolean) => void;
 /** The replaceable implementations behind the fake Raft log and the fake leader duties. */
 let behaviour: {
   barrier: () => Promise<void>;
+  initialize: () => Promise<void>;
   establish: () => Promise<void>;
   transfer: () => Promise<void>;
   reconcile: (item: string) => Promise<void>;
@@ -27,6 +28,7 @@ beforeEach(() => {
   const succeed = async (): Promise<void> => {};
   behaviour = {
     barrier: succeed,
+    initialize: succeed,
     establish: succeed,
     transfer: () => Promise.reject(new Error('nobody else')),
     reconcile: succeed,
@@ -55,6 +57,7 @@ beforeEach(() => {
   } as unknown as Consensus;
   const duties: Duties<string> = {
     announce: () => events.push('announce'),
+    initialize: () => behaviour.initialize(),
     establish: async () => {
       events.push('establish');
       await behaviour.establish();
@@ -99,6 +102,18 @@ describe('the leader loop', () => {
     expect(leadership.isReady).toBe(true);
     isLeaseHeld = false;
     expect(leadership.isReady).toBe(false);
+  });
+
+  test('the leader serves no requests until it has initialized the state', async () => {
+    let finish: () => void = () => undefined;
+    behaviour.initialize = () => new Promise((resolve) => (finish = resolve));
+    await leadership.start();
+    lead(true);
+    await clock.advance(1000);
+    expect(leadership.isReady).toBe(false);
+    finish();
+    await clock.advance(1);
+    expect(leadership.isReady).toBe(true);
   });
 
   test('the leader loop reconciles members on gossip events, and all members every minute', async () => {
