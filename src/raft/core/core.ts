@@ -73,6 +73,11 @@ export interface RaftCoreOptions {
   readonly rules?: SafetyRules;
 }
 
+/** The commit index in a request of the leader of `term`, which arrived at `atMs` (monotonic). */
+export interface LeaderCommit extends LogPosition {
+  readonly atMs: number;
+}
+
 type DeferredAction = Action | { readonly kind: 'ownVote'; readonly term: number };
 
 type Pending =
@@ -147,8 +152,8 @@ export class RaftCore {
   #electionDueMs: number;
   /** Why the disk cannot be written. While it is set, this server takes no part in elections and replication. */
   #diskFailure: string | undefined;
-  /** When the leader last sent a request while the local disk was failing, in monotonic ms. */
   #leaderSeenMs = Number.NEGATIVE_INFINITY;
+  #leaderCommit: LeaderCommit | undefined;
   #tally: Tally | undefined;
   #preVoting = false;
   #leadership: Leadership | undefined;
@@ -219,6 +224,14 @@ export class RaftCore {
   /** The time of the last contact with the leader, in monotonic ms. */
   get lastContactMs(): number {
     return this.#lastContactMs;
+  }
+  /** When the leader last sent a request, in monotonic ms. Unlike `lastContactMs`, it includes rejected requests. */
+  get leaderSeenMs(): number {
+    return this.#leaderSeenMs;
+  }
+  /** The commit index in the last accepted request of a leader. It can be ahead of the local log. */
+  get leaderCommit(): LeaderCommit | undefined {
+    return this.#leaderCommit;
   }
   /** Returns the term of an entry, or undefined if it is not in the log. */
   termOf(index: number): number | undefined {
@@ -339,16 +352,22 @@ export class RaftCore {
       this.#electionDueMs = this.#nowMs + randomTimeout(heartbeatTimeoutMs, this.#random);
       return;
     }
-    const { configuration } = this.#configurations.latest;
-    const self = serverById(configuration, this.id);
-    // A server without a configuration, or one that is no longer a voter, does not start elections.
-    if (configuration.Servers.length === 0 || self === undefined || !isVoter(self)) {
+    if (!this.#mayCampaign()) {
       this.#electionDueMs = this.#nowMs + randomTimeout(heartbeatTimeoutMs, this.#random);
       if (this.#leader !== '') this.#becomeFollower('');
       return;
     }
     if (this.#usesPreVote()) this.#startPreVote();
     else this.#campaign(false);
+  }
+
+  /**
+   * Returns whether this server may start an election. A voter may do so until it knows that its removal is committed.
+   * The other servers may lack that entry and still need its vote, which it refuses because its log is newer.
+   */
+  #mayCampaign(): boolean {
+    const { latest, committed } = this.#configurations;
+    return [latest, committed].some(({ configuration }) => votersOf(configuration).some(({ ID }) => ID === this.id));
   }
 
   /** Returns whether this server is the only voter, which can elect itself without waiting. */
@@ -549,9 +568,7 @@ export class RaftCore {
   }
 
   #timeoutNow(): void {
-    const self = serverById(this.#configurations.latest.configuration, this.id);
-    if (this.#role === 'leader' || self === undefined || !isVoter(self)) return;
-    this.#campaign(true);
+    if (this.#role !== 'leader' && this.#mayCampaign()) this.#campaign(true);
   }
 
   #receiveAppend(replyId: number, request: AppendEntriesRequest): void {
@@ -583,6 +600,7 @@ export class RaftCore {
     if (request.Term > this.term || this.#role !== 'follower' || this.#leader !== request.Leader) {
       this.#adoptTerm(request.Term, request.Leader);
     }
+    this.#leaderSeenMs = this.#nowMs;
     if (isHeartbeat(request)) {
       // A heartbeat response waits only for a new term to be persisted, not for pending log writes.
       this.#lastContactMs = this.#nowMs;
@@ -611,6 +629,7 @@ export class RaftCore {
     }
     const through = prev.index + entries.length;
     this.#advanceCommit(Math.min(request.LeaderCommitIndex, Math.max(through, this.#commitIndex)));
+    this.#leaderCommit = { index: request.LeaderCommitIndex, term: request.Term, atMs: this.#nowMs };
     this.#lastContactMs = this.#nowMs;
     reply(true, false, through <= this.#durability.durableIndex ? this.#hardSequence : this.#durability.issued);
   }
@@ -742,7 +761,7 @@ export class RaftCore {
       this.#electionDueMs = this.#nowMs + this.#firstElectionInMs();
       return;
     }
-    this.#leaderSeenMs = this.#lastContactMs;
+    this.#leaderSeenMs = Math.max(this.#leaderSeenMs, this.#lastContactMs);
     if (this.#role === 'follower') return;
     const followers = this.#otherVoters().flatMap(({ ID }) => this.#leadership?.followers.get(ID) ?? []);
     const [successor] = followers.toSorted((a, b) => b.matchIndex - a.matchIndex || b.lastContactMs - a.lastContactMs);

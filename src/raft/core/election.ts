@@ -37,26 +37,28 @@ export function decideVote(voter: VoterState, request: RequestVoteRequest): Vote
   // names its candidate only by address, and another server may have that address by now. A candidate never needs a
   // repeated vote, because it sends one request per term.
   if (voter.hard.votedTerm === request.Term) return { granted: false, adoptTerm };
-  return { granted: isUpToDate(request, voter.last), adoptTerm };
+  return { granted: compareLogs(request, voter.last) >= 0, adoptTerm };
 }
 
 /** Returns whether the server would vote for the sender. A pre-vote never changes persistent state. */
 export function decidePreVote(voter: VoterState, request: RequestPreVoteRequest): boolean {
   if (voter.leader !== '' && voter.leader !== request.Addr) return false;
   if (request.Term < voter.hard.currentTerm) return false;
-  if (voter.configuration.Servers.length > 0 && request.ID !== '') {
+  // A sender with a newer log may have become a voter in an entry that this server lacks, so the local configuration
+  // says nothing about it.
+  if (voter.configuration.Servers.length > 0 && request.ID !== '' && compareLogs(request, voter.last) <= 0) {
     const sender = serverById(voter.configuration, request.ID);
     if (sender === undefined || !isVoter(sender)) return false;
   }
-  return isUpToDate(request, voter.last);
+  return compareLogs(request, voter.last) >= 0;
 }
 
-function isUpToDate(
+/** Returns a positive number if the candidate's log is newer than the local one, and 0 if they end at the same entry. */
+function compareLogs(
   candidate: { readonly LastLogIndex: number; readonly LastLogTerm: number },
   local: LogPosition,
-): boolean {
-  if (candidate.LastLogTerm !== local.term) return candidate.LastLogTerm > local.term;
-  return candidate.LastLogIndex >= local.index;
+): number {
+  return candidate.LastLogTerm - local.term || candidate.LastLogIndex - local.index;
 }
 
 /** Counts the votes of one round. */

@@ -9,6 +9,7 @@
  * - After a leader has committed an entry, no log that ends in an earlier term can win an election.
  * - Every acknowledged command is applied exactly once and is never lost.
  * - A verified read sees every command that was acknowledged before it.
+ * - A majority of the latest configuration elects a leader, even if its members have different configurations.
  * - A healthy majority elects a leader and commits, whatever the state of the other servers.
  * - After the faults end, all states converge.
  */
@@ -74,6 +75,8 @@ const clientTimeoutMs = 400;
 const faultPauseMs = 350;
 /** The timeout for a healed cluster to converge. */
 const settleMs = 15_000;
+/** The time that the replacement of a voter gets. */
+const replacementMs = 600;
 
 /** The fraction of new leaders that crash within `earlyCrashMs`. */
 const earlyCrashRate = 0.2;
@@ -250,6 +253,8 @@ export class RaftCluster {
     await this.#advance(this.#options.chaosMs ?? 6000);
     this.#chaos = false;
     await begun;
+    await this.#checkElection();
+    await this.#checkElection(await this.#replaceVoterDuringOutage());
     await this.#healAll();
     // Disk faults may have left all servers without the first log entry. The cluster is then bootstrapped again, as
     // real servers would do.
@@ -581,6 +586,55 @@ export class RaftCluster {
       this.#restart(server);
     }
     while (this.#alive().length < this.#servers.length) await this.#advance(clientPauseMs);
+  }
+
+  /** Replaces one voter while another is down. @returns The new voter, or undefined if there is no spare server. */
+  async #replaceVoterDuringOutage(): Promise<Server | undefined> {
+    await this.#healAll();
+    for (let ms = 0; ms < settleMs && this.#leader() === undefined; ms += clientPauseMs)
+      await this.#advance(clientPauseMs);
+    const node = this.#leader()?.node;
+    if (node === undefined) return undefined;
+    const voterIds = votersOf(node.configuration.configuration).map(({ ID }) => ID);
+    const spare = this.#servers.find(({ id }) => !voterIds.includes(id));
+    const [absent, replaced] = this.#servers.filter((server) => voterIds.includes(server.id) && server.node !== node);
+    if (spare === undefined || absent === undefined || replaced === undefined) return undefined;
+    this.#crash(absent);
+    node
+      .addVoter(spare.id, spare.address)
+      .then(() => node.removeServer(replaced.id))
+      .catch(() => {});
+    await this.#advance(replacementMs);
+    return spare;
+  }
+
+  /**
+   * Keeps only a bare majority of the latest configuration running, and expects it to commit. The logs are as the faults
+   * left them, so some of these servers may not know each other as voters.
+   * @param preferred the server to keep running if no other has a newer log.
+   */
+  async #checkElection(preferred?: Server): Promise<void> {
+    for (const server of this.#servers) this.#crash(server);
+    await this.#healAll();
+    const [newest, ...others] = this.#servers.toSorted(
+      (a, b) =>
+        b.node!.lastTerm - a.node!.lastTerm ||
+        b.node!.lastIndex - a.node!.lastIndex ||
+        Number(b === preferred) - Number(a === preferred),
+    );
+    const voterIds = votersOf(newest!.node!.configuration.configuration).map(({ ID }) => ID);
+    // A configuration that only non-voters have is not in effect.
+    if (!voterIds.includes(newest!.id)) return;
+    // The majority consists of the server with the newest log and the voters with the oldest logs.
+    const voters = [newest!, ...others.toReversed()].filter(({ id }) => voterIds.includes(id));
+    const running = voters.slice(0, quorumOf(voters.length));
+    for (const server of this.#servers) if (!running.includes(server)) this.#crash(server);
+    const before = Math.max(...running.map(({ node }) => node!.commitIndex));
+    const term = Math.max(...running.map(({ node }) => node!.lastTerm));
+    const hasElected = (): boolean => running.some(({ node }) => node!.commitIndex > before && node!.lastTerm > term);
+    for (let ms = 0; ms < settleMs && !hasElected(); ms += clientPauseMs) await this.#advance(clientPauseMs);
+    if (!hasElected())
+      this.#violated(`a majority of the latest configuration has no leader: ${this.#describeServers()}`);
   }
 
   /** Fails as many servers as the quorum allows, starting with the leader, and expects the others to commit. */

@@ -89,6 +89,7 @@ describe('a vote', () => {
     ['is denied while there is another leader', { leader: 'a:8300' }, {}, false],
     ['is denied to a candidate with a shorter log', {}, { LastLogIndex: 9 }, false],
     ['is denied to an unknown server', {}, { ID: 'x' }, false],
+    ['is granted to an unknown server with a newer log', {}, { ID: 'x', LastLogIndex: 11 }, true],
     ['is granted to any server if there is no configuration', { configuration: { Servers: [] } }, { ID: 'x' }, true],
     [
       'is denied to a non-voter',
