@@ -38,6 +38,8 @@ export interface ApplierOptions {
    * entry types.
    */
   readonly onApplied: (entry: LogEntry, result: unknown) => void;
+  /** Called after a batch of entries or a snapshot has raised the applied index. */
+  readonly onProgress: () => void;
   /** Called on a fatal error in the state machine or the log. */
   readonly onFailure: (error: Error) => void;
 }
@@ -78,6 +80,7 @@ export class Applier {
   restored(index: number): void {
     this.#appliedIndex = index;
     this.#commitIndex = Math.max(this.#commitIndex, index);
+    this.#options.onProgress();
     this.#settleWaiters();
   }
 
@@ -138,6 +141,7 @@ export class Applier {
       const entries = await (monitor?.run(read) ?? read());
       if (this.#stopped !== undefined) return;
       for (const entry of entries) this.#apply(entry);
+      this.#options.onProgress();
       this.#settleWaiters();
       budget -= entries.length;
       if (budget <= 0) {

@@ -19,6 +19,7 @@ import { type RaftPeer, type RaftReply, type RaftTransport, type SnapshotBody } 
 import type { RaftOptions } from './options.ts';
 import { Snapshotter, snapshotVersionMax } from './snapshotter.ts';
 import { recover } from './startup-recovery.ts';
+import { StateFreshness } from './state-freshness.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { DiskFailure } from './storage/disk-error-retry.ts';
 import type { RaftStores, SnapshotMeta, SnapshotPoint } from './storage/store-interfaces.ts';
@@ -75,6 +76,10 @@ export class RaftNode {
   readonly #sender: Sender;
   readonly #snapshotter: Snapshotter;
   readonly #listeners = new Set<(leadership: Leadership) => void>();
+  readonly #freshness: StateFreshness;
+  readonly #currentListeners = new Set<() => void>();
+  /** The value of `isCurrent` that the listeners last saw. */
+  #wasCurrent = false;
   readonly #futures = new Futures();
   readonly #replies = new Map<number, (raftReply: RaftReply) => void>();
   #ids = 0;
@@ -108,8 +113,10 @@ export class RaftNode {
       clock: options.clock,
       appliedIndex,
       onApplied: (entry, result) => this.#futures.applied(entry, result),
+      onProgress: () => this.#updateFreshness(),
       onFailure: (error) => this.#fail(error),
     });
+    this.#freshness = new StateFreshness(core, this.#applier);
     const emit = (event: RaftEvent): void => this.#step(event);
     this.#sender = new Sender({ ...options, emit });
     this.#snapshotter = new Snapshotter({ ...options, core, applier: this.#applier, futures: this.#futures, emit });
@@ -184,9 +191,20 @@ export class RaftNode {
     return this.#core.configuration;
   }
 
-  /** Whether the state machine contains committed state, from the disk or from a leader. It may be outdated. */
+  /**
+   * Whether the state machine contains the state that was on the disk at startup, or has caught up with a leader once.
+   * The state may be outdated.
+   */
   get hasCommittedState(): boolean {
-    return this.#recoveredIndex > 0 ? this.appliedIndex >= this.#recoveredIndex : this.#hasSeenLeader;
+    return this.#freshness.wasComplete || (this.#recoveredIndex > 0 && this.appliedIndex >= this.#recoveredIndex);
+  }
+  /** Whether there is a leader, and the state machine keeps up with the entries that it commits. */
+  get isCurrent(): boolean {
+    return this.diskFailure === undefined && this.#freshness.isCurrent(this.#options.clock.monotonicMs());
+  }
+  /** The time since the state machine last contained every committed entry in ms, or undefined if that is unknown. */
+  get stateAgeMs(): number | undefined {
+    return this.#freshness.ageMs(this.#options.clock.monotonicMs());
   }
   get diskFailure(): DiskFailure | undefined {
     return this.#options.monitor?.failure;
@@ -251,6 +269,12 @@ export class RaftNode {
   onLeadership(listener: (leadership: Leadership) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Calls `listener` after each change of {@link isCurrent}. @returns A function that unsubscribes. */
+  onCurrentChange(listener: () => void): () => void {
+    this.#currentListeners.add(listener);
+    return () => this.#currentListeners.delete(listener);
   }
 
   // --- public operations, such as proposals and membership changes --------------------------------------------------
@@ -453,7 +477,10 @@ export class RaftNode {
     this.#stepping = true;
     try {
       for (let next = this.#inbox.shift(); next !== undefined; next = this.#inbox.shift()) {
-        const actions = this.#core.step(next, this.#options.clock.monotonicMs());
+        const nowMs = this.#options.clock.monotonicMs();
+        // A leader that steps down forgets its lease, so the lease is read first.
+        this.#freshness.update(nowMs);
+        const actions = this.#core.step(next, nowMs);
         for (const action of actions) this.#perform(action);
       }
     } catch (error) {
@@ -463,6 +490,14 @@ export class RaftNode {
     }
     this.#recordCommit();
     this.#schedule();
+    this.#updateFreshness();
+  }
+
+  #updateFreshness(): void {
+    this.#freshness.update(this.#options.clock.monotonicMs());
+    if (this.isCurrent === this.#wasCurrent) return;
+    this.#wasCurrent = !this.#wasCurrent;
+    for (const listener of this.#currentListeners) listener();
   }
 
   #recordCommit(): void {

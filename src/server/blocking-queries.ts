@@ -1,14 +1,15 @@
 /**
  * Implements blocking queries. The client sends the index of its last response, and the server waits until the result
- * has a greater index or the timeout expires. It never returns early with the same index, which would make clients
- * busy-loop.
+ * has a greater index or the timeout expires. It never returns at once with the same index, which would make clients
+ * busy-loop. A query waits for long only on a state that is current, because no other state would wake it.
  * A query is evaluated and its watch is registered in the same event loop tick, so no write can happen in between. A
  * non-blocking query needs no timer and no extra tick.
  */
 import type { Clock, Metrics, Random } from '../interfaces/index.ts';
 import { nsPerMs } from '../lib/index.ts';
-import { CallError, type QueryMeta, type QueryOptions } from '../model/index.ts';
+import { CallError, noClusterLeader, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
+import type { Consensus } from './log/command-log.ts';
 import { SlicedReads, type RequiredView } from './sliced-reads.ts';
 
 /** The wait time if the request specifies none, in ms (`default_query_time`). */
@@ -19,12 +20,28 @@ export const maxQueryTimeMsDefault = 600_000;
 const jitterFraction = 1 / 16;
 /** The maximum number of waiting queries, each of which uses about 1 kB. Further queries are rejected. */
 const blockingQueriesMax = 100_000;
+/**
+ * The maximum wait time while the state is not current, in ms. The response then tells the client how old the state is,
+ * so that it can try another server.
+ */
+const outdatedWaitMsMax = 10_000;
 
 const blockingGauge: readonly string[] = ['rpc', 'queries_blocking'];
 const queryCounter: readonly string[] = ['rpc', 'query'];
 
+/** Ends a waiting query because the server's role or state has changed. The query must be routed again. */
+export class QueryInterrupted extends CallError {
+  constructor() {
+    super(noClusterLeader);
+  }
+}
+
+type LogStatus = Pick<Consensus, 'isCurrent' | 'isLeader' | 'leaderAddress' | 'onLeadership'>;
+
 export class BlockingQueries {
   readonly #store: StateStore;
+  readonly #log: LogStatus;
+  readonly #unsubscribe: () => void;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #metrics: Metrics;
@@ -36,6 +53,7 @@ export class BlockingQueries {
 
   constructor(options: {
     readonly store: StateStore;
+    readonly log: LogStatus;
     readonly clock: Clock;
     readonly random: Random;
     readonly metrics: Metrics;
@@ -49,6 +67,14 @@ export class BlockingQueries {
     this.#metrics = options.metrics;
     this.#defaultQueryTimeMs = options.defaultQueryTimeMs;
     this.#maxQueryTimeMs = options.maxQueryTimeMs;
+    const { log } = options;
+    this.#log = log;
+    let { isCurrent, leaderAddress } = log;
+    this.#unsubscribe = log.onLeadership(() => {
+      if (isCurrent === log.isCurrent && leaderAddress === log.leaderAddress) return;
+      ({ isCurrent, leaderAddress } = log);
+      this.#endAll(new QueryInterrupted());
+    });
   }
 
   /** The number of waiting queries. */
@@ -61,8 +87,8 @@ export class BlockingQueries {
    * @param evaluate reads the store and adds the watch keys of its result to the array that it receives.
    * @param view the cached list of rows that `evaluate` reads. If it is large, it is built in time slices before each
    * evaluation.
-   * @throws the error of `evaluate`, the signal's reason, or CallError if the server stops or too many queries are
-   * waiting.
+   * @throws the error of `evaluate`, the signal's reason, {@link QueryInterrupted}, or CallError if the server stops or
+   * too many queries are waiting.
    */
   run<R extends QueryMeta>(
     options: QueryOptions,
@@ -84,6 +110,8 @@ export class BlockingQueries {
   ): Promise<R> {
     const minIndex = options.MinQueryIndex ?? 0;
     if (minIndex <= 0) return Promise.resolve(evaluate());
+    // Leadership may have been lost since the query was routed, for example while its token was being resolved.
+    if (options.AllowStale !== true && !this.#log.isLeader) return Promise.reject(new QueryInterrupted());
     const watch: string[] = [];
     const reply = evaluate(watch);
     if (reply.Index > minIndex) return Promise.resolve(reply);
@@ -93,7 +121,7 @@ export class BlockingQueries {
         new CallError(`too many blocking queries: ${blockingQueriesMax} are already waiting; retry without an index`),
       );
     }
-    return this.#wait(minIndex, this.#waitMs(options.MaxQueryTime ?? 0), watch, evaluate, signal, view);
+    return this.#wait(minIndex, this.#waitMs(options), watch, evaluate, signal, view);
   }
 
   /** Builds an additional cached list of store rows (a view) that a response needs. See {@link SlicedReads.prepare}. */
@@ -101,8 +129,18 @@ export class BlockingQueries {
     return this.#slicedReads.prepare(view);
   }
 
+  /** Returns the wait time that the request asks for, within the configured limit and without jitter, in ms. */
+  requestedWaitMs({ MaxQueryTime = 0 }: QueryOptions): number {
+    return Math.min(MaxQueryTime <= 0 ? this.#defaultQueryTimeMs : MaxQueryTime / nsPerMs, this.#maxQueryTimeMs);
+  }
+
   /** Rejects every waiting query with `reason`. */
   stop(reason: Error): void {
+    this.#unsubscribe();
+    this.#endAll(reason);
+  }
+
+  #endAll(reason: Error): void {
     for (const end of this.#waiting) end(reason);
   }
 
@@ -162,9 +200,9 @@ export class BlockingQueries {
     });
   }
 
-  #waitMs(maxQueryTimeNs: number): number {
-    const requestedMs = maxQueryTimeNs <= 0 ? this.#defaultQueryTimeMs : maxQueryTimeNs / nsPerMs;
-    const waitMs = Math.min(requestedMs, this.#maxQueryTimeMs);
+  #waitMs(options: QueryOptions): number {
+    const requestedMs = this.requestedWaitMs(options);
+    const waitMs = this.#log.isCurrent ? requestedMs : Math.min(requestedMs, outdatedWaitMsMax);
     return waitMs + this.#random.next() * waitMs * jitterFraction;
   }
 }

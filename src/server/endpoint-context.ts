@@ -35,7 +35,7 @@ export function requireDatacenter(
 
 /** Builds the query metadata of a response. */
 export function queryMeta({ log }: Endpoint, index: number): QueryMeta {
-  return { Index: index, LastContact: log.lastContactNs, KnownLeader: log.leaderAddress !== '' };
+  return { Index: index, LastContact: log.stateAgeNs, KnownLeader: log.leaderAddress !== '' };
 }
 
 /** Runs `work` and records its duration in the metric `sample`. */

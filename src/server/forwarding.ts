@@ -3,8 +3,8 @@
  * held and retried. An election takes seconds, so most clients do not notice it.
  */
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
-import { splitServerAddress } from '../lib/index.ts';
-import { CallError, noClusterLeader, noPathToDatacenter } from '../model/index.ts';
+import { nsPerMs, splitServerAddress } from '../lib/index.ts';
+import { CallError, noClusterLeader, noPathToDatacenter, type QueryOptions } from '../model/index.ts';
 import {
   type AnyCallName,
   type AnyCallReply,
@@ -13,12 +13,14 @@ import {
   type PartialReplyOptions,
   callKinds,
   type InsecureCallName,
+  isBlockingRequest,
   mayRetry,
   withSlowCallProbe,
   pingTimeoutMs,
   RpcError,
   type RpcServerAddress,
 } from '../rpc/index.ts';
+import { QueryInterrupted } from './blocking-queries.ts';
 import type { Cluster } from './cluster-interface.ts';
 import type { LanServers } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
@@ -63,6 +65,7 @@ export class Forwarding {
   readonly #cluster: Cluster | undefined;
   readonly #isReady: () => boolean;
   readonly #isLocalToken: (secret: string) => boolean;
+  readonly #requestedWaitMs: (query: QueryOptions) => number;
   readonly #holdMs: number;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -83,6 +86,8 @@ export class Forwarding {
     readonly isReady: () => boolean;
     /** Whether a token is valid only in this datacenter. */
     readonly isLocalToken: (secret: string) => boolean;
+    /** Returns the wait time of a blocking query, in ms. */
+    readonly requestedWaitMs: (query: QueryOptions) => number;
     readonly holdMs: number;
     readonly clock: Clock;
     readonly random: Random;
@@ -96,6 +101,7 @@ export class Forwarding {
     this.#cluster = deps.cluster;
     this.#isReady = deps.isReady;
     this.#isLocalToken = deps.isLocalToken;
+    this.#requestedWaitMs = deps.requestedWaitMs;
     this.#holdMs = deps.holdMs;
     this.#clock = deps.clock;
     this.#random = deps.random;
@@ -105,11 +111,15 @@ export class Forwarding {
     });
   }
 
-  /** Returns whether the call can be served from this server's state without contacting another server. */
+  /**
+   * Returns whether the call can be served from this server's state without {@link route}. A blocking query cannot,
+   * because the decision may change while it waits.
+   */
   isLocal(method: RoutedName, request: Routed | null): boolean {
     const kind = callKinds[method];
     if (kind === 'any') return !request?.Datacenter || request.Datacenter === this.#datacenter;
     if (request === null || targetDatacenter(method, request) !== this.#datacenter) return false;
+    if (isBlockingRequest(request)) return false;
     if (this.#isReady()) return request.RequireConsistent !== true;
     return kind === 'read' && request.AllowStale === true && this.#servesStaleReads;
   }
@@ -119,52 +129,67 @@ export class Forwarding {
     return !this.#stopped && (this.#isReady() || (allowStale && this.#servesStaleReads));
   }
 
-  /**
-   * Whether this server serves stale reads from its own state. A server with a failed disk no longer receives updates,
-   * so it serves them only while there is no leader to forward to.
-   */
-  get #servesStaleReads(): boolean {
+  /** Whether another server is the leader and this server's state does not keep up with it. */
+  get isBehind(): boolean {
     const log = this.#log;
-    return log.hasCommittedState && (log.diskFailure === undefined || log.leaderAddress === '');
+    return !log.isCurrent && log.leaderAddress !== '' && !log.isLeader;
+  }
+
+  /** A state that is not current serves stale reads only while there is no leader to forward them to. */
+  get #servesStaleReads(): boolean {
+    return this.#log.hasCommittedState && !this.isBehind;
   }
 
   /**
-   * Forwards a call for which {@link isLocal} is false, and retries while there is no leader.
-   * @param handleLocally runs the call locally if this server is or becomes the leader.
+   * Serves a call here or forwards it, and retries while there is no leader. A blocking query is routed again, with the
+   * rest of its wait time, whenever the leader changes or the state stops or starts being current.
+   * @param handleLocally runs the call on this server's state.
    * @throws CallError
    */
-  async forward<M extends RoutedName>(
+  async route<M extends RoutedName>(
     method: M,
-    request: AnyCallRequest<M>,
-    handleLocally: () => Promise<AnyCallReply<M>>,
+    original: AnyCallRequest<M>,
+    handleLocally: (request: AnyCallRequest<M>, signal: AbortSignal | undefined) => Promise<AnyCallReply<M>>,
     signal: AbortSignal | undefined,
   ): Promise<AnyCallReply<M>> {
-    const datacenter = targetDatacenter(method, request ?? {}) ?? '';
-    if (datacenter !== this.#datacenter) return await this.#toDatacenter(datacenter, method, request, { signal });
+    const datacenter = targetDatacenter(method, original ?? {}) ?? '';
+    if (datacenter !== this.#datacenter) return await this.#toDatacenter(datacenter, method, original, { signal });
     const isRead = callKinds[method] !== 'write';
-    const { RequireConsistent, AllowStale } = request as Routed;
+    const { RequireConsistent, AllowStale } = original as Routed;
     const isStaleRead = callKinds[method] === 'read' && AllowStale === true;
+    const startMs = this.#clock.monotonicMs();
     let deadlineMs: number | undefined;
-    for (;;) {
+    let hasLeaderFailed = false;
+    for (let request = original; ; request = this.#withRemainingWait(original, startMs)) {
+      const attemptMs = this.#clock.monotonicMs();
       let failure: Error;
       try {
         if (this.#isReady()) {
           if (RequireConsistent === true) await this.#verify();
-          return await handleLocally();
+          return await handleLocally(request, signal);
         }
+        if (isStaleRead && (hasLeaderFailed || this.#servesStaleReads)) return await handleLocally(request, signal);
         const leader = this.#leader();
         if (leader !== undefined) return await this.#toLeader(leader, method, request, signal);
         const isSettling = this.#log.isLeader && RequireConsistent === true;
         failure = isSettling ? new CallError('Not ready to serve consistent reads') : noLeaderError(this.#log);
       } catch (error) {
-        if (this.#stopped || !mayRetry(error, isRead)) throw asCallError(error);
+        if (error instanceof QueryInterrupted && !this.#stopped) {
+          hasLeaderFailed = false;
+          deadlineMs = undefined;
+          continue;
+        }
+        if (this.#stopped || hasLeaderFailed || !mayRetry(error, isRead)) throw asCallError(error);
         failure = asCallError(error);
       }
-      if (isStaleRead && this.#log.hasCommittedState) return await handleLocally();
-      // The retry period starts at the first failure instead of at the start of the call, because a blocking query may
+      hasLeaderFailed = isStaleRead && this.#log.hasCommittedState;
+      if (hasLeaderFailed) continue;
+      // The retry period starts at the failure instead of at the start of the call, because a blocking query may
       // already have waited for minutes.
       const nowMs = this.#clock.monotonicMs();
-      deadlineMs ??= nowMs + this.#holdMs;
+      if (deadlineMs === undefined || (isBlockingRequest(original) && nowMs - attemptMs > this.#holdMs)) {
+        deadlineMs = nowMs + this.#holdMs;
+      }
       const pauseMs = this.#pauseMs();
       if (this.#isLeaving || this.#stopped || nowMs + pauseMs > deadlineMs) throw failure;
       await sleep(this.#clock, pauseMs, signal);
@@ -228,6 +253,13 @@ export class Forwarding {
     this.#unsubscribe();
   }
 
+  #withRemainingWait<R>(request: R, startMs: number): R {
+    if (!isBlockingRequest(request)) return request;
+    const remainingMs = startMs + this.#requestedWaitMs(request as QueryOptions) - this.#clock.monotonicMs();
+    // A wait time of 0 would select the default.
+    return { ...request, MaxQueryTime: Math.max(1, Math.round(remainingMs)) * nsPerMs };
+  }
+
   #pauseMs(): number {
     return (this.#random.next() * this.#holdMs) / pausesInHoldTime;
   }
@@ -271,9 +303,10 @@ export class Forwarding {
     };
     const onLeaderChange = (): void => {
       const { leaderAddress } = this.#log;
-      // The call continues if the leader is unchanged. During an election, only a stale read is aborted, because this
-      // server can serve that read from its own state.
-      if (leaderAddress === address || (leaderAddress === '' && !(isRead && (request as Routed).AllowStale))) return;
+      // Without a leader, a stale read is aborted because this server can serve it. A blocking query is aborted because
+      // a server that is cut off from the others would never learn of the next leader.
+      const needsContact = isRead && ((request as Routed).AllowStale === true || isBlockingRequest(request));
+      if (leaderAddress === address || (leaderAddress === '' && !needsContact)) return;
       if (isRead) abortCall();
       else grace ??= this.#clock.after(deposedGraceMs, abortCall);
     };

@@ -15,6 +15,7 @@ import { type CallServer, type InsecureCallName, rpcHoldTimeoutMs } from '../rpc
 import type { StateStore } from '../state/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
 import { AclResolver, aclSettingsOff, type Authorizer } from './acl/index.ts';
+import { LeaderTokens } from './acl/leader-tokens.ts';
 import { BlockingQueries, defaultQueryTimeMsDefault, maxQueryTimeMsDefault } from './blocking-queries.ts';
 import { ConnectCa } from './ca/connect-ca.ts';
 import { SecondaryCa } from './ca/secondary-ca.ts';
@@ -124,7 +125,7 @@ export function createServer(options: ServerOptions): Server {
     } catch (error) {
       return Promise.reject(error);
     }
-    const forwarded = forwarding.forward(method, request, () => handler(request, signal), signal);
+    const forwarded = forwarding.route(method, request, handler, signal);
     if (request === original) return forwarded;
     return forwarded.catch((error: unknown) => {
       const failure = describePrimaryFailure(error, primary.datacenter);
@@ -136,12 +137,13 @@ export function createServer(options: ServerOptions): Server {
     forwarding.callPartial(target, method, request, callOptions),
   );
   const primaryTokens = primary.isLocal ? undefined : createPrimaryTokenResolver(primary, { ...options, logger });
+  const leaderTokens = new LeaderTokens({ ...options, logger, call: dispatch, isBehind: () => forwarding.isBehind });
   const resolver = new AclResolver({
     settings: options.acl ?? aclSettingsOff,
     datacenter,
     store,
     clock,
-    remoteTokens: primaryTokens,
+    remoteTokens: () => (primaryTokens?.isActive() === true ? primaryTokens : leaderTokens.whileBehind()),
   });
   const endpoint: AclEndpoint = {
     ...createEndpoint(options),
@@ -213,6 +215,7 @@ export function createServer(options: ServerOptions): Server {
     cluster,
     isReady: () => leadership.isReady,
     isLocalToken: (secret) => resolver.enabled && store.acl.tokenRecord(secret)?.Local === true,
+    requestedWaitMs: (query) => endpoint.queries.requestedWaitMs(query),
     holdMs: options.rpcHoldTimeoutMs ?? rpcHoldTimeoutMs,
     clock,
     random,
@@ -274,10 +277,7 @@ export function createServer(options: ServerOptions): Server {
       await resolver.prefetch(secret);
       return resolver.resolve(secret);
     },
-    accessorOf: async (secret) =>
-      primaryTokens?.isActive() === true
-        ? await primaryTokens.accessorOf(secret)
-        : (store.acl.tokenRecord(secret)?.AccessorID ?? ''),
+    accessorOf: (secret) => resolver.accessorOf(secret),
     get aclGeneration() {
       return resolver.generation;
     },
@@ -314,6 +314,7 @@ function createEndpoint(options: ServerOptions): Endpoint {
   const { datacenter, store, log, clock, random, metrics } = options;
   const queries = new BlockingQueries({
     store,
+    log,
     clock,
     random,
     metrics,

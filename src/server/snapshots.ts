@@ -79,9 +79,9 @@ export class ServerSnapshots implements Snapshots {
     await this.#requireAclWrite(target.token);
     const { meta, chunks } = await this.#log.save();
     this.#logger.info('saving a snapshot', { index: meta.Index, bytes: meta.Size });
-    const { lastContactNs, leaderAddress } = this.#log;
+    const { stateAgeNs, leaderAddress } = this.#log;
     return {
-      meta: { Index: meta.Index, LastContact: lastContactNs, KnownLeader: leaderAddress !== '' },
+      meta: { Index: meta.Index, LastContact: stateAgeNs, KnownLeader: leaderAddress !== '' },
       archive: gzipped(writeArchive(meta, chunks(), this.#clock.wallMs())),
     };
   }

@@ -55,12 +55,11 @@ interface AclGeneration {
   endsAtMs: number;
 }
 
-/** Resolves tokens that are stored in another datacenter. */
+/** Resolves tokens on another server. */
 export interface RemoteTokenSource {
-  /** Whether tokens must be resolved remotely instead of in the local store. */
-  readonly isActive: () => boolean;
   /** @throws CallError `ACL not found`, `Permission denied…`. */
   resolveToken(secret: string): Promise<Authorizer | null>;
+  accessorOf(secret: string): Promise<string>;
 }
 
 /** The maximum number of cached results for remote tokens. The oldest are evicted first. */
@@ -92,7 +91,7 @@ export class AclResolver {
   readonly #resolved = new WeakMap<ACLToken, Resolved>();
   readonly #authorizers: AuthorizerCache;
   readonly #grants: GrantLookup;
-  readonly #remoteTokens: RemoteTokenSource | undefined;
+  readonly #remoteTokens: () => RemoteTokenSource | undefined;
   /** The latest result of remote resolution for each token. */
   readonly #remoteResults = new BoundedMap<Authorizer | CallError>({ entriesMax: remoteResultsMax });
   #generation: AclGeneration = {
@@ -108,8 +107,8 @@ export class AclResolver {
     readonly datacenter: string;
     readonly store: StateStore;
     readonly clock: Clock;
-    /** Set only in a secondary datacenter. */
-    readonly remoteTokens?: RemoteTokenSource | undefined;
+    /** Returns the source to use while the local store lacks the tokens or is behind, and otherwise undefined. */
+    readonly remoteTokens: () => RemoteTokenSource | undefined;
   }) {
     this.settings = options.settings;
     this.#remoteTokens = options.remoteTokens;
@@ -127,10 +126,10 @@ export class AclResolver {
 
   /**
    * A counter that increases whenever a token's permissions may have changed: a token, policy or role was written, or a
-   * resolved token expired. It is undefined while tokens are resolved in another datacenter.
+   * resolved token expired. It is undefined while tokens are resolved on another server.
    */
   get generation(): number | undefined {
-    if (this.#remoteTokens?.isActive() === true) return undefined;
+    if (this.#remoteTokens() !== undefined) return undefined;
     const { acl, replacements } = this.#store;
     const current = this.#generation;
     const isSame =
@@ -156,7 +155,8 @@ export class AclResolver {
    */
   prefetch(secret: string): Promise<void> | undefined {
     if (!this.settings.enabled || rootSecrets.has(secret)) return undefined;
-    if (this.#remoteTokens?.isActive() === true) return this.#prefetch(secret, this.#remoteTokens);
+    const remoteTokens = this.#remoteTokens();
+    if (remoteTokens !== undefined) return this.#prefetch(secret, remoteTokens);
     const { acl } = this.#store;
     const { grantsIndex } = acl;
     const token = acl.tokenRecord(secret === '' ? anonymousTokenSecret : secret);
@@ -171,7 +171,7 @@ export class AclResolver {
   async #prefetch(secret: string, remoteTokens: RemoteTokenSource): Promise<void> {
     let resolution: Authorizer | CallError;
     try {
-      // Null means that the other datacenter has ACLs disabled. This server has them enabled, so it denies the request.
+      // Null means that the other server has ACLs disabled. This server has them enabled, so it denies the request.
       resolution = (await remoteTokens.resolveToken(secret)) ?? permissionDenied();
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
@@ -188,7 +188,7 @@ export class AclResolver {
   resolve(secret: string): Authorizer | null {
     if (!this.settings.enabled) return null;
     if (rootSecrets.has(secret)) throw rootDenied();
-    if (this.#remoteTokens?.isActive() === true) {
+    if (this.#remoteTokens() !== undefined) {
       const resolution = this.#remoteResults.get(boundedKey(secret)) ?? tokenNotFound();
       if (resolution instanceof CallError) throw resolution;
       return resolution;
@@ -211,6 +211,11 @@ export class AclResolver {
     if (resolved.expiresAtMs <= this.clock.wallMs()) throw tokenNotFound();
     if (resolved.expiresAtMs < this.#generation.endsAtMs) this.#generation.endsAtMs = resolved.expiresAtMs;
     return resolved.authorizer;
+  }
+
+  /** Returns the token's accessor ID for logging, or "" if there is none. */
+  async accessorOf(secret: string): Promise<string> {
+    return (await this.#remoteTokens()?.accessorOf(secret)) ?? this.#store.acl.tokenRecord(secret)?.AccessorID ?? '';
   }
 
   /** Returns whether the token has expired. An expired token is treated as missing even before it is deleted. */

@@ -101,9 +101,9 @@ export class ForeignServerDetection {
 
   #isForeignLeader(address: string): boolean {
     const { log, lan } = this.#deps;
-    // While this server has no leader, its Raft configuration may be outdated, so it cannot tell that an address is
+    // While this server is not current, its Raft configuration may be outdated, so it cannot tell that an address is
     // foreign.
-    if (address === '' || log.leaderAddress === '' || address === log.leaderAddress) return false;
+    if (address === '' || !log.isCurrent || address === log.leaderAddress) return false;
     const leader = lan.at(address);
     return leader === undefined ? !log.peers.includes(address) : !this.#isConfigured(leader);
   }

@@ -5,7 +5,7 @@
 import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
 import type { CommandName, CommandOf, CommandResult } from '../../state/index.ts';
 
-/** The value of `lastContactNs` for a server that has never had contact with a leader. */
+/** The value of `lastContactNs` and `stateAgeNs` for a server that has not had the necessary contact with a leader. */
 export const neverContactedNs = Number.MAX_SAFE_INTEGER;
 
 export interface CommandLog {
@@ -42,6 +42,16 @@ export interface CommandLog {
    * was none.
    */
   readonly lastContactNs: number;
+  /**
+   * Whether there is a leader, and this server's state keeps up with it. This is the only test of whether the local
+   * state may be used in place of the leader's. It is false whatever keeps the server from applying entries.
+   */
+  readonly isCurrent: boolean;
+  /**
+   * The time since this server's state last contained every committed entry, in ns. It is {@link neverContactedNs} if
+   * the server has not caught up with a leader since it started.
+   */
+  readonly stateAgeNs: number;
 }
 
 /** A state snapshot with its log position. Its data can be read repeatedly. */
@@ -60,8 +70,8 @@ export interface Consensus extends CommandLog {
    */
   readonly isLeaseHeld: boolean;
   /**
-   * Whether this server has loaded committed state from its disk or received it from a leader. Only then can it serve
-   * stale reads.
+   * Whether this server has loaded committed state from its disk or has caught up with a leader once. Only then can it
+   * serve stale reads.
    */
   readonly hasCommittedState: boolean;
   /** Why this server cannot write to its disk, or undefined if it can. */
@@ -82,7 +92,7 @@ export interface Consensus extends CommandLog {
   /** Writes the initial configuration of a new cluster. */
   bootstrap(configuration: Configuration): Promise<void>;
   /**
-   * Calls `listener` whenever the leader, this server's role or the health of its disk changes.
+   * Calls `listener` whenever the leader, this server's role, the health of its disk or `isCurrent` changes.
    * @returns a function that unsubscribes.
    */
   onLeadership(listener: () => void): () => void;

@@ -52,6 +52,8 @@ export class MemoryLog implements Consensus {
   readonly lastTerm = term;
   readonly configurationIndex = 1;
   readonly lastContactNs = 0;
+  readonly isCurrent = true;
+  readonly stateAgeNs = 0;
   readonly leaderAddress: string;
   readonly peers: readonly string[];
   readonly configuration: Configuration;

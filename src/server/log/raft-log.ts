@@ -55,6 +55,10 @@ function withDiskFailure(message: string, diskFailure: string | undefined): stri
   return diskFailure === undefined ? message : `${message}: this server cannot write to its disk (${diskFailure})`;
 }
 
+function ageNs(ms: number | undefined): number {
+  return ms === undefined ? neverContactedNs : Math.round(ms * nsPerMs);
+}
+
 export interface RaftLogOptions {
   readonly node: RaftNode;
   /** The store to which the Raft node writes its snapshots. */
@@ -119,8 +123,13 @@ export class RaftLog implements Consensus {
     return this.configuration.Servers.map(({ Address }) => Address);
   }
   get lastContactNs(): number {
-    const ms = this.#node.lastContactMs;
-    return ms === undefined ? neverContactedNs : Math.round(ms * nsPerMs);
+    return ageNs(this.#node.lastContactMs);
+  }
+  get isCurrent(): boolean {
+    return this.#node.isCurrent;
+  }
+  get stateAgeNs(): number {
+    return ageNs(this.#node.stateAgeMs);
   }
 
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
@@ -168,7 +177,10 @@ export class RaftLog implements Consensus {
     return this.#withCallErrors(this.#node.bootstrap(configuration));
   }
   onLeadership(listener: () => void): () => void {
-    return this.#node.onLeadership(listener);
+    const subscriptions = [this.#node.onLeadership(listener), this.#node.onCurrentChange(listener)];
+    return () => {
+      for (const unsubscribe of subscriptions) unsubscribe();
+    };
   }
   stats(): Readonly<Record<string, string>> {
     return this.#node.stats();

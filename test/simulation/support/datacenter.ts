@@ -75,6 +75,9 @@ class FakeConsensus implements Consensus {
   get lastContactNs(): number {
     return this.isLeader ? 0 : 1;
   }
+  get stateAgeNs(): number {
+    return this.lastContactNs;
+  }
   get term(): number {
     return this.#datacenter.term;
   }
@@ -86,6 +89,7 @@ class FakeConsensus implements Consensus {
   }
   readonly configurationIndex = 1;
   readonly hasCommittedState = true;
+  readonly isCurrent = true;
   readonly diskFailure = undefined;
 
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {

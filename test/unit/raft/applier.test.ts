@@ -12,6 +12,7 @@ test('stopping the applier rejects queued jobs and lets the running job finish',
     clock: {} as Clock,
     appliedIndex: 0,
     onApplied: () => undefined,
+    onProgress: () => undefined,
     onFailure: () => undefined,
   });
   const running = applier.exclusively(() => Promise.resolve('first'));

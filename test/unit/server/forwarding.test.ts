@@ -12,12 +12,13 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { serverMember } from './members.ts';
 
 const holdMs = 7000;
+const waitMs = 300_000;
 const own = '10.0.0.1:8300';
 const other = '10.0.0.2:8300';
 const third = '10.0.0.3:8300';
 
 let clock: VirtualClock;
-let state: { isLeader: boolean; leaderAddress: string; lastContactNs: number; isReady: boolean };
+let state: { isLeader: boolean; leaderAddress: string; lastContactNs: number; isReady: boolean; isCurrent: boolean };
 let changeLeader: (to: string) => void;
 /** The calls sent to other servers, as server name and method. `respond` supplies their responses. */
 let calls: string[];
@@ -29,7 +30,7 @@ const localTokens = new Set<string>();
 
 beforeEach(() => {
   clock = new VirtualClock();
-  state = { isLeader: false, leaderAddress: other, lastContactNs: 5, isReady: false };
+  state = { isLeader: false, leaderAddress: other, lastContactNs: 5, isReady: false, isCurrent: true };
   calls = [];
   respond = async (server) => `from ${server}`;
   verifyLeader = async () => {};
@@ -50,6 +51,9 @@ beforeEach(() => {
     },
     get lastContactNs() {
       return state.lastContactNs;
+    },
+    get isCurrent() {
+      return state.isCurrent;
     },
     get hasCommittedState() {
       return state.lastContactNs !== Number.MAX_SAFE_INTEGER;
@@ -84,6 +88,7 @@ beforeEach(() => {
     cluster,
     isReady: () => state.isReady,
     isLocalToken: (secret) => localTokens.has(secret),
+    requestedWaitMs: () => waitMs,
     holdMs,
     clock,
     random: new SeededRandom(1),
@@ -93,14 +98,14 @@ beforeEach(() => {
 });
 
 const get = (more: object = {}, signal?: AbortSignal) =>
-  forwarding.forward(
+  forwarding.route(
     'KVS.Get',
     { Datacenter: 'dc1', Key: 'k', ...more },
     () => Promise.resolve('here' as never),
     signal,
   ) as unknown as Promise<string>;
 const put = () =>
-  forwarding.forward(
+  forwarding.route(
     'KVS.Apply',
     { Datacenter: 'dc1', Op: 'set', DirEnt: { Key: 'k' } },
     () => Promise.resolve('here' as never),
@@ -138,7 +143,8 @@ describe('call routing', () => {
     ['a read on a leader that is not ready', 'KVS.Get', { Datacenter: 'dc1' }, { isLeader: true }, false],
     ['a read on a follower', 'KVS.Get', { Datacenter: 'dc1' }, {}, false],
     ['a stale read on a follower', 'KVS.Get', stale, {}, true],
-    ['a stale read without a leader', 'KVS.Get', stale, { leaderAddress: '' }, true],
+    ['a stale read without a leader', 'KVS.Get', stale, { leaderAddress: '', isCurrent: false }, true],
+    ['a stale read on a follower that is behind', 'KVS.Get', stale, { isCurrent: false }, false],
     [
       'a stale read on a server that never had a leader',
       'KVS.Get',

@@ -9,7 +9,7 @@ test('a secondary datacenter does not keep a long token as a cache key', async (
     datacenter: 'dc2',
     store: new StateStore(),
     clock: new VirtualClock(),
-    remoteTokens: { isActive: () => true, resolveToken: () => Promise.reject(permissionDenied()) },
+    remoteTokens: () => ({ resolveToken: () => Promise.reject(permissionDenied()), accessorOf: async () => '' }),
   });
   const secret = 'x'.repeat(10_000);
 

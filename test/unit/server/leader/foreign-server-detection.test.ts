@@ -19,7 +19,12 @@ beforeEach(() => {
   for (const number of [1, 2, 9]) lan.update(serverMember(number));
   const Servers = [own, follower].map((Address, i) => ({ Suffrage: 0, ID: idOf(i + 1), Address }));
   new ForeignServerDetection({
-    log: { leaderAddress: own, peers: [own, follower], configuration: { Servers } } as unknown as CommandLog,
+    log: {
+      isCurrent: true,
+      leaderAddress: own,
+      peers: [own, follower],
+      configuration: { Servers },
+    } as unknown as CommandLog,
     lan,
     clock,
     problems: { raise: ({ subject }) => events.push(`raise ${subject}`), clear: () => events.push('clear') },

@@ -1,0 +1,88 @@
+/**
+ * Tracks whether the state machine keeps up with the leader, and how old its state is. Contact with the leader proves
+ * neither, because heartbeats continue while a server cannot store entries, install a snapshot or accept the leader's
+ * history. The state counts as current only as of a request whose commit index has been applied.
+ */
+import type { LeaderCommit, RaftCore } from './core/core.ts';
+
+/**
+ * How long the leader may be in contact with a follower that does not catch up, in ms. An idle leader sends its commit
+ * index every 100 ms. The limit is much higher, so that a burst of writes does not move all reads to the leader.
+ */
+const lagMsMax = 2_000;
+
+type CoreView = Pick<RaftCore, 'role' | 'term' | 'leader' | 'leaderSeenMs' | 'leaderCommit' | 'safeUntilMs' | 'termOf'>;
+
+export class StateFreshness {
+  readonly #core: CoreView;
+  readonly #applier: { readonly appliedIndex: number };
+  /** The last time at which the state contained every committed entry, in monotonic ms. */
+  #completeAtMs: number | undefined;
+  /** The oldest commit index from the leader that has not been applied yet. */
+  #awaited: LeaderCommit | undefined;
+  /** The last commit index from the leader that was applied. */
+  #reached: LeaderCommit | undefined;
+  /** The time of the leader's first request since the state was last complete, in monotonic ms. */
+  #lagSinceMs: number | undefined;
+  #leaderSeenMs = Number.NEGATIVE_INFINITY;
+  #isBehind = true;
+
+  constructor(core: CoreView, applier: { readonly appliedIndex: number }) {
+    this.#core = core;
+    this.#applier = applier;
+  }
+
+  /** Whether the state has contained every committed entry at any time since the start of the process. */
+  get wasComplete(): boolean {
+    return this.#completeAtMs !== undefined;
+  }
+
+  /** Whether this server is a leader with a complete state, or a follower that keeps up with a known leader. */
+  isCurrent(nowMs: number): boolean {
+    const { role, leader, safeUntilMs } = this.#core;
+    if (role === 'leader') return this.#leadsWithCompleteState() && nowMs < safeUntilMs;
+    return leader !== '' && !this.#isBehind;
+  }
+
+  /** Returns the time since the state last contained every committed entry in ms, or undefined if it never did. */
+  ageMs(nowMs: number): number | undefined {
+    if (this.#leadsWithCompleteState()) return Math.max(0, nowMs - this.#core.safeUntilMs);
+    return this.#completeAtMs === undefined ? undefined : nowMs - this.#completeAtMs;
+  }
+
+  /** Call this before and after each step of the core, and after entries have been applied. */
+  update(nowMs: number): void {
+    const core = this.#core;
+    if (this.#leadsWithCompleteState()) {
+      this.#markComplete(Math.min(nowMs, core.safeUntilMs), nowMs);
+      return;
+    }
+    // The time without a leader is not lag, so an election alone does not make the followers forward their reads.
+    if (core.leader === '') this.#lagSinceMs = undefined;
+    if (core.leaderSeenMs > this.#leaderSeenMs) {
+      this.#leaderSeenMs = core.leaderSeenMs;
+      this.#lagSinceMs ??= core.leaderSeenMs;
+      if (core.leaderSeenMs - this.#lagSinceMs > lagMsMax) this.#isBehind = true;
+    }
+    while (this.#reached !== core.leaderCommit) {
+      const commit = (this.#awaited ??= core.leaderCommit!);
+      if (this.#applier.appliedIndex < commit.index) return;
+      this.#reached = commit;
+      this.#awaited = undefined;
+      // A new leader's commit index may be outdated until it has committed an entry of its own term.
+      if (core.termOf(commit.index) === commit.term) this.#markComplete(commit.atMs, nowMs);
+    }
+  }
+
+  #leadsWithCompleteState(): boolean {
+    const core = this.#core;
+    return core.role === 'leader' && core.termOf(this.#applier.appliedIndex) === core.term;
+  }
+
+  #markComplete(atMs: number, nowMs: number): void {
+    this.#completeAtMs = Math.max(atMs, this.#completeAtMs ?? atMs);
+    if (nowMs - atMs > lagMsMax) return;
+    this.#lagSinceMs = undefined;
+    this.#isBehind = false;
+  }
+}
