@@ -62,7 +62,7 @@ export function parseJsonText(text: string): unknown {
     return parseJsonFile(text);
   } catch (error) {
     if (!(error instanceof GoJsonError)) throw error;
-    if (error.message.endsWith('EOF')) throw new Error('unexpected end of JSON input', { cause: error });
+    if (error.code === 'incomplete') throw new Error('unexpected end of JSON input', { cause: error });
     throw new Error(`${error.message} (line ${error.line}, column ${error.column})`, { cause: error });
   }
 }

@@ -20,15 +20,18 @@ const depthMax = 512;
 const bigintCharactersMax = 64;
 
 export class GoJsonError extends Error {
+  /** `incomplete` means that the text ends too early, and `trailing-text` that text follows the top-level value. */
+  readonly code: 'incomplete' | 'trailing-text' | 'invalid';
   /** Byte offset of the offending character (or of the end of the text). */
   readonly offset: number;
   /** The 1-based line and column (in characters) of `offset`. */
   readonly line: number;
   readonly column: number;
 
-  constructor(message: string, position: { offset: number; line: number; column: number }) {
+  constructor(message: string, code: GoJsonError['code'], position: { offset: number; line: number; column: number }) {
     super(message);
     this.name = 'GoJsonError';
+    this.code = code;
     this.offset = position.offset;
     this.line = position.line;
     this.column = position.column;
@@ -96,14 +99,14 @@ class Parser {
     const value = this.#text.charCodeAt(this.#at) === 0x7b ? yield* this.#topLevelObject() : this.#value();
     this.#skipSpace();
     if (this.#at < this.#text.length && this.#file?.ignoresTrailingText?.(this.#at) !== true) {
-      throw this.#unexpected('after top-level value');
+      throw this.#unexpected('after top-level value', 'trailing-text');
     }
     return value;
   }
 
   #begin(): void {
     this.#skipSpace();
-    if (this.#at >= this.#text.length) throw this.#error('EOF');
+    if (this.#at >= this.#text.length) throw this.#error('EOF', 'incomplete');
   }
 
   /** Works like {@link #object}, but yields after each element of the object's lists. */
@@ -313,15 +316,18 @@ class Parser {
     }
   }
 
-  #unexpected(where: string): GoJsonError {
+  #unexpected(where: string, code?: GoJsonError['code']): GoJsonError {
     const character = this.#text[this.#at];
-    if (character === undefined) return this.#error('unexpected EOF');
+    if (character === undefined) return this.#error('unexpected EOF', 'incomplete');
     const lookalike = this.#file === undefined ? undefined : describeLookalike(character);
     // The error names an invisible or lookalike character. Go would report only its first byte, which does not help the
     // user find it.
     if (lookalike !== undefined) return this.#error(`invalid character ${where}, ${lookalike}`);
     const hint = this.#file === undefined ? '' : this.#hintFor(character);
-    return this.#error(`invalid character ${quoteCharacter(character)} ${where}${hint}`);
+    return this.#error(
+      `invalid character ${quoteCharacter(character)} ${where}${hint}`,
+      hint === '' ? code : 'invalid',
+    );
   }
 
   /** Returns a hint for syntax that JavaScript or YAML allows but JSON does not. */
@@ -333,12 +339,12 @@ class Parser {
     return character === "'" ? ': JSON strings must use double quotes' : '';
   }
 
-  #error(message: string): GoJsonError {
+  #error(message: string, code: GoJsonError['code'] = 'invalid'): GoJsonError {
     const before = this.#text.slice(0, this.#at);
     const lineStart = before.lastIndexOf('\n') + 1;
     let line = 1;
     for (let at = 0; at < lineStart; at++) if (before.charCodeAt(at) === 0x0a) line++;
-    return new GoJsonError(message, {
+    return new GoJsonError(message, code, {
       offset: Buffer.byteLength(before),
       line,
       column: before.length - lineStart + 1,

@@ -24,14 +24,19 @@ export interface HclObject {
   [key: string]: HclValue;
 }
 
+/** The common mistakes for which a caller can suggest a fix. */
+type HclErrorCode = 'unterminated-string' | 'missing-brace' | 'extra-brace' | 'missing-comma';
+
 export class HclError extends Error {
+  readonly code: HclErrorCode | undefined;
   /** The line number, starting at 1. */
   readonly line: number;
   readonly column: number;
 
-  constructor(reason: string, line: number, column: number) {
+  constructor(reason: string, line: number, column: number, code?: HclErrorCode) {
     super(`At ${line}:${column}: ${reason}`);
     this.name = 'HclError';
+    this.code = code;
     this.line = line;
     this.column = column;
   }
@@ -190,9 +195,9 @@ class Scanner {
     return { kind, text: c, at, end: this.#at };
   }
 
-  error(reason: string, at: number): HclError {
+  error(reason: string, at: number, code?: HclErrorCode): HclError {
     const before = this.#text.slice(0, at);
-    return new HclError(reason, before.split('\n').length, at - before.lastIndexOf('\n'));
+    return new HclError(reason, before.split('\n').length, at - before.lastIndexOf('\n'), code);
   }
 
   #match(pattern: RegExp): string | undefined {
@@ -227,7 +232,8 @@ class Scanner {
     for (;;) {
       result += this.#match(/[^"\\${}\n]+/y) ?? '';
       const c = this.#text[this.#at];
-      if (c === undefined || (c === '\n' && braces === 0)) throw this.error('literal not terminated', start);
+      if (c === undefined || (c === '\n' && braces === 0))
+        throw this.error('literal not terminated', start, 'unterminated-string');
       this.#at++;
       if (braces === 0 && c === '"') return result;
       if (c === '$' && this.#text[this.#at] === '{') {
@@ -316,7 +322,7 @@ class Parser {
 
   *parseSliced(): Generator<void, HclObject> {
     const object = yield* this.#entries();
-    if (!this.#is('EOF')) throw this.#error(`unexpected token: ${this.#token.kind}`);
+    if (!this.#is('EOF')) throw this.#error(`unexpected token: ${this.#token.kind}`, 'extra-brace');
     return object;
   }
 
@@ -403,7 +409,7 @@ class Parser {
     if (!this.#is('RBRACE')) {
       // At EOF, hashicorp/hcl reports this error one column further to the right, so add 1 to match it.
       const at = this.#token.at + (this.#is('EOF') ? 1 : 0);
-      throw this.#scanner.error(`object expected closing RBRACE got: ${this.#token.kind}`, at);
+      throw this.#scanner.error(`object expected closing RBRACE got: ${this.#token.kind}`, at, 'missing-brace');
     }
     this.#advance();
     return object;
@@ -441,7 +447,7 @@ class Parser {
       list.push(yield* this.#is('LBRACE') ? this.#object() : this.#value());
       this.#positions?.note(list, list.length - 1, from, this.#end);
       if (!this.#is('COMMA') && !this.#is('RBRACK')) {
-        throw this.#error(`error parsing list, expected comma or list end, got: ${this.#token.kind}`);
+        throw this.#error(`error parsing list, expected comma or list end, got: ${this.#token.kind}`, 'missing-comma');
       }
       if (this.#depth === 2 || this.#isYieldDue()) yield;
     }
@@ -450,8 +456,8 @@ class Parser {
     return list;
   }
 
-  #error(reason: string): HclError {
-    return this.#scanner.error(reason, this.#token.at);
+  #error(reason: string, code?: HclErrorCode): HclError {
+    return this.#scanner.error(reason, this.#token.at, code);
   }
 }
 

@@ -12,9 +12,13 @@ const templateMax = 16_384;
 const depthMax = 50;
 
 export class HilError extends Error {
-  constructor(message: string) {
+  /** The name of the variable, if the error is that it does not exist. */
+  readonly unknownVariable: string | undefined;
+
+  constructor(message: string, unknownVariable?: string) {
     super(message);
     this.name = 'HilError';
+    this.unknownVariable = unknownVariable;
   }
 }
 
@@ -197,7 +201,7 @@ class Parser {
 function variable(name: string): Evaluate {
   return ({ variables }) => {
     const value = Object.hasOwn(variables, name) ? variables[name] : undefined;
-    if (value === undefined) throw new HilError(`unknown variable accessed: ${name}`);
+    if (value === undefined) throw new HilError(`unknown variable accessed: ${name}`, name);
     return value;
   };
 }

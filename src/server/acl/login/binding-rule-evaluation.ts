@@ -73,7 +73,7 @@ function exampleOf(field: 'BindName' | 'BindVars', template: string, variables: 
     return interpolate(template, variables);
   } catch (error) {
     if (!(error instanceof HilError)) throw error;
-    const unknown = /^unknown variable accessed: (.*)$/.exec(error.message)?.[1];
+    const unknown = error.unknownVariable;
     // Consul's message includes the line and column.
     const place = unknown === undefined ? '' : `1:${template.indexOf(unknown) + 1}: `;
     throw new CallError(`Invalid Binding Rule: invalid ${field}: ${place}${error.message}`, { cause: error });

@@ -62,7 +62,18 @@ describe('parseHcl', () => {
     ['a = 1\n}', 'At 2:1: unexpected token: RBRACE'],
     [String.raw`a = "\q"`, 'At 1:6: illegal char escape'],
   ])('the text %j is rejected with: %s', (text, message) => {
-    expect(() => parseHcl(text)).toThrow(new HclError(message.replace(/^At \d+:\d+: /, ''), ...positionOf(message)));
+    const [line, column] = positionOf(message);
+    expect(() => parseHcl(text)).toThrow(expect.objectContaining({ name: 'HclError', message, line, column }));
+  });
+
+  test.each([
+    ['a = "x', 'unterminated-string'],
+    ['a {', 'missing-brace'],
+    ['a = 1\n}', 'extra-brace'],
+    ['a = [1 2]', 'missing-comma'],
+    ['a = ;', undefined],
+  ])('the error for %j has the code %s', (text, code) => {
+    expect(() => parseHcl(text)).toThrow(expect.objectContaining({ code }));
   });
 
   test('JSON is parsed as in HCL 1, with duplicate keys merged and trailing commas allowed', () => {
