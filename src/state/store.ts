@@ -31,10 +31,9 @@ import {
 import { commandFailure } from './command-failure.ts';
 import type { CommandName, CommandOf, CommandResult } from './commands/command.ts';
 import { applyDeregister } from './commands/deregister.ts';
-import { applyKvs } from './commands/kvs.ts';
+import { applyKvs, applyTombstone } from './commands/kvs.ts';
 import { applyRegister } from './commands/register.ts';
 import { applySession } from './commands/session.ts';
-import { applyTombstone } from './commands/tombstone.ts';
 import { applyTxn, runTxn } from './commands/txn.ts';
 import type { IndexedResult } from './indexed-result.ts';
 import { type IndexRows, type IndexRow, serviceLastExtinction, serviceRow } from './storage/index-rows.ts';

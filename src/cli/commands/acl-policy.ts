@@ -1,8 +1,9 @@
 /** The `acl policy` commands manage named sets of ACL rules. */
+import { parseHclOrJson } from '../../codec/index.ts';
+import { namedResources, singleResources } from '../../model/index.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { wantsJson } from '../shared-flags.ts';
 import { loadText } from '../input.ts';
-import { ruleWarnings } from '../shared/acl-rule-warnings.ts';
 import {
   aclFlags,
   aclKinds,
@@ -14,6 +15,7 @@ import {
   printAclResult,
   aclOutputFlags,
 } from '../shared/acl.ts';
+import { suggestion } from '../typo-suggestion.ts';
 
 export interface Policy extends AclMeta {
   readonly ID: string;
@@ -223,3 +225,25 @@ const list = command({
 });
 
 export const aclPolicy = [create, read, update, remove, list];
+
+const resources = [...singleResources, ...namedResources.flatMap((name) => [name, `${name}_prefix`])];
+
+/**
+ * Returns one warning for each top-level key that is not an ACL resource, which the servers silently ignore. Text
+ * with a syntax error gets no warning, because the servers reject it anyway.
+ */
+function ruleWarnings(text: string): readonly string[] {
+  if (text.trim() === '') return ['Warning: the policy has no rules, so it has no effect.'];
+  let document: unknown;
+  try {
+    document = parseHclOrJson(text);
+  } catch {
+    return [];
+  }
+  return Object.keys(document as object)
+    .filter((word) => !(resources as readonly string[]).includes(word.toLowerCase()))
+    .map((word) => {
+      const suggested = suggestion(word, resources);
+      return `Warning: "${word}" is not an ACL resource, so that rule has no effect.${suggested === undefined ? '' : ` Did you mean "${suggested}"?`}`;
+    });
+}

@@ -2,13 +2,33 @@
  * Derives network coordinates from pings. Each ack carries the sender's coordinate, and its round-trip time measures
  * the distance.
  */
-import { MsgpackError } from '../../codec/index.ts';
+import { decodeShape, encodeShape, MsgpackError, shapes } from '../../codec/index.ts';
 import type { Logger, Metrics, Random } from '../../interfaces/index.ts';
 import type { Coordinate } from '../../model/index.ts';
 import type { MemberlistDelegate } from '../memberlist/index.ts';
 import { CoordinateClient } from './coordinate-client.ts';
 import { SerfError } from './events.ts';
-import { decodePing, encodePing } from './ping-payload.ts';
+import { withType } from './messages.ts';
+
+const pingVersion = 1;
+const coordinate = shapes.struct({
+  Vec: shapes.fullList(shapes.float64),
+  Error: shapes.float64,
+  Adjustment: shapes.float64,
+  Height: shapes.float64,
+});
+
+/** Encodes the ack payload, which contains the sender's network coordinate. */
+export function encodePing(own: Coordinate): Uint8Array {
+  return withType(pingVersion, encodeShape(coordinate, own));
+}
+
+/** Returns null if the sender has coordinates disabled. @throws SerfError, MsgpackError */
+export function decodePing(payload: Uint8Array): Coordinate | null {
+  if (payload.length === 0) return null;
+  if (payload[0] !== pingVersion) throw new SerfError(`unsupported ping version: ${payload[0]}`);
+  return decodeShape(coordinate, payload.subarray(1));
+}
 
 export class PingDelegate implements Pick<MemberlistDelegate, 'ackPayload' | 'notifyPingComplete'> {
   readonly #client: CoordinateClient;

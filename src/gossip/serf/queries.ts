@@ -12,10 +12,10 @@ import {
   GoRegexpError,
   MsgpackError,
 } from '../../codec/index.ts';
-import type { Clock, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
+import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
-import { toEndpoint } from './address.ts';
+import { addressTextOf, isAddress } from '../memberlist/wire/address.ts';
 import { type QueryEvent, SerfError } from './events.ts';
 import { LamportClock } from './lamport-clock.ts';
 import type { MemberTable } from './member-table.ts';
@@ -393,4 +393,10 @@ function encodeFilters({ nodes = [], tags = {} }: QueryParameters): readonly Uin
   );
   if (nodes.length > 0) filters.unshift(withType(filterType.nodes, encodeShape(nodesFilter, nodes)));
   return filters.length === 0 ? null : filters;
+}
+
+/** Returns null if the address or port is invalid. */
+function toEndpoint(bytes: Uint8Array | null, port: number): Endpoint | null {
+  if (bytes === null || !isAddress(bytes) || port === 0) return null;
+  return { address: addressTextOf(bytes), port };
 }

@@ -35,12 +35,11 @@ import {
 } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import { negotiateApiVersion } from './api-version.ts';
-import type { EngineEndpoint } from './endpoint-resolution.ts';
+import { type EngineEndpoint, remoteAddressOf } from './endpoint-resolution.ts';
 import { EventStreamParser } from './event-stream-parser.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { DockerHttpAgent } from './http-agent.ts';
 import { readLogs } from './logs.ts';
-import { remoteAddressOf } from './remote-address.ts';
 
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
 export const engineRequestTimeoutMs = 30_000;

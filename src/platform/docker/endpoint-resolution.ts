@@ -3,10 +3,12 @@
  * DOCKER_CERT_PATH, then the selected context, then the system socket. There are two differences from the CLI. With
  * TLS, the default port is 2376. If only the TLS variables are set and the system socket exists, the socket is used.
  */
+import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { EngineError } from '../../interfaces/index.ts';
-import { trimTrailing } from '../../lib/index.ts';
+import { isLoopback, isUnspecified, trimTrailing } from '../../lib/index.ts';
 import { type SelectedContext, selectedContext, dockerConfigDir, readContext, readOptional } from './context.ts';
 
 export interface EngineTls {
@@ -135,4 +137,17 @@ function tlsOfEnvironment(env: Env, scheme: string): EngineTls | undefined {
     }
   };
   return { ca: read('ca.pem'), cert: read('cert.pem'), key: read('key.pem'), verify };
+}
+
+/** Returns the address of an endpoint that is on another machine, preferably an IPv4 address. */
+export async function remoteAddressOf(endpoint: EngineEndpoint): Promise<string | undefined> {
+  if (endpoint.kind === 'unix') return undefined;
+  const found = await lookup(endpoint.host, { all: true }).catch((cause: Error) => {
+    throw new EngineError(`cannot resolve the Docker daemon at ${endpoint.url}: ${cause.message}`, undefined, {
+      cause,
+    });
+  });
+  const own = new Set(Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address)));
+  if (found.some(({ address }) => own.has(address) || isLoopback(address) || isUnspecified(address))) return undefined;
+  return (found.find(({ family }) => family === 4) ?? found[0])?.address;
 }

@@ -1,4 +1,5 @@
 /** Implements {@link StreamNetwork} over TCP, with half-close and backpressure in both directions. */
+import { lookup } from 'node:dns/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
@@ -184,4 +185,9 @@ function endsOf(socket: Socket): Pick<Stream, 'local' | 'remote'> {
     local: { address: plainAddress(socket.localAddress ?? ''), port: socket.localPort ?? 0 },
     remote: { address: plainAddress(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 },
   };
+}
+
+/** Returns all addresses of a host, in the system resolver's order. @throws Error when there is none. */
+export async function resolveHost(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true, verbatim: true })).map(({ address }) => address);
 }

@@ -8,11 +8,21 @@ import {
   ReplicatedState,
   type StateStore,
 } from '../../state/index.ts';
-import { aclCommandSamples } from '../acl/metric-names.ts';
 
 const applySample: readonly string[] = ['raft', 'fsm', 'apply'];
 const commandSamples: Readonly<Record<CommandName, readonly string[]>> = {
-  ...aclCommandSamples,
+  LegacyACL: ['fsm', 'acl'],
+  ACLBootstrap: ['fsm', 'acl', 'token'],
+  ACLTokenSet: ['fsm', 'acl', 'token'],
+  ACLTokenDelete: ['fsm', 'acl', 'token'],
+  ACLPolicySet: ['fsm', 'acl', 'policy'],
+  ACLPolicyDelete: ['fsm', 'acl', 'policy'],
+  ACLRoleSet: ['fsm', 'acl', 'role'],
+  ACLRoleDelete: ['fsm', 'acl', 'role'],
+  ACLBindingRuleSet: ['fsm', 'acl', 'bindingrule'],
+  ACLBindingRuleDelete: ['fsm', 'acl', 'bindingrule'],
+  ACLAuthMethodSet: ['fsm', 'acl', 'authmethod'],
+  ACLAuthMethodDelete: ['fsm', 'acl', 'authmethod'],
   Register: ['fsm', 'register'],
   Deregister: ['fsm', 'deregister'],
   KVS: ['fsm', 'kvs'],

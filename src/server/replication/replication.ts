@@ -1,12 +1,19 @@
 /** Sets up all replication from the primary datacenter. It runs on the leader of a secondary. */
 import type { Clock, Logger, ProblemReporter, Random } from '../../interfaces/index.ts';
-import type { ACLReplicationStatus, ReplicationState } from '../../model/index.ts';
+import { messageOf } from '../../lib/index.ts';
+import {
+  aclNotFound,
+  type ACLReplicationStatus,
+  permissionDeniedText,
+  type ReplicationState,
+} from '../../model/index.ts';
+import { originalErrorText } from '../../rpc/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
+import { unreachableReason } from '../primary/errors.ts';
 import type { Primary } from '../primary/routing.ts';
 import { AclReplication } from './acl.ts';
 import { configEntryReplicator, federationStateReplicator, intentionReplicator } from './config-replicators.ts';
-import { describeReplicationError } from './error-messages.ts';
 import { PrimaryHealth } from './primary-health.ts';
 import { type Replicator, ReplicatorRunner } from './replicator-runner.ts';
 
@@ -72,4 +79,19 @@ export class Replication {
   stop(): void {
     this.#runner.stop();
   }
+}
+
+/** Describes a replication error in terms of what the operator must fix in either datacenter. */
+export function describeReplicationError(
+  error: unknown,
+  { datacenter, replicationToken }: Pick<Primary, 'datacenter' | 'replicationToken'>,
+): string {
+  const unreachable = unreachableReason(error, datacenter);
+  if (unreachable !== undefined) return unreachable;
+  const text = originalErrorText(messageOf(error));
+  if (text === aclNotFound) return `the token in acl.tokens.replication does not exist in ${datacenter}`;
+  if (text !== permissionDeniedText) return text;
+  return replicationToken === ''
+    ? `${datacenter} requires a token: set acl.tokens.replication`
+    : `the token acl.tokens.replication lacks permissions in ${datacenter}: acl = "write", operator = "write"`;
 }

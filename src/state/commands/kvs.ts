@@ -8,6 +8,7 @@ import type { IndexRows } from '../storage/index-rows.ts';
 import type { Transaction } from '../storage/transaction.ts';
 import type { KvTable } from '../tables/kv.ts';
 import type { SessionTable } from '../tables/session.ts';
+import type { TombstoneRequest } from './command.ts';
 
 export interface KvTables {
   readonly kv: KvTable;
@@ -166,4 +167,12 @@ export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: Byte
 function sameBytes(a: Uint8Array | null, b: Uint8Array | null): boolean {
   if (a === null || b === null) return a === b;
   return Buffer.compare(a, b) === 0;
+}
+
+/** Applies a Tombstone command, which removes tombstones that are old enough for every watcher to have seen them. */
+export function applyTombstone({ kv }: { readonly kv: KvTable }, tx: Transaction, request: TombstoneRequest): null {
+  for (const tombstone of kv.tombstones()) {
+    if (tombstone.ModifyIndex <= request.ReapIndex) kv.removeTombstone(tx, tombstone);
+  }
+  return null;
 }

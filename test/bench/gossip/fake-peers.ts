@@ -20,7 +20,7 @@ import {
 import { openPacket, sealPackets, type Security } from '../../../src/gossip/memberlist/wire/packet.ts';
 import { encodePushPull, sealStream, StreamMessageReader } from '../../../src/gossip/memberlist/wire/stream-message.ts';
 import { encodeMessage as encodeSerf, messageType as serfType, pushPull } from '../../../src/gossip/serf/messages.ts';
-import { encodePing } from '../../../src/gossip/serf/ping-payload.ts';
+import { encodePing } from '../../../src/gossip/serf/ping-delegate.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 
 const port = 17_946;

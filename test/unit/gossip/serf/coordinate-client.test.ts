@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { CoordinateClient, isUsableCoordinate } from '../../../../src/gossip/serf/coordinate-client.ts';
-import { decodePing, encodePing } from '../../../../src/gossip/serf/ping-payload.ts';
+import { decodePing, encodePing } from '../../../../src/gossip/serf/ping-delegate.ts';
 import { type Coordinate, coordinateDistance, unmeasuredCoordinate } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { CallError } from '../../../../src/model/index.ts';
-import { describeReplicationError } from '../../../../src/server/replication/error-messages.ts';
+import { describeReplicationError } from '../../../../src/server/replication/replication.ts';
 
 test.each([
   [
