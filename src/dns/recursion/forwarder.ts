@@ -35,6 +35,7 @@ export class Forwarder {
     this.#logger = dependencies.logger;
     this.#client = dependencies.recursorClient;
     this.#recursors = recursors;
+    this.#client.configure(recursors);
     this.#timeoutMs = options.recursorTimeoutMs;
     this.#compress = !options.disableCompression;
   }
@@ -48,7 +49,7 @@ export class Forwarder {
   async forward(query: Query, transport: Transport): Promise<Buffer | null> {
     const question = query.name.text;
     const outgoing = { packet: query.packet, questionEnd: headerBytes + query.name.wire.length + 4 };
-    for (const recursor of this.#client.order(this.#recursors, outgoing, transport, this.#timeoutMs)) {
+    for (const recursor of this.#client.order(this.#recursors, outgoing, transport)) {
       const startedMs = this.#clock.monotonicMs();
       try {
         const message = await this.#client.exchange(recursor, outgoing, transport, this.#timeoutMs);
@@ -77,7 +78,7 @@ export class Forwarder {
       this.#logger.error('cannot forward a query for a name that has a dot inside a label', { name: name.text });
       return [];
     }
-    for (const recursor of this.#client.order(this.#recursors, query, 'udp', this.#timeoutMs)) {
+    for (const recursor of this.#client.order(this.#recursors, query, 'udp')) {
       const startedMs = this.#clock.monotonicMs();
       try {
         const message = await this.#client.exchange(recursor, query, 'udp', this.#timeoutMs);

@@ -23,6 +23,8 @@ const exchangesMax = 1024;
  * unresponsive zone from blocking queries for other names.
  */
 const evictionAgeMs = 250;
+/** The timeout of a probe, in ms. It is the usual timeout of a stub resolver. */
+const probeTimeoutMs = 5_000;
 
 export interface Recursor {
   readonly host: string;
@@ -94,6 +96,7 @@ interface Exchange {
  * one of them.
  */
 interface Upstream {
+  readonly recursor: Recursor;
   /** The exchanges in progress, oldest first. */
   readonly open: Set<Exchange>;
   readonly health: RecursorHealth<OutgoingQuery>;
@@ -104,6 +107,7 @@ export class RecursorClient {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #upstreams = new Map<string, Upstream>();
+  #configured: readonly Recursor[] = [];
   #closed = false;
 
   constructor(clock: Clock, logger: Logger) {
@@ -115,18 +119,11 @@ export class RecursorClient {
    * Returns the recursors in their configured order, but with the unresponsive ones last. As a side effect, it
    * occasionally sends a copy of the query to an unresponsive recursor as a probe.
    */
-  order(
-    recursors: readonly Recursor[],
-    query: OutgoingQuery,
-    transport: Transport,
-    timeoutMs: number,
-  ): readonly Recursor[] {
+  order(recursors: readonly Recursor[], query: OutgoingQuery, transport: Transport): readonly Recursor[] {
     const healthOf = (recursor: Recursor): Upstream['health'] => this.#upstream(recursor, transport).health;
     const unresponsive = recursors.filter((recursor) => healthOf(recursor).isUnresponsive);
     if (unresponsive.length === 0 || unresponsive.length === recursors.length) return recursors;
-    for (const recursor of unresponsive) {
-      if (healthOf(recursor).takeProbe()) this.#probe(recursor, query, transport, timeoutMs);
-    }
+    for (const recursor of unresponsive) healthOf(recursor).offerProbe(query);
     return [...recursors.filter((recursor) => !unresponsive.includes(recursor)), ...unresponsive];
   }
 
@@ -150,32 +147,39 @@ export class RecursorClient {
       health.recordResponse(query);
       return response;
     } catch (error) {
-      const probe = this.#closed ? undefined : health.recordFailure(sentMs);
-      if (probe !== undefined) this.#probe(recursor, probe, transport, timeoutMs);
+      if (this.#isConfigured(recursor)) health.recordFailure(query, sentMs);
       throw error;
     }
+  }
+
+  /** Sets the configured recursors, and stops probing all others. */
+  configure(recursors: readonly Recursor[]): void {
+    this.#configured = recursors;
+    for (const { recursor, health } of this.#upstreams.values()) if (!this.#isConfigured(recursor)) health.reset();
   }
 
   /** Ends all exchanges with an error. */
   close(): void {
     this.#closed = true;
+    this.configure([]);
     for (const { open } of this.#upstreams.values()) for (const exchange of open) exchange.fail(stoppedReason);
   }
 
-  #upstream({ host, port, text }: Recursor, transport: Transport): Upstream {
-    const key = `${transport} ${host} ${port}`;
+  #isConfigured({ host, port }: Recursor): boolean {
+    return this.#configured.some((recursor) => recursor.host === host && recursor.port === port);
+  }
+
+  #upstream(recursor: Recursor, transport: Transport): Upstream {
+    const key = `${transport} ${recursor.host} ${recursor.port}`;
     let upstream = this.#upstreams.get(key);
     if (upstream === undefined) {
-      const fields = { recursor: text, network: transport };
-      upstream = { open: new Set(), health: new RecursorHealth(this.#clock, this.#logger, fields) };
+      const fields = { recursor: recursor.text, network: transport };
+      const probe = (query: OutgoingQuery): void =>
+        void this.exchange(recursor, query, transport, probeTimeoutMs).catch(() => undefined);
+      upstream = { recursor, open: new Set(), health: new RecursorHealth(this.#clock, this.#logger, fields, probe) };
       this.#upstreams.set(key, upstream);
     }
     return upstream;
-  }
-
-  /** Sends a query only to update the recursor's health. */
-  #probe(recursor: Recursor, query: OutgoingQuery, transport: Transport, timeoutMs: number): void {
-    this.exchange(recursor, query, transport, timeoutMs).catch(() => undefined);
   }
 
   #send(

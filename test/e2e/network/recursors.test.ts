@@ -76,6 +76,21 @@ test('a dead recursor is tried last until it responds again', async () => {
   await waitUntil('the first recursor', async () => (await addressOf('www.example.com')) === '192.0.2.1');
 });
 
+test('a recursor that has recovered is first again without a client query', async () => {
+  let isAlive = false;
+  const first = await mockRecursor('192.0.2.1', () => isAlive);
+  const second = await mockRecursor('192.0.2.2', () => true);
+  await useRecursors([first, second], { recursor_timeout: '200ms' });
+  const logStart = agent.log.length;
+  for (const name of ['a', 'b', 'c']) await waitUntil('an address', () => addressOf(`${name}.example.com`));
+  await useRecursors([first, second], { recursor_timeout: '1h' });
+  const probes = first.names.length;
+  await waitUntil('an unanswered probe', () => first.names.length > probes);
+  isAlive = true;
+  await waitUntil('the recovery', () => agent.log.includes('recursor is responding again', logStart));
+  expect(await addressOf('db.corp.example')).toBe('192.0.2.1');
+});
+
 test('a recursor that drops only some names is tried first again after a successful probe', async () => {
   const first = await mockRecursor('192.0.2.1', (name) => name.endsWith('.internal'));
   const second = await mockRecursor('192.0.2.2', () => true);
@@ -86,7 +101,7 @@ test('a recursor that drops only some names is tried first again after a success
   await Promise.all(['a', 'b', 'c'].map((name) => addressOf(`${name}.example.com`)));
   // The agent probes the first recursor with a query that the recursor has answered before. A successful probe restores
   // the original order of the recursors, so no client query is needed for that.
-  await waitUntil('the probe', () => first.names.filter((name) => name === 'db.internal').length === 2);
+  await waitUntil('the probe', () => first.names.filter((name) => name === 'db.internal').length >= 2);
   await useRecursors([first, second], { recursor_timeout: '1h' });
   await waitUntil('the original order', async () => {
     await addressOf('db.internal');
