@@ -2,7 +2,7 @@ export { AgentClient, AgentConnectionError, type ClientQuery, UnexpectedResponse
 export { listCaFiles } from './ca-directory.ts';
 export { type ClientFlags, type ClientOptions, goFileError, resolveClientOptions } from './client-options.ts';
 export { goNetError } from './go-net-error.ts';
-export { acquireLock, type HeldLock } from './lock/acquire.ts';
+export { acquireLock, type HeldLock, lockDelayMsDefault, lockDelayMsMax, lockDelayMsMin } from './lock/acquire.ts';
 export { lockKey } from './lock/protocols.ts';
 export { serviceRegistrationBody } from './service-registration-body.ts';
 export { createKvBackend, type KvBackend } from './registrator-kv-backend.ts';

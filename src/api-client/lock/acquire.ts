@@ -5,9 +5,10 @@
  * stopping even while the agent is unreachable.
  */
 import { type Clock, sleep, type Timer } from '../../interfaces/index.ts';
-import type { AgentClient } from '../agent-client.ts';
+import { noClusterLeader } from '../../model/index.ts';
+import { type AgentClient, UnexpectedResponseError } from '../agent-client.ts';
 import { lockProtocol, type Protocol, semaphoreProtocol } from './protocols.ts';
-import { lockDelayMs, requestTimeoutMs, Session } from './session.ts';
+import { requestTimeoutMs, Session } from './session.ts';
 
 /** The maximum wait of a blocking query while another client holds the lock, in ms. */
 const contenderWaitMs = 15_000;
@@ -18,6 +19,8 @@ const holderWaitMs = 1000;
  * before the lease ends.
  */
 const holderTimeoutMs = 5000;
+/** The duration after which a failed request counts as held by the agent, in ms. Timers can fire early. */
+const heldQueryMs = holderTimeoutMs - 100;
 /** The delay before a retry after a failed query of the holder, or during a lock delay, in ms. */
 const retryMs = 1000;
 /**
@@ -25,7 +28,15 @@ const retryMs = 1000;
  * drift.
  */
 const leaseMarginMs = 1000;
-const leaseMs = lockDelayMs - leaseMarginMs;
+/**
+ * The default lock delay, in ms. With default timing, followers wait for up to 15 s before an election, and as long
+ * again after a split vote. The delay must also cover the shutdown of the holder.
+ */
+export const lockDelayMsDefault = 40_000;
+/** The shortest lock delay, in ms. It is Consul's default, and leaves time for one failed query and the shutdown. */
+export const lockDelayMsMin = 15_000;
+/** The longest lock delay that the servers allow, in ms. */
+export const lockDelayMsMax = 60_000;
 
 export interface LockOptions {
   /** The KV prefix of the lock's keys. */
@@ -33,7 +44,12 @@ export interface LockOptions {
   /** The maximum number of concurrent holders. */
   readonly limit: number;
   readonly sessionName: string;
-  /** The number of retries when the query that monitors the held lock fails. */
+  /**
+   * The time for which the servers prevent other clients from acquiring the lock after its session has ended, in ms. A
+   * session can end at any moment, for example when its node fails, so only this delay gives the holder time to stop.
+   */
+  readonly lockDelayMs: number;
+  /** The number of retries when the query that monitors the held lock fails. An election does not use them up. */
   readonly monitorRetries: number;
   /**
    * The maximum time to wait for other holders, in ms, or 0 for no limit. A free lock is acquired even if the requests
@@ -73,8 +89,9 @@ export async function acquireLock(
   options: LockOptions,
   signal: AbortSignal,
 ): Promise<HeldLock | undefined> {
-  const { prefix, limit, timeoutMs } = options;
-  const session = await Session.create(client, clock, options.sessionName, limit === 1 ? 'release' : 'delete');
+  const { prefix, limit, timeoutMs, lockDelayMs } = options;
+  const behavior = limit === 1 ? 'release' : 'delete';
+  const session = await Session.create(client, clock, options.sessionName, behavior, lockDelayMs);
   const protocol =
     limit === 1 ? lockProtocol(client, prefix, session.id) : semaphoreProtocol(client, prefix, limit, session.id);
   const timeout = new AbortController();
@@ -82,7 +99,7 @@ export async function acquireLock(
   const waitSignal = AbortSignal.any([signal, timeout.signal]);
   let heldAtMs: number | undefined;
   try {
-    heldAtMs = await contend(protocol, clock, signal, waitSignal);
+    heldAtMs = await contend(protocol, clock, lockDelayMs, signal, waitSignal);
   } catch (error) {
     if (!waitSignal.aborted) throw error;
   } finally {
@@ -105,19 +122,31 @@ export async function acquireLock(
 async function contend(
   protocol: Protocol,
   clock: Clock,
+  lockDelayMs: number,
   signal: AbortSignal,
   waitSignal: AbortSignal,
 ): Promise<number | undefined> {
   await protocol.register();
+  let failingSinceMs: number | undefined;
   let index = '0';
   while (!signal.aborted) {
     const startMs = clock.monotonicMs();
-    const state = await protocol.attempt({
-      index,
-      waitMs: contenderWaitMs,
-      timeoutMs: requestTimeoutMs + (index === '0' ? 0 : contenderWaitMs),
-      signal: index === '0' ? signal : waitSignal,
-    });
+    let state: Awaited<ReturnType<Protocol['attempt']>>;
+    try {
+      state = await protocol.attempt({
+        index,
+        waitMs: contenderWaitMs,
+        timeoutMs: requestTimeoutMs + (index === '0' ? 0 : contenderWaitMs),
+        signal: index === '0' ? signal : waitSignal,
+      });
+      failingSinceMs = undefined;
+    } catch (error) {
+      // A contender keeps waiting through an election. If its session ends meanwhile, a later attempt fails.
+      const nowMs = clock.monotonicMs();
+      failingSinceMs ??= nowMs;
+      if (!mayBeElection(error, nowMs - startMs) || nowMs - failingSinceMs > lockDelayMs) throw error;
+      state = { held: false, index: '0', shouldDelay: true };
+    }
     // The lease counts from the start of the attempt. After a slow attempt too little of it remains, so the loop
     // confirms the lock with another attempt.
     if (state.held && !signal.aborted && clock.monotonicMs() - startMs < holderTimeoutMs) return startMs;
@@ -127,15 +156,21 @@ async function contend(
   return undefined;
 }
 
+/** During an election, the agent holds a request or reports that there is no leader. */
+function mayBeElection(error: unknown, elapsedMs: number): boolean {
+  return elapsedMs >= heldQueryMs || (error instanceof UnexpectedResponseError && error.text.includes(noClusterLeader));
+}
+
 function monitor(
   clock: Clock,
-  { monitorRetries, shutdownMs }: LockOptions,
+  { lockDelayMs, monitorRetries, shutdownMs }: LockOptions,
   session: Session,
   protocol: Protocol,
   heldAtMs: number,
 ): HeldLock {
   const stop = new AbortController();
   const { signal } = stop;
+  const leaseMs = lockDelayMs - leaseMarginMs;
   let leaseEndMs = heldAtMs + leaseMs;
   let deadline: Timer | undefined;
   const leaseLeftMs = (): number => leaseEndMs - clock.monotonicMs();
@@ -166,7 +201,9 @@ function monitor(
           failures = 0;
         } catch (error) {
           if (signal.aborted) return;
-          if (++failures > monitorRetries) return lose((error as Error).message);
+          // Only the lease limits the retries during an election.
+          const counts = !mayBeElection(error, clock.monotonicMs() - startMs);
+          if (counts && ++failures > monitorRetries) return lose((error as Error).message);
           index = '0';
           await sleep(clock, retryMs, signal).catch(() => undefined);
         }

@@ -2,13 +2,6 @@ import { type Clock, sleep } from '../../interfaces/index.ts';
 import type { AgentClient } from '../agent-client.ts';
 
 /**
- * The time for which the servers prevent other clients from acquiring a session's keys after the session has ended, in
- * ms. A session can end at any moment, for example when its node fails, so only this delay gives the holder time to
- * stop. It is longer than Consul's default of 15 s, because it must cover a leader election and the shutdown of the
- * holder.
- */
-export const lockDelayMs = 20_000;
-/**
  * The timeout of a request, in ms. A blocking query adds its wait time. The value is long enough for a request to
  * succeed after a leader election.
  */
@@ -34,11 +27,12 @@ export class Session {
     clock: Clock,
     name: string,
     behavior: 'release' | 'delete',
+    lockDelayMs: number,
   ): Promise<Session> {
     const body = JSON.stringify({
       Name: name,
       TTL: `${sessionTtlMs / 1000}s`,
-      LockDelay: `${lockDelayMs / 1000}s`,
+      LockDelay: `${lockDelayMs}ms`,
       Behavior: behavior,
     });
     const { ID } = await client.json<{ readonly ID: string }>('PUT', '/v1/session/create', {

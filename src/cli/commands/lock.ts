@@ -1,4 +1,4 @@
-import { acquireLock, lockKey } from '../../api-client/index.ts';
+import { acquireLock, lockDelayMsDefault, lockDelayMsMax, lockDelayMsMin, lockKey } from '../../api-client/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { startChild } from '../child/child-process.ts';
 import { killGraceMs, runLockedChild } from '../child/locked-child.ts';
@@ -46,10 +46,15 @@ export const lock = command({
       help: 'Maximum time to wait for a lock that is in use. Default: unlimited.',
     },
     try: { kind: 'duration', value: 'DURATION', help: 'Deprecated alias for -timeout.' },
+    'lock-delay': {
+      kind: 'duration',
+      value: 'DURATION',
+      help: 'Time between the end of the session and the next holder, from 15s to 60s. The child survives an outage of the servers that is 6 seconds shorter. Default: 40s.',
+    },
     'monitor-retry': {
       kind: 'int',
       value: 'NUMBER',
-      help: 'Number of retries, one second apart, if the servers return an error while the lock is monitored. Default: 3.',
+      help: 'Number of retries, one second apart, if the servers return an error while the lock is monitored. Timeouts and a missing leader do not count. Default: 3.',
     },
     'child-exit-code': { kind: 'bool', help: 'Exit with code 2 if the child process fails.' },
     'pass-stdin': { kind: 'bool', help: 'Pass standard input to the child process.' },
@@ -61,9 +66,16 @@ export const lock = command({
     if (prefix === undefined || words.length === 0) {
       throw new CliError('Key prefix and child command must be specified');
     }
-    const { n: limit = 1, 'monitor-retry': monitorRetries = 3 } = values;
+    const {
+      n: limit = 1,
+      'monitor-retry': monitorRetries = 3,
+      'lock-delay': lockDelayMs = lockDelayMsDefault,
+    } = values;
     if (limit <= 0) throw new CliError('Lock holder limit must be positive');
     if (monitorRetries < 0) throw new CliError("Number for 'monitor-retry' must be >= 0");
+    if (lockDelayMs < lockDelayMsMin || lockDelayMs > lockDelayMsMax) {
+      throw new CliError(`-lock-delay must be between ${lockDelayMsMin / 1000}s and ${lockDelayMsMax / 1000}s`);
+    }
     const timeoutMs = values.timeout ?? values.try ?? 0;
     if (timeoutMs < 0) throw new CliError('Timeout must be positive');
     const logVerbose = (line: string): void => void (values.verbose && out(line));
@@ -85,6 +97,7 @@ export const lock = command({
             prefix,
             limit,
             sessionName: values.name || `Consul lock for '${words.join(' ')}' at '${prefix}'`,
+            lockDelayMs,
             monitorRetries,
             timeoutMs,
             shutdownMs: killGraceMs,

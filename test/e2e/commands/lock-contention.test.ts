@@ -68,7 +68,7 @@ afterAll(async () => {
 function findHolder(): Required<Contender> | undefined {
   expect(commands.filter(({ stdout }) => stdout.includes('overlap'))).toHaveLength(0);
   for (const contender of contenders.filter(({ command }) => command?.hasExited ?? true)) {
-    contender.command = portolan(contender.agent, 'lock', '-pass-stdin', 'job', childCommand);
+    contender.command = portolan(contender.agent, 'lock', '-lock-delay=20s', '-pass-stdin', 'job', childCommand);
     commands.push(contender.command);
   }
   return (contenders as Required<Contender>[]).find(

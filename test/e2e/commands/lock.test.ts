@@ -1,4 +1,8 @@
 // Tests that neither the child of `lock` nor its descendants run without the lock.
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
@@ -26,7 +30,7 @@ async function waitForNode(agent: TestAgent): Promise<void> {
 }
 
 function lock(agent: TestAgent, ...args: readonly string[]): CommandProcess {
-  commands.push(portolan(agent, 'lock', ...args));
+  commands.push(portolan(agent, 'lock', '-lock-delay=20s', ...args));
   return commands.at(-1)!;
 }
 
@@ -50,6 +54,46 @@ async function sessionOf(key: string): Promise<string | undefined> {
 
 // The tests run concurrently. The slow ones come first because they mostly wait, so the others can run in the meantime.
 describe.concurrent('lock', { timeout: 180_000 }, () => {
+  test('the holder and a contender survive an election of 20 s with the default settings', async ({
+    expect,
+    onTestFinished,
+  }) => {
+    // The proxy responds like an agent during an election: it holds some queries and reports no leader for the others.
+    let isElection = false;
+    let queries = 0;
+    const proxy = createServer((incoming, response) => {
+      if (isElection && incoming.url!.startsWith('/v1/kv/')) {
+        if (incoming.url!.includes('consistent') && ++queries % 5 === 0) return;
+        return void response.writeHead(500).end('No cluster leader');
+      }
+      const { method, url: path, headers } = incoming;
+      const outgoing = request({ host: '127.0.0.1', port: server.ports.http, method, path, headers }, (reply) =>
+        reply.pipe(response.writeHead(reply.statusCode!, reply.headers)),
+      );
+      incoming.pipe(outgoing.on('error', () => response.destroy()));
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => proxy.close().closeAllConnections());
+    const address = `-http-addr=127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    const holder = portolan(server, 'lock', address, 'election', worker());
+    commands.push(holder);
+    const pid = await workerOf(holder);
+    const contender = portolan(server, 'lock', address, '-name=standby', 'election', 'echo next');
+    commands.push(contender);
+    await waitUntil('the contender', async () => (await server.get('/v1/session/list')).text.includes('standby'));
+    isElection = true;
+    await setTimeout(20_000);
+    isElection = false;
+    expect([holder.hasExited, isRunning(pid), contender.hasExited]).toEqual([false, true, false]);
+    holder.signal('SIGTERM');
+    expect((await contender.result()).stdout).toBe('next\n');
+  });
+
+  test.for(['14s', '61s'])('-lock-delay=%s is rejected', async (delay, { expect }) => {
+    const { stderr } = await portolan(server, 'lock', `-lock-delay=${delay}`, 'delay', 'true').result();
+    expect(stderr).toContain('-lock-delay must be between 15s and 60s');
+  });
+
   test("if the lock holder's agent freezes, the holder's child process ends before the next holder starts", async ({
     expect,
   }) => {
