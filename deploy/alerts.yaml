@@ -107,8 +107,8 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "ACLs block catalog updates from {{ $labels.instance }}"
-          description: DNS can omit new instances and return failed ones. `portolan doctor` names the missing permission.
+          summary: "The servers reject catalog updates from {{ $labels.instance }}"
+          description: DNS can omit new instances and return failed ones. `portolan doctor` names the error or the missing permission.
       - alert: PortolanRegistrationFails
         expr: rate(consul_registrator_error[5m]) > 0
         for: 10m
@@ -124,6 +124,25 @@ groups:
           summary: "Critical health checks on {{ $labels.instance }}: {{ $value }}"
           description: Run `portolan ps` on this host to see the affected services. Maintenance mode also counts.
       - alert: PortolanEventLoopDelayHigh
+        expr: consul_runtime_event_loop_late_p99_ms > 100
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The event loop delay of {{ $labels.instance }} is above 100 ms"
+          description: All requests to this agent are delayed. Check the CPU load of the host and the agent's CPU limit.
+
+  # These rules repeat PortolanDockerUnreachable and PortolanEventLoopDelayHigh under their names in version 0.1.0, so
+  # that Alertmanager routes and silences work with either name. Delete this group if you do not use these names.
+  - name: portolan-former-names
+    rules:
+      - alert: PortolanEngineLost
+        expr: consul_registrator_engine_up == 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the Docker daemon"
+          description: Existing services stay registered, but the agent does not see containers start or stop.
+      - alert: PortolanLate
         expr: consul_runtime_event_loop_late_p99_ms > 100
         for: 10m
         labels: { severity: ticket }
