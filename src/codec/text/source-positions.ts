@@ -21,6 +21,8 @@ export interface RepeatedKey {
   readonly key: string;
   readonly first: SourcePosition;
   readonly last: SourcePosition;
+  /** Whether both occurrences have the same value. */
+  readonly isSameValue: boolean;
 }
 
 export class SourcePositions {
@@ -35,7 +37,7 @@ export class SourcePositions {
    * `#values` array. `upTo` is the number of items of that array that have been indexed.
    */
   readonly #indexes = new Map<object, { upTo: number; readonly byKey: Map<string | number, number> }>();
-  readonly #repeated: { readonly key: string; readonly first: number; readonly last: number }[] = [];
+  readonly #repeated: (Omit<RepeatedKey, 'first' | 'last'> & { readonly first: number; readonly last: number })[] = [];
   /** The start offset of each line, computed lazily. */
   #lines: readonly number[] | undefined;
 
@@ -59,9 +61,9 @@ export class SourcePositions {
   }
 
   /** Records that a duplicate key at offset `last` replaces an earlier value. */
-  recordDuplicate(container: object, key: string, last: number): void {
+  recordDuplicate(container: object, key: string, last: number, isSameValue: boolean): void {
     const first = this.#spanOf(container, key);
-    if (first !== undefined) this.#repeated.push({ key, first: first[0], last });
+    if (first !== undefined) this.#repeated.push({ key, first: first[0], last, isSameValue });
   }
 
   /** Copies the recorded span of a value to its key in another container. */
@@ -103,7 +105,7 @@ export class SourcePositions {
   }
 
   get repeated(): readonly RepeatedKey[] {
-    return this.#repeated.map(({ key, first, last }) => ({ key, first: this.at(first), last: this.at(last) }));
+    return this.#repeated.map(({ first, last, ...rest }) => ({ ...rest, first: this.at(first), last: this.at(last) }));
   }
 
   at(offset: number): SourcePosition {
@@ -139,7 +141,7 @@ export function mergeValue(
 ): void {
   const before = container[key];
   if (!isCollection(before) || !isCollection(value)) {
-    if (before !== undefined) positions?.recordDuplicate(container, key, from);
+    if (before !== undefined) positions?.recordDuplicate(container, key, from, before === value);
     container[key] = value;
     positions?.note(container, key, from, to);
     return;

@@ -51,8 +51,8 @@ type Fields = Readonly<Record<string, unknown>>;
 type ValueReader = (fields: Fields, word: string) => unknown;
 
 /**
- * Parses and validates rules before they are stored. A repeated key is rejected, because its last value would silently
- * override an earlier `deny`.
+ * Parses and validates rules before they are stored. A key that is repeated with another value is rejected, because
+ * its last value would silently override an earlier `deny`.
  * @param syntax the version of the rule syntax, one of the values of `aclSyntax`.
  * @throws CallError with Consul's message.
  */
@@ -64,7 +64,7 @@ export function parseRules(text: string, syntax: number = aclSyntax.current): Po
 export function* parseRulesSliced(text: string, syntax: number): Generator<void, PolicyRules> {
   const positions = new SourcePositions();
   const document = yield* parseSubmittedText(text, positions);
-  const [repeated] = positions.repeated;
+  const repeated = positions.repeated.find(({ isSameValue }) => !isSameValue);
   if (repeated !== undefined) {
     const { key, first, last } = repeated;
     throw new CallError(
@@ -167,10 +167,10 @@ function valuesOf(fields: Fields, word: string): unknown[] {
 
 const lastValueOf: ValueReader = (fields, word) => valuesOf(fields, word).at(-1);
 
-/** Rejects a keyword that is repeated in a different case, which the parser treats as a separate key. */
+/** Rejects different values for spellings of a keyword that differ in case, which the parser treats as separate keys. */
 function onlyValueOf(fields: Fields, word: string): unknown {
   const values = valuesOf(fields, word);
-  if (values.length <= 1) return values[0];
+  if (values.every((value) => value === values[0])) return values[0];
   throw new CallError(`Failed to parse ACL rules: "${word}" is set more than once: remove one of the values`);
 }
 
