@@ -22,11 +22,13 @@ const storedLimits: Limits = { nameBytesMax: 4096, checksMax: 512 };
 const definedLimits: Limits = { nameBytesMax: 2048, checksMax: 128 };
 /** The maximum size of a description, URL, expression or key, in bytes. */
 const textBytesMax = 64 * 1024;
+/** The maximum total size of a service's tags, in bytes. It equals the limit of an HTTP request body. */
+const tagsBytesMax = 1024 * 1024;
 /**
- * The maximum total size of a service's tags, in bytes. Traefik rules need several kilobytes. The limit is not higher,
- * because each check of the service holds a copy of the tags.
+ * The size of the tags that a registration with the maximum number of checks may have, in bytes. Each check holds a
+ * copy of the tags, so the limit applies to their size times the number of checks.
  */
-const tagsBytesMax = 128 * 1024;
+const tagsBytesPerCheck = 128 * 1024;
 /** The maximum number of elements in a list or entries in a map. */
 const elementsMax = 4096;
 
@@ -68,6 +70,8 @@ interface Position {
   readonly field: string;
   readonly limits: Limits;
   readonly isMapValue?: boolean;
+  /** The number of checks in the enclosing registration. */
+  readonly checks?: number;
 }
 
 function problemIn(value: unknown, at: Position): string | null {
@@ -90,7 +94,10 @@ function problemIn(value: unknown, at: Position): string | null {
 function listProblem(list: readonly unknown[], at: Position): string | null {
   const tooMany = excess(at.path, list.length, at.field === 'checks' ? at.limits.checksMax : elementsMax, 'elements');
   if (tooMany !== null) return tooMany;
-  if (tagFields.has(at.field)) return excess(at.path, Buffer.byteLength(list.join('')), tagsBytesMax, 'bytes');
+  if (tagFields.has(at.field)) {
+    const bytesMax = Math.min(tagsBytesMax, Math.floor((tagsBytesPerCheck * at.limits.checksMax) / (at.checks || 1)));
+    return excess(at.path, Buffer.byteLength(list.join('')), bytesMax, 'bytes');
+  }
   for (const element of list) {
     const problem = problemIn(element, at);
     if (problem !== null) return problem;
@@ -105,6 +112,8 @@ function objectProblem(object: Readonly<Record<string, unknown>>, at: Position):
   const keys = Object.keys(object);
   const tooMany = excess(at.path, keys.length, elementsMax, 'entries');
   if (tooMany !== null) return tooMany;
+  const listed = object['Checks'] ?? object['checks'];
+  const checks = Array.isArray(listed) ? listed.length : (at.checks ?? 0);
   for (const key of keys) {
     if (isOver(key, at.limits.nameBytesMax)) {
       return excess(`a key of ${at.path}`, Buffer.byteLength(key), at.limits.nameBytesMax, 'bytes');
@@ -113,7 +122,7 @@ function objectProblem(object: Readonly<Record<string, unknown>>, at: Position):
     if (isWithinEveryLimit(value, at.limits)) continue;
     const inner: Position = isMap
       ? { ...at, isMapValue: true }
-      : { path: at.path === '' ? key : `${at.path}.${key}`, field: key.toLowerCase(), limits: at.limits };
+      : { path: at.path === '' ? key : `${at.path}.${key}`, field: key.toLowerCase(), limits: at.limits, checks };
     const problem = problemIn(value, inner);
     if (problem !== null) return problem;
   }

@@ -13,7 +13,6 @@ import {
   type Weights,
 } from './catalog.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
-import { definedFieldProblem } from './field-limits.ts';
 
 /** Limits of service and node metadata (`Meta`). */
 const metaPairsMax = 64;
@@ -48,8 +47,6 @@ export function isAnyAddress(address: string): boolean {
  */
 export function serviceDefinitionProblem(definition: ServiceDefinition): string | null {
   if (definition.name === '') return 'Missing service name';
-  const oversized = definedFieldProblem(definition);
-  if (oversized !== null) return oversized;
   if (isAnyAddress(definition.address ?? '')) return 'Invalid service address';
   const weights = definition.weights === undefined ? null : weightsProblem(definition.weights);
   if (weights !== null) return `Invalid Weights: ${weights}`;
@@ -130,8 +127,6 @@ function checksProblem(checks: readonly CheckDefinition[]): string | null {
 /** Validates a standalone check definition, and returns the message for a 400 response or null. */
 export function checkDefinitionProblem(definition: CheckDefinition): string | null {
   if ((definition.name ?? '') === '') return 'Missing check name';
-  const oversized = definedFieldProblem(definition);
-  if (oversized !== null) return oversized;
   if ((definition.status ?? '') !== '' && !isCheckStatus(definition.status!)) return 'Bad check status';
   const problem = checkKindProblem(definition);
   return problem === null ? null : `Invalid check: ${problem}`;

@@ -64,7 +64,7 @@ interface HandlerTableDeps {
 export function createHandlerTable(options: ServerOptions, deps: HandlerTableDeps): HandlerTable {
   const { endpoint, connectCa } = deps;
   const { resolver, store } = endpoint;
-  const limited = withFieldLimits(unguardedHandlers(options, deps));
+  const limited = withFieldLimits(unguardedHandlers(options, deps), store);
   return {
     ...withServiceNameFilter(filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver), endpoint.clock),
     ...serverCallHandlers(endpoint, connectCa),

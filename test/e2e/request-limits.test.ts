@@ -114,14 +114,19 @@ describe('element count limits', () => {
 describe('field size limits', () => {
   const name = 'n'.repeat(5000);
   const node = { Node: 'node', Address: '127.0.0.1' };
-  const tags = ['t'.repeat(129 * kib)];
+  const tags = ['t'.repeat(300 * kib)];
+  const checks = (length: number, check: object): object[] => Array.from({ length }, () => check);
 
   test.each([
     ['Session.Name', '/v1/session/create', { Name: name }],
     ['Node', '/v1/catalog/register', { ...node, Node: name }],
     ['a key of NodeMeta', '/v1/catalog/register', { ...node, NodeMeta: { [name]: 'a' } }],
     ['NodeMeta', '/v1/catalog/register', { ...node, NodeMeta: { Op: 'delete', Value: name } }],
-    ['Service.Tags', '/v1/catalog/register', { ...node, Service: { Service: 'web', Tags: tags } }],
+    [
+      'Service.Tags',
+      '/v1/catalog/register',
+      { ...node, Service: { Service: 'web', Tags: tags }, Checks: checks(256, { Name: 'a' }) },
+    ],
     ['Checks', '/v1/catalog/register', { ...node, Checks: Array.from({ length: 513 }, () => ({ Name: 'a' })) }],
     ['Ops.Node.Node.Node', '/v1/txn', [{ Node: { Verb: 'set', Node: { ...node, Node: name } } }]],
     ['DirEnt.Key', `/v1/kv/${'k'.repeat(65 * kib)}`, 'value'],
@@ -131,7 +136,7 @@ describe('field size limits', () => {
       { Kind: 'proxy-defaults', Name: 'global', Config: { a: Array.from({ length: 4096 }) } },
     ],
     ['Entry.Name', '/v1/config', { Kind: 'service-defaults', Name: name }],
-    ['tags', '/v1/agent/service/register', { Name: 'web', Tags: tags }],
+    ['tags', '/v1/agent/service/register', { Name: 'web', Tags: tags, Checks: checks(64, { TTL: '1h' }) }],
     [
       'connect.sidecarService.name',
       '/v1/agent/service/register',
@@ -156,7 +161,7 @@ describe('field size limits', () => {
 
   test('a service whose name and tags are at the size limit reaches the catalog, including the longer check ID derived from its name', async () => {
     const id = 'i'.repeat(2048);
-    const service = { Name: id, Port: 1, Tags: ['t'.repeat(128 * kib)], Check: { TTL: '1h' } };
+    const service = { Name: id, Port: 1, Tags: ['t'.repeat(1000 * kib)], Check: { TTL: '1h' } };
     expect((await agent.put('/v1/agent/service/register', service)).status).toBe(200);
     await waitUntil('the check', async () =>
       (await agent.get(`/v1/health/checks/${id}`)).text.includes(`service:${id}`),

@@ -597,6 +597,8 @@ export class AntiEntropy {
         SkipNodeUpdate: this.#nodeInfoInSync,
         Token: token,
         ...content,
+        // The servers copy the service's tags into its checks, so sending them would only enlarge the request.
+        ...(content.Checks && { Checks: content.Checks.map((check) => ({ ...check, ServiceTags: null })) }),
       },
       this.#stopped.signal,
     );
@@ -631,7 +633,8 @@ export class AntiEntropy {
     const known = this.#loggedRejections.get(key) === reason;
     this.#loggedRejections.set(key, reason);
     const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
-    if (accessorID !== undefined) this.#reportBlocked(key, rejection, accessorID);
+    if (accessorID === undefined) this.#blocked.invalid(key, reason);
+    else this.#reportBlocked(key, rejection, accessorID);
     const [text, more] =
       accessorID === undefined
         ? [`${what} failed.`, { error: rejection }]
@@ -646,7 +649,7 @@ export class AntiEntropy {
     const serviceId = kind === 'check' ? checks.get(id)?.check.ServiceID : id;
     const service = services.get(serviceId ?? '')?.service.Service;
     const permission = service === undefined ? `node:write on "${this.#node().Node}"` : `service:write on "${service}"`;
-    this.#blocked.rejected(key, { error: originalErrorText(rejection.message), permission, accessorId });
+    this.#blocked.denied(key, { error: originalErrorText(rejection.message), permission, accessorId });
   }
 
   /** Returns the registration's token, or the agent's default token for its origin. */

@@ -1,9 +1,9 @@
-/** Reports the catalog updates that ACLs reject, for as long as the catalog differs from the local state. */
+/** Reports the catalog updates that the servers reject, for as long as the catalog differs from the local state. */
 import type { ProblemReporter } from '../../interfaces/index.ts';
 
 export class BlockedRegistrations {
   readonly #problems: ProblemReporter;
-  /** Maps each item that ACLs have blocked to whether it was rejected again since the current full sync began. */
+  /** Maps each rejected item to whether it was rejected again since the current full sync began. */
   readonly #blocked = new Map<string, boolean>();
 
   constructor(problems: ProblemReporter) {
@@ -20,23 +20,31 @@ export class BlockedRegistrations {
    * @param denial.permission the permission that the update requires.
    * @param denial.accessorId the accessor ID of the token, or "" if it is unknown.
    */
-  rejected(
+  denied(
     item: string,
     denial: { readonly error: string; readonly permission: string; readonly accessorId: string },
   ): void {
     const { error, permission, accessorId } = denial;
-    this.#blocked.set(item, true);
     const token = accessorId === '' ? '' : ` for the token with accessor ID ${accessorId}`;
-    this.#problems.raise({
-      code: 'registration_blocked',
-      subject: item,
-      cause: `The servers respond with "${error}"${token}, so the catalog and DNS do not show this change.`,
-      remedy:
-        item === 'node'
-          ? `Create a token with ${permission} and run "portolan acl set-agent-token agent TOKEN".`
-          : `Grant ${permission} to the token of the registration, or register again with another token. For a ` +
+    this.#raise(
+      item,
+      `"${error}"${token}`,
+      item === 'node'
+        ? `Create a token with ${permission} and run "portolan acl set-agent-token agent TOKEN".`
+        : `Grant ${permission} to the token of the registration, or register again with another token. For a ` +
             'registration without a token, run "portolan acl set-agent-token default TOKEN".',
-    });
+    );
+  }
+
+  /** Reports that the servers have rejected an update for a reason other than ACLs. */
+  invalid(item: string, error: string): void {
+    this.#raise(item, `"${error}"`, 'Correct the definition and register it again, or deregister it.');
+  }
+
+  #raise(item: string, response: string, remedy: string): void {
+    this.#blocked.set(item, true);
+    const cause = `The servers respond with ${response}, so the catalog and DNS do not show this change.`;
+    this.#problems.raise({ code: 'registration_blocked', subject: item, cause, remedy });
   }
 
   resolved(item: string): void {

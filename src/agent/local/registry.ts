@@ -153,14 +153,16 @@ export class Registry {
    */
   async registerService(definition: ServiceDefinition, options: RegisterOptions): Promise<void> {
     const { origin, token, authorizer = null } = options;
-    const problem = serviceDefinitionProblem(definition);
+    const id = definition.id || definition.name;
+    const problem =
+      this.#sizeProblem(definition, options, id, this.#state.checkIdsOf(id)) ?? serviceDefinitionProblem(definition);
     if (problem !== null) throw new AgentRequestError(400, problem);
     const addressProblem = taggedAddressesProblem(definition.taggedAddresses ?? {});
     if (addressProblem !== null) throw new AgentRequestError(500, addressProblem);
     const sidecar = sidecarOf(definition, {
       ...this.#options.sidecarPorts,
       used: this.#state.ports,
-      current: this.#state.services.get(sidecarIdOf(definition.id || definition.name))?.service.Port,
+      current: this.#state.services.get(sidecarIdOf(id))?.service.Port,
     });
     if (typeof sidecar === 'string') throw new AgentRequestError(500, sidecar);
     const registrations = serviceRegistrations(this.#options.nodeName, definition, sidecar, token);
@@ -170,6 +172,26 @@ export class Registry {
       origin,
       Promise.all(registrations.map((registration) => this.#apply(registration, options))),
     );
+  }
+
+  /**
+   * Applies the field limits, unless the definition replaces a registration that already exceeds them. Configuration
+   * files are exempt too, because a rejection would prevent the agent from starting.
+   */
+  #sizeProblem(
+    definition: object,
+    { origin }: RequestOptions,
+    serviceId: string,
+    checkIds: Iterable<string>,
+  ): string | null {
+    const problem = origin === 'file' ? null : definedFieldProblem(definition);
+    if (problem === null) return null;
+    const { services, checks } = this.#state;
+    const current = {
+      service: services.get(serviceId)?.service,
+      checks: [...checkIds].map((checkId) => checks.get(checkId)?.definition),
+    };
+    return definedFieldProblem(current) === null ? problem : null;
   }
 
   /**
@@ -361,7 +383,9 @@ export class Registry {
 
   /** @throws AgentRequestError if the request is invalid, in which case nothing is changed. */
   async registerCheck(definition: CheckDefinition, options: RequestOptions): Promise<void> {
-    const problem = checkDefinitionProblem(definition);
+    const problem =
+      this.#sizeProblem(definition, options, definition.serviceId ?? '', [definition.id || definition.name || '']) ??
+      checkDefinitionProblem(definition);
     if (problem !== null) throw new AgentRequestError(400, problem);
     const { origin, token, authorizer = null } = options;
     const serviceId = definition.serviceId ?? '';

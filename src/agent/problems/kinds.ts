@@ -14,7 +14,7 @@ export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'titl
   servers_unreachable: { title: 'Servers are unreachable', severity: 'critical' },
   no_leader: { title: 'No cluster leader', severity: 'critical' },
   docker_unreachable: { title: 'Docker daemon is unreachable', severity: 'critical' },
-  registration_blocked: { title: 'Registration is blocked by ACLs', severity: 'critical' },
+  registration_blocked: { title: 'Registration is blocked', severity: 'critical' },
   replication_stalled: { title: 'Replication from the primary datacenter has stalled', severity: 'critical' },
   last_known_results: { title: 'Lookups return last known results', severity: 'warning' },
   peer_unreachable: { title: 'Server is unreachable', severity: 'warning' },
