@@ -9,7 +9,14 @@ export {
   requireSigningKey,
   signingKeyId,
 } from './x509.ts';
-export { compileFilter, type Filter, FilterError, type FilterField, type FilterFields } from './filter/index.ts';
+export {
+  compileFilter,
+  type Filter,
+  FilterError,
+  type FilterField,
+  type FilterFields,
+  isValidFilter,
+} from './filter/index.ts';
 export { decodeGoBase64 } from './go/base64.ts';
 export {
   formatGoDuration,

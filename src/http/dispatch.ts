@@ -18,7 +18,7 @@ import { QueryString, queryParametersMax } from './query-string.ts';
 import { ApiRequest, type RequestContext } from './request.ts';
 import type { ResponseWriter } from './response-writer.ts';
 import { type HttpResponse, empty, type Header, text } from './response.ts';
-import { rejectUnsupportedParameters } from './routes/unsupported-parameters.ts';
+import { UnsupportedParameters } from './routes/unsupported-parameters.ts';
 import { bodyLimitOf, unfinishedBytesMax } from './transport/body-limits.ts';
 import { type Connections, abortResponse } from './transport/connections.ts';
 
@@ -40,6 +40,7 @@ export class Dispatcher {
   readonly #context: Omit<RequestContext, 'bodyLimit'>;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #nodeName: string;
+  readonly #unsupportedParameters: UnsupportedParameters;
   #allowedWriters: BlockList | null;
   #originPolicy: OriginPolicy;
 
@@ -67,6 +68,7 @@ export class Dispatcher {
       unfinishedBodies: new SharedMemoryBudget(() => unfinishedBytesMax(deps.options())),
     };
     this.#nodeName = deps.nodeName;
+    this.#unsupportedParameters = new UnsupportedParameters(deps.logger);
     this.#allowedWriters = blockListOf(deps.options().allowWriteHttpFrom);
     this.#originPolicy = new OriginPolicy({ ...deps.options(), nodeName: deps.nodeName });
   }
@@ -198,7 +200,7 @@ export class Dispatcher {
     }
     if (method !== 'GET' && method !== 'OPTIONS' && !this.#mayWrite(apiRequest))
       return text(403, 'Access is restricted');
-    rejectUnsupportedParameters(endpoint.declaredAs ?? endpoint.pattern, apiRequest);
+    this.#unsupportedParameters.check(endpoint.declaredAs ?? endpoint.pattern, apiRequest);
     return null;
   }
 

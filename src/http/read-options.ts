@@ -55,7 +55,7 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
   if (query.isEmpty && cacheControl === '' && !(options.discoveryMaxStaleMs > 0)) {
     return { query: target, consistency: 'leader', maxStaleMs: 0, cached: false, control: noControl };
   }
-  const filter = query.get('filter');
+  const filter = request.isFilterIgnored ? '' : query.get('filter');
   let stale = query.has('stale');
   const consistent = query.has('consistent');
   const cached = query.has('cached') && options.useCache;

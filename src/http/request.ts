@@ -53,6 +53,8 @@ export class ApiRequest {
    * sets it.
    */
   waitedMs = 0;
+  /** Whether the route ignores `filter`, which must then not reach the RPCs that it makes. The dispatcher sets it. */
+  isFilterIgnored = false;
   #signal: AbortSignal | null = null;
 
   constructor(

@@ -227,7 +227,8 @@ export interface ConfigEntryRequest extends WriteRequest {
   /**
    * `upsert-cas` writes only if the stored ModifyIndex equals that of `Entry`. With index 0, the entry must not exist.
    */
-  readonly Op: 'upsert' | 'upsert-cas' | 'delete';
+  /** `delete-cas` occurs only in RPCs. The leader compares the index and writes `delete`, which all servers can apply. */
+  readonly Op: 'upsert' | 'upsert-cas' | 'delete' | 'delete-cas';
   readonly Entry: ConfigEntryBody & Partial<RaftIndex>;
 }
 
@@ -248,3 +249,6 @@ export interface ConfigEntryCalls {
     reply: QueryMeta & { readonly Kind: string; readonly Entries: readonly ConfigEntry[] };
   };
 }
+
+/** The error of `delete-cas` if the entry does not have the expected modify index. */
+export const configEntryModified = 'the config entry has been modified or deleted';

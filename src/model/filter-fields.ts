@@ -181,3 +181,25 @@ export const intentionFilterFields: FilterFields = {
   Precedence: 'int',
   Meta: 'string-map',
 };
+
+/** The filter fields of the `config/:kind` endpoint. No stored entry has a `MutualTLSMode`, but clients filter by it. */
+export const configEntryFilterFields: FilterFields = {
+  Kind: 'string',
+  Name: 'string',
+  Meta: 'string-map',
+  Protocol: 'string',
+  MeshGateway: meshGateway,
+  ExternalSNI: 'string',
+  MutualTLSMode: 'string',
+};
+
+/** The field tables of the endpoints that have a filter in Consul 1.8. */
+export const filterFieldTables: readonly FilterFields[] = [
+  checkServiceNodeFilterFields,
+  serviceNodeFilterFields,
+  nodeServiceFilterFields,
+  healthCheckFilterFields,
+  nodeInfoFilterFields,
+  nodeFilterFields,
+  intentionFilterFields,
+];

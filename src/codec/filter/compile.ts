@@ -382,3 +382,14 @@ function invalidValue(match: Match, parser: 'ParseBool' | 'ParseInt', reason: st
     'field',
   );
 }
+
+/** Returns whether `expression` can be compiled for records with these `fields`. */
+export function isValidFilter(expression: string, fields: FilterFields): boolean {
+  try {
+    compileFilter(expression, fields);
+    return true;
+  } catch (error) {
+    if (error instanceof FilterError) return false;
+    throw error;
+  }
+}

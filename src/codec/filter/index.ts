@@ -1,3 +1,3 @@
-export { compileFilter, type Filter } from './compile.ts';
+export { compileFilter, type Filter, isValidFilter } from './compile.ts';
 export type { FilterField, FilterFields } from './field-types.ts';
 export { FilterError } from './parser.ts';

@@ -6,7 +6,6 @@ import {
   type CheckDefinition,
   checkDefinitionProblem,
   type CheckStatus,
-  type FilterFields,
   type HealthCheck,
   healthCheckFilterFields,
   isCheckStatus,
@@ -44,6 +43,7 @@ import type { RouteWith } from '../routes/route-table.ts';
 import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
 import { collectHostInfo } from './host-info.ts';
+import { isFilterOfOtherEndpoint, localFilter, withFilterErrors } from './local-filter.ts';
 import { splitHeaderList } from '../header-value-splitting.ts';
 
 /** Jitter adds up to 1/16 of the wait time, so that clients that started together do not time out together. */
@@ -139,7 +139,8 @@ async function listMembers(api: EndpointContext, request: ApiRequest): Promise<H
   const members = api.agent.members({ wan });
   const isReadable = ({ Name }: Member): boolean => authorizer === null || authorizer.may('node:read', Name);
   const headers = await aclFilterHeaders(request, members, isReadable);
-  const passes = localFilter(request, memberFilterFields);
+  const filter = request.query.get('filter');
+  const passes = localFilter(isFilterOfOtherEndpoint(filter, memberFilterFields) ? '' : filter, memberFilterFields);
   const listed = await runSliced(
     api.clock,
     filterSliced(members, (member) => isReadable(member) && withFilterErrors(() => passes(member))),
@@ -239,7 +240,7 @@ function listServices(
 ): MaybeAsyncResponse {
   const filter = request.query.get('filter');
   if (filter === '' && authorizer === null) return jsonBody(localServices.body(all, request));
-  const passes = localFilter(request, nodeServiceFilterFields);
+  const passes = localFilter(request.query.get('filter'), nodeServiceFilterFields);
   const isReadable = (service: NodeService): boolean =>
     authorizer === null || authorizer.may('service:read', service.Service);
   return filteredList(request, localServices, all, isReadable, passes);
@@ -255,7 +256,7 @@ function listChecks(
   const isReadable = (check: HealthCheck): boolean => authorizer === null || mayReadLocalCheck(authorizer, check);
   let passes: (check: HealthCheck) => boolean;
   try {
-    passes = filter === '' ? always : compileFilter(filter, healthCheckFilterFields);
+    passes = filter === '' ? () => true : compileFilter(filter, healthCheckFilterFields);
   } catch (error) {
     // As in Consul, an invalid selector in the filter causes an error only when there is a check to evaluate. Other
     // filter errors are reported immediately.
@@ -282,26 +283,8 @@ async function filteredList<T extends object>(
   return jsonBody(encoder.bodyOf(all, request, keep), headers);
 }
 
-/** Compiles the request's `filter`. @throws HttpError if it is invalid. */
-function localFilter(request: ApiRequest, fields: FilterFields): (record: object) => boolean {
-  const filter = request.query.get('filter');
-  return filter === '' ? always : withFilterErrors(() => compileFilter(filter, fields));
-}
-
-const always = (): boolean => true;
-
 function raise(error: unknown): never {
   throw error;
-}
-
-/** @throws HttpError if the filter is invalid or takes too long. */
-function withFilterErrors<T>(filter: () => T): T {
-  try {
-    return filter();
-  } catch (error) {
-    if (!(error instanceof FilterError)) throw error;
-    throw new HttpError(500, `Failed to create boolean expression evaluator: ${error.message}`);
-  }
 }
 
 const contentHashes = new WeakMap<NodeService, string>();

@@ -1,12 +1,14 @@
 /** `/v1/catalog/`: reads the catalog, and registers and deregisters entries directly. */
 import { filterSliced, runSliced, mapSliced } from '../../interfaces/index.ts';
-import type {
-  ByName,
-  DeregisterRequest,
-  Node,
-  RegisterRequest,
-  ServiceSpecificRequest,
-  WriteRequest,
+import {
+  type ByName,
+  checkServiceNodeFilterFields,
+  type DeregisterRequest,
+  type Node,
+  type RegisterRequest,
+  serviceNodeFilterFields,
+  type ServiceSpecificRequest,
+  type WriteRequest,
 } from '../../model/index.ts';
 import { hasPairs, hasTags, listMatchingServices, metaPairs } from '../../server/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
@@ -31,6 +33,7 @@ import {
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, HttpError, json, jsonBody } from '../response.ts';
 import type { RouteWith } from '../routes/route-table.ts';
+import { isFilterOfOtherEndpoint } from './local-filter.ts';
 import { wanAddresses } from './wan-address-translation.ts';
 
 const nodes = new ListEncoder(nodeView);
@@ -99,7 +102,7 @@ async function listNodes(api: EndpointContext, request: ApiRequest): Promise<Htt
 }
 
 async function listServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
-  const options = parseReadOptions(request, api.options());
+  const options = withoutFilterOfOtherEndpoint(parseReadOptions(request, api.options()));
   const filters = parseNodeMeta(request);
   const signal = readSignal(request, options);
   const read = (query: ReadOptions['query']): Promise<ServiceNamesRead> =>
@@ -116,6 +119,12 @@ async function listServices(api: EndpointContext, request: ApiRequest): Promise<
     ? ((await filterOnServers(options.query, read)) ?? (await filterOnAgent()))
     : await read(options.query);
   return jsonBody(tagsByService.body(reply.Services, request), [...metaHeaders(reply, consistency), ...headers]);
+}
+
+function withoutFilterOfOtherEndpoint(options: ReadOptions): ReadOptions {
+  const { Filter = '', ...query } = options.query;
+  const isIgnored = isFilterOfOtherEndpoint(Filter, serviceNodeFilterFields, checkServiceNodeFilterFields);
+  return isIgnored ? { ...options, query } : options;
 }
 
 type ServiceNamesRead = Awaited<ReturnType<typeof readMaybeCached<'Catalog.ListServices'>>>;

@@ -1,8 +1,12 @@
 /** `/v1/config`: config entries, which apply to the whole datacenter. */
-import { GoJsonError, parseGoJson } from '../../codec/index.ts';
+import { GoJsonError, isValidFilter, parseGoJson } from '../../codec/index.ts';
+import { filterSliced, runSliced } from '../../interfaces/index.ts';
 import {
+  CallError,
   type ConfigEntry,
   type ConfigEntryBody,
+  configEntryFilterFields,
+  configEntryModified,
   type ConfigEntryRequest,
   intentionsOf,
   isConfigEntryKind,
@@ -10,6 +14,7 @@ import {
   serviceIntentionsKind,
   serviceIntentionsProblem,
   serviceIntentionsView,
+  type WriteRequest,
 } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -19,6 +24,7 @@ import { metaHeaders, parseReadOptions, parseTarget, readSignal } from '../read-
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, type Header, HttpError, json, text } from '../response.ts';
 import { parseUint64, toIndex } from './kv.ts';
+import { localFilter, withFilterErrors } from './local-filter.ts';
 import { readServiceIntentions, setIntentionsTo } from './service-intentions.ts';
 
 export function configEntryEndpoints(api: EndpointContext): readonly Endpoint[] {
@@ -44,11 +50,7 @@ async function apply(api: EndpointContext, request: ApiRequest): Promise<HttpRes
     throw badRequest(`Request decoding failed: ${error.message}`);
   }
   if (entry.Kind === serviceIntentionsKind) {
-    if (request.query.has('cas')) {
-      throw badRequest(
-        `"cas" is not supported for ${serviceIntentionsKind}, because each source is stored as a separate intention`,
-      );
-    }
+    rejectCasOfIntentions(request);
     const problem = serviceIntentionsProblem(entry);
     if (problem !== null) throw badRequest(problem);
     await setIntentionsTo(api, target, entry.Name, intentionsOf(entry));
@@ -68,16 +70,21 @@ async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResp
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
   const { Kind, Name } = parseKindAndName(request);
+  // The agent applies the filter, because a server would apply it to the individual intentions.
+  const { Filter: _, ...query } = options.query;
   if (Kind === serviceIntentionsKind) {
-    const { entries, headers } = await readServiceIntentions(api, options, Name, signal);
-    if (Name === undefined) return jsonList(request, entries, serviceIntentionsView, headers);
+    const { entries, headers } = await readServiceIntentions(api, query, Name, signal);
+    if (Name === undefined) {
+      return jsonList(request, await matching(request, entries, serviceIntentionsView), serviceIntentionsView, headers);
+    }
     return entryResponse(request, { Kind, Name }, entries[0] && serviceIntentionsView(entries[0]), headers);
   }
   if (Name === undefined) {
-    const reply = await api.caller.call('ConfigEntry.List', { ...options.query, Kind }, signal);
-    return jsonList(request, reply.Entries, configEntryView, metaHeaders(reply, null));
+    const reply = await api.caller.call('ConfigEntry.List', { ...query, Kind }, signal);
+    const entries = await matching(request, reply.Entries, (entry) => entry);
+    return jsonList(request, entries, configEntryView, metaHeaders(reply, null));
   }
-  const reply = await api.caller.call('ConfigEntry.Get', { ...options.query, Kind, Name }, signal);
+  const reply = await api.caller.call('ConfigEntry.Get', { ...query, Kind, Name }, signal);
   const view = reply.Entry === null ? undefined : configEntryView(withClientDefaults(request, reply.Entry));
   return entryResponse(request, { Kind, Name }, view, metaHeaders(reply, null));
 }
@@ -90,6 +97,22 @@ async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResp
 function withClientDefaults(request: ApiRequest, entry: ConfigEntry): ConfigEntry {
   const isGoClient = request.header('user-agent').startsWith('Go-http-client/');
   return isGoClient && entry.Kind === 'service-defaults' ? { TransparentProxy: {}, ...entry } : entry;
+}
+
+/**
+ * Applies the request's filter. A filter that is not valid for config entries is ignored, as in Consul 1.8, because
+ * later versions have many more fields.
+ */
+async function matching<T>(
+  request: ApiRequest,
+  entries: readonly T[],
+  recordOf: (entry: T) => object,
+): Promise<readonly T[]> {
+  const filter = request.query.get('filter');
+  if (filter === '' || !isValidFilter(filter, configEntryFilterFields)) return entries;
+  const passes = localFilter(filter, configEntryFilterFields);
+  const isMatch = (entry: T): boolean => withFilterErrors(() => passes(recordOf(entry)));
+  return await runSliced(request.clock, filterSliced(entries, isMatch));
 }
 
 function entryResponse(
@@ -107,12 +130,43 @@ async function remove(api: EndpointContext, request: ApiRequest): Promise<HttpRe
   const { Kind, Name } = parseKindAndName(request);
   if (Name === undefined) throw new HttpError(404, 'Must provide both a kind and name to delete');
   if (Kind === serviceIntentionsKind) {
+    rejectCasOfIntentions(request);
     await setIntentionsTo(api, target, Name, []);
     return json(request, {});
   }
   if (!isConfigEntryKind(Kind)) throw new HttpError(400, `invalid config entry kind: ${Kind}`);
+  if (request.query.get('cas') !== '') {
+    const ModifyIndex = toIndex(parseUint64(request.query.get('cas')));
+    return json(request, await removeIfUnchanged(api, target, { Kind, Name, ModifyIndex }));
+  }
   await api.caller.call('ConfigEntry.Delete', { ...target, Op: 'delete', Entry: { Kind, Name } });
   return json(request, {});
+}
+
+/** @returns false if the entry does not exist or has another modify index. */
+async function removeIfUnchanged(
+  { caller }: EndpointContext,
+  target: WriteRequest,
+  Entry: ConfigEntryRequest['Entry'],
+): Promise<boolean> {
+  // The index is also compared here, because a leader that does not know `delete-cas` deletes unconditionally.
+  const { Kind, Name, ModifyIndex } = Entry;
+  const current = await caller.call('ConfigEntry.Get', { ...target, Kind, Name, RequireConsistent: true });
+  if (current.Entry?.ModifyIndex !== ModifyIndex) return false;
+  try {
+    await caller.call('ConfigEntry.Delete', { ...target, Op: 'delete-cas', Entry });
+    return true;
+  } catch (error) {
+    if (error instanceof CallError && error.message.endsWith(configEntryModified)) return false;
+    throw error;
+  }
+}
+
+function rejectCasOfIntentions({ query }: ApiRequest): void {
+  if (query.get('cas') === '') return;
+  throw badRequest(
+    `"cas" is not supported for ${serviceIntentionsKind}, because each source is stored as a separate intention`,
+  );
 }
 
 /** Splits a path of the form `kind` or `kind/name`. */

@@ -23,7 +23,7 @@ interface Read {
 /** Reads the entry of one service, or all entries if `name` is undefined. */
 export async function readServiceIntentions(
   api: EndpointContext,
-  { query }: ReadOptions,
+  query: ReadOptions['query'],
   name: string | undefined,
   signal: AbortSignal | undefined,
 ): Promise<Read> {

@@ -73,38 +73,41 @@ export function completeService({ Ports, ...given }: Partial<NodeService>): Unin
 
 /**
  * Decodes a check definition. Older clients send three of the durations with a `Duration` suffix, such as
- * `IntervalDuration`, so both names are accepted.
+ * `IntervalDuration`, so both names are accepted. Unknown fields are ignored, as in Consul.
  */
-const checkDefinition: Decode<HealthCheckDefinition> = struct<HealthCheckDefinition>({
-  HTTP: ['HTTP', string],
-  TLSSkipVerify: ['TLSSkipVerify', bool],
-  TLSServerName: ['TLSServerName', string],
-  DisableRedirects: ['DisableRedirects', bool],
-  Header: ['Header', map(list(string, ''), [])],
-  Method: ['Method', string],
-  Body: ['Body', string],
-  TCP: ['TCP', string],
-  TCPUseTLS: ['TCPUseTLS', bool],
-  UDP: ['UDP', string],
-  H2PING: ['H2PING', string],
-  H2PingUseTLS: ['H2PingUseTLS', bool],
-  OSService: ['OSService', string],
-  Interval: ['Interval', durationNs],
-  IntervalDuration: ['Interval', durationNs],
-  OutputMaxSize: ['OutputMaxSize', int],
-  Timeout: ['Timeout', durationNs],
-  TimeoutDuration: ['Timeout', durationNs],
-  DeregisterCriticalServiceAfter: ['DeregisterCriticalServiceAfter', durationNs],
-  DeregisterCriticalServiceAfterDuration: ['DeregisterCriticalServiceAfter', durationNs],
-  ScriptArgs: ['ScriptArgs', list(string, '')],
-  DockerContainerID: ['DockerContainerID', string],
-  Shell: ['Shell', string],
-  GRPC: ['GRPC', string],
-  GRPCUseTLS: ['GRPCUseTLS', bool],
-  AliasNode: ['AliasNode', string],
-  AliasService: ['AliasService', string],
-  TTL: ['TTL', durationNs],
-});
+const checkDefinition: Decode<HealthCheckDefinition> = struct<HealthCheckDefinition>(
+  {
+    HTTP: ['HTTP', string],
+    TLSSkipVerify: ['TLSSkipVerify', bool],
+    TLSServerName: ['TLSServerName', string],
+    DisableRedirects: ['DisableRedirects', bool],
+    Header: ['Header', map(list(string, ''), [])],
+    Method: ['Method', string],
+    Body: ['Body', string],
+    TCP: ['TCP', string],
+    TCPUseTLS: ['TCPUseTLS', bool],
+    UDP: ['UDP', string],
+    H2PING: ['H2PING', string],
+    H2PingUseTLS: ['H2PingUseTLS', bool],
+    OSService: ['OSService', string],
+    Interval: ['Interval', durationNs],
+    IntervalDuration: ['Interval', durationNs],
+    OutputMaxSize: ['OutputMaxSize', int],
+    Timeout: ['Timeout', durationNs],
+    TimeoutDuration: ['Timeout', durationNs],
+    DeregisterCriticalServiceAfter: ['DeregisterCriticalServiceAfter', durationNs],
+    DeregisterCriticalServiceAfterDuration: ['DeregisterCriticalServiceAfter', durationNs],
+    ScriptArgs: ['ScriptArgs', list(string, '')],
+    DockerContainerID: ['DockerContainerID', string],
+    Shell: ['Shell', string],
+    GRPC: ['GRPC', string],
+    GRPCUseTLS: ['GRPCUseTLS', bool],
+    AliasNode: ['AliasNode', string],
+    AliasService: ['AliasService', string],
+    TTL: ['TTL', durationNs],
+  },
+  { unknown: 'ignored' },
+);
 
 /** The fields of a check in a catalog registration or a transaction, without its indexes. */
 export const checkFields = {

@@ -2,6 +2,7 @@
 import { ConcurrencyLimiter } from '../../lib/index.ts';
 import {
   CallError,
+  configEntryModified,
   configEntryProblem,
   type ConfigEntryRequest,
   type ConfigEntryKind,
@@ -32,8 +33,12 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
   const { store, queries, log } = endpoint;
   // Writes run one at a time, because two entries can each pass the check and together exceed the limit on targets.
   const writes = new ConcurrencyLimiter(1);
-  const write = (request: ConfigEntryRequest): Promise<boolean | null> =>
+  const write = (request: ConfigEntryRequest, expectedIndex?: number): Promise<boolean | null> =>
     writes.run(() => {
+      const { Kind, Name } = request.Entry;
+      if (expectedIndex !== undefined && store.configEntries.get(Kind, Name).result?.ModifyIndex !== expectedIndex) {
+        throw new CallError(configEntryModified);
+      }
       store.configEntries.requireChainsWithinLimit(request);
       return log.propose({ type: 'ConfigEntry', request });
     });
@@ -51,7 +56,8 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
       requireDatacenter(endpoint, request);
       const Entry = normalizeConfigEntry(request.Entry);
       return await timed(endpoint, deleteSample, async () => {
-        await write({ ...request, Op: 'delete', Entry });
+        const expectedIndex = request.Op === 'delete-cas' ? (request.Entry.ModifyIndex ?? 0) : undefined;
+        await write({ ...request, Op: 'delete', Entry }, expectedIndex);
         return null;
       });
     },

@@ -1,10 +1,13 @@
 /**
  * Lists service names with their tags for requests that restrict the instances by a filter expression or node metadata.
  */
+import { isValidFilter } from '../../codec/index.ts';
 import { type Clock, runSliced } from '../../interfaces/index.ts';
 import { sortSliced } from '../../lib/index.ts';
 import {
   type CallReply,
+  type CheckServiceNode,
+  checkServiceNodeFilterFields,
   type DCSpecificRequest,
   type NodeService,
   serviceNodeFilterFields,
@@ -30,6 +33,7 @@ export function withServiceNameFilter(handlers: Handlers, clock: Clock): Handler
 
 /**
  * Lists the services of the instances that match the request's filter and node metadata.
+ * The filter may also use the selectors of the health endpoints, because Prometheus sends one filter to both.
  * @param readInstances calls `Internal.ServiceDump`, which servers of every version support.
  * @throws CallError if the filter is invalid.
  */
@@ -38,7 +42,10 @@ export async function listMatchingServices(
   { Filter, NodeMetaFilters, ...query }: DCSpecificRequest,
   readInstances: (query: DCSpecificRequest) => Promise<CallReply<'Internal.ServiceDump'>>,
 ): Promise<CallReply<'Catalog.ListServices'>> {
-  const filter = filterOf(Filter, serviceNodeFilterFields);
+  const isHealthFilter =
+    !!Filter && !isValidFilter(Filter, serviceNodeFilterFields) && isValidFilter(Filter, checkServiceNodeFilterFields);
+  const filter = filterOf(Filter, isHealthFilter ? checkServiceNodeFilterFields : serviceNodeFilterFields);
+  const recordOf = (row: CheckServiceNode): object => (isHealthFilter ? row : serviceNodeOf(row.Node, row.Service));
   const pairs = metaPairs(NodeMetaFilters);
   const { Nodes, ...meta } = await readInstances(query);
   filter?.renew();
@@ -46,7 +53,7 @@ export async function listMatchingServices(
     clock,
     Nodes,
     JSON.stringify(['service names', pairs, Filter]),
-    ({ Node, Service }) => (!pairs || hasPairs(Node.Meta, pairs)) && (!filter || filter(serviceNodeOf(Node, Service))),
+    (row) => (!pairs || hasPairs(row.Node.Meta, pairs)) && (!filter || filter(recordOf(row))),
   );
   const Services = await runSliced(
     clock,

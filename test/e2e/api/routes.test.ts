@@ -1,11 +1,12 @@
-/** Tests every route of the API: unsupported parameters are rejected by name, and reads support blocking queries. */
+/** Tests every route of the API: unsupported parameters are ignored or rejected by name, and reads support blocking queries. */
 import { generateKeyPairSync } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { routeParameters } from '../../../src/http/routes/unsupported-parameters.ts';
 import { type RouteWith, routes as declaredRoutes } from '../../../src/http/routes/route-table.ts';
 import type { TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { manage, managementToken } from '../support/acl.ts';
+import { connectRpc } from '../support/rpc.ts';
 import { createObjects, registerInstance, type ServerAndClient, startServerAndClient } from './fixture.ts';
 
 let agents: ServerAndClient;
@@ -185,17 +186,79 @@ describe('query parameters', () => {
   const routesWith = (name: string): readonly string[] =>
     routes.filter((route) => supported[route.join(' ')]?.includes(name)).map(([, pattern]) => pattern);
 
-  test.each(routes)('%s %s rejects each parameter that it does not implement', async (method, pattern) => {
-    const names = ['partition', 'peer', 'sameness-group', 'sg', 'merge-central-config', 'filter', 'node-meta'];
-    for (const name of method === 'GET' ? names : [...names, 'cas']) {
-      if (supported[`${method} ${pattern}`]?.includes(name)) continue;
-      const { status, text } = await agents.server.request(method, `${pattern}?${name}=1`, undefined, managementToken);
-      expect([status, text]).toEqual([400, expect.stringContaining(`Invalid query parameter: "${name}"`)]);
-    }
+  const reusedOptions = `node-meta=rack:a&merge-central-config&filter=${encodeURIComponent('"a" in Service.Tags')}`;
+
+  test.each(routes.filter(([method, pattern]) => method === 'GET' && pattern !== '/v1/agent/monitor'))(
+    '%s %s accepts the options of a health query',
+    async (_, pattern) => {
+      const implemented = supported[`GET ${pattern}`] ?? [];
+      const isLenient = ['/v1/agent/members', '/v1/catalog/services', '/v1/config/'].includes(pattern);
+      const query =
+        implemented.includes('filter') && !isLenient ? 'node-meta=rack:a&merge-central-config' : reusedOptions;
+      const path = pathOf(pattern);
+      expect((await get(withQuery(path, query))).status).toBe((await get(path)).status);
+    },
+  );
+
+  test.each([
+    ['GET', '/v1/event/list?name=open&service=web&node=a&tag=b'],
+    ['GET', '/v1/health/node/open?node-meta=rack:a'],
+    ['GET', '/v1/kv/open?peer=east&sameness-group=a&authmethod-ns=team'],
+    ['GET', '/v1/status/leader?partition=team&peer=east'],
+    ['GET', '/v1/catalog/datacenters?partition=team&peer=east'],
+    ['GET', '/v1/acl/token/self?ns=team'],
+    ['PUT', `/v1/kv/reused?${reusedOptions}`],
+    ['PUT', '/v1/event/fire/reused?cas=1'],
+  ])('%s %s ignores the parameters that have no meaning for it', async (method, path) => {
+    const { status, text } = await agents.client.request(method, path, undefined, managementToken);
+    expect([status, text]).toEqual([200, expect.not.stringMatching(/^(\[\]|false)$/)]);
   });
 
-  test.each(routesWith('filter'))('GET %s evaluates the filter', async (pattern) => {
-    expect((await get(withQuery(pathOf(pattern), 'filter=Bogus==1'))).text).toContain('Selector "Bogus" is not valid');
+  test('an ignored parameter is logged once for each route', async () => {
+    for (const path of ['leader', 'leader', 'peers']) await agents.server.get(`/v1/status/${path}?sg=a`);
+    await waitUntil('the last warning', () => agents.server.log.includes('/v1/status/peers" parameter=sg'));
+    expect(agents.server.log.match(/status\/leader" parameter=sg/g)).toHaveLength(1);
+  });
+
+  test.each(routesWith('filter').filter((pattern) => pattern !== '/v1/config/'))(
+    'GET %s evaluates the filter',
+    async (pattern) => {
+      const { text } = await get(withQuery(pathOf(pattern), 'filter=Bogus==1'));
+      expect(text).toContain('Selector "Bogus" is not valid');
+    },
+  );
+
+  test('/v1/catalog/services evaluates the filter of a health query, and ignores that of a node query', async () => {
+    const names = async (filter: string): Promise<string[]> =>
+      Object.keys((await get(`/v1/catalog/services?filter=${encodeURIComponent(filter)}`)).json as object);
+    expect(await names('"on-open" in Service.Tags')).toEqual(['open']);
+    expect(await names('Meta.rack == a')).toEqual(await names(''));
+  });
+
+  test('a list of config entries is filtered', async () => {
+    await put('/v1/config', { Kind: 'service-defaults', Name: 'filtered', Protocol: 'grpc' });
+    expect((await get('/v1/config/service-defaults?filter=Protocol==grpc')).json).toMatchObject([{ Name: 'filtered' }]);
+    expect((await get('/v1/config/service-intentions?filter=Name==open')).json).toMatchObject([{ Name: 'open' }]);
+    expect((await get('/v1/config/service-intentions?filter=Name==absent')).json).toEqual([]);
+  });
+
+  test('a config entry is deleted only if cas is its modify index', async () => {
+    const path = '/v1/config/service-defaults/versioned';
+    await put('/v1/config', { Kind: 'service-defaults', Name: 'versioned' });
+    const { ModifyIndex } = (await get(path)).json as { ModifyIndex: number };
+    for (const cas of [0, ModifyIndex - 1]) expect(await send('DELETE', `${path}?cas=${cas}`)).toBe(false);
+    expect((await get(path)).status).toBe(200);
+    expect(await send('DELETE', `${path}?cas=${ModifyIndex}`)).toBe(true);
+    expect((await get(path)).status).toBe(404);
+  });
+
+  test('the leader compares the modify index of a deleted config entry again', async () => {
+    const Entry = { Kind: 'service-defaults', Name: 'open', ModifyIndex: 1 } as const;
+    const rpc = connectRpc(agents.server);
+    onTestFinished(() => rpc.close());
+    const request = { Datacenter: 'dc1', Token: managementToken, Op: 'delete-cas', Entry } as const;
+    await expect(rpc.call('ConfigEntry.Delete', request)).rejects.toThrow('has been modified');
+    expect((await get('/v1/config/service-defaults/open')).status).toBe(200);
   });
 
   test.each(routesWith('node-meta'))('GET %s filters by node metadata', async (pattern) => {
@@ -214,8 +277,11 @@ describe('query parameters', () => {
     ['PUT', '/v1/txn?ns=team', 'ns'],
     ['GET', '/v1/connect/intentions?ns=team', 'ns'],
     ['GET', '/v1/acl/tokens?authmethod-ns=team', 'authmethod-ns'],
-    ['GET', '/v1/event/list?service=web', 'service'],
-    ['GET', '/v1/health/service/open?merge-central-config', 'merge-central-config'],
+    ['GET', '/v1/kv/open?partition=team', 'partition'],
+    ['GET', '/v1/catalog/service/open?sg=all', 'sg'],
+    ['DELETE', '/v1/kv/?recurse&filter=Key==a', 'filter'],
+    ['DELETE', '/v1/acl/token/id?cas=1', 'cas'],
+    ['PUT', '/v1/catalog/register?cas=1', 'cas'],
     ['GET', '/v1/health/service/open?peer=&peer=east', 'peer'],
   ])('%s %s is rejected', async (method, path, name) => {
     expect((await agents.client.request(method, path)).text).toContain(`Invalid query parameter: "${name}"`);
@@ -291,6 +357,18 @@ describe('body fields', () => {
     expect(await set('team')).toMatchObject({ status: 400, text: expect.stringContaining(field) });
     expect((await set('default')).status).toBe(200);
   });
+
+  test('a transaction ignores unknown fields in the definition of a check', async () => {
+    const Check = { Node: 'open', CheckID: 'newer', Definition: { TCP: 'open:1', FailuresBeforeCritical: 3 } };
+    expect((await txn({ Check: { Verb: 'set', Check } })).status).toBe(200);
+  });
+
+  test.each(['operator = "read"\noperator = "read"', 'key "a" { policy = "read" Policy = "read" }'])(
+    'a policy may repeat a setting with the same value: %j',
+    async (Rules) => {
+      expect(await put('/v1/acl/policy', { Name: uniqueName(), Rules })).toMatchObject({ Rules });
+    },
+  );
 
   test('an ACL bootstrap request that supplies a BootstrapSecret is rejected', async () => {
     const response = await agents.client.put('/v1/acl/bootstrap', { BootstrapSecret: managementToken });
