@@ -183,6 +183,7 @@ class RunningAgent {
     } finally {
       removeCrashLogger();
       removeSignalHandlers();
+      await this.#log.fileFlushed();
       this.#log.close();
     }
   }

@@ -11,6 +11,7 @@ import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';
+import { MonitoredFileStore } from '../local/monitored-file-store.ts';
 import { ProblemList } from '../problems/problem-list.ts';
 import { type Addresses, findAddresses, withReachableBindAddresses } from '../startup/addresses.ts';
 import { resolveNodeId } from '../startup/node-id.ts';
@@ -54,7 +55,15 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const { metrics } = telemetry.system;
   const problems = new ProblemList(clock, logger);
 
-  const files = config.dataDir === null ? undefined : await openDataDirectory(config.dataDir);
+  const files =
+    config.dataDir === null
+      ? undefined
+      : new MonitoredFileStore({
+          files: await openDataDirectory(config.dataDir),
+          directory: config.dataDir,
+          clock,
+          problems: config.server.enabled ? undefined : problems,
+        });
   const hostId = config.disableHostNodeId ? undefined : await readHostId();
   const nodeId = await resolveNodeId(config.nodeId ?? '', files, random, hostId);
 

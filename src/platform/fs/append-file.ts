@@ -5,6 +5,7 @@
 import { type FileHandle, mkdir, open, readFile, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AppendFile } from '../../interfaces/index.ts';
+import { onDisk } from './disk-threads.ts';
 
 /** The directory is private to the agent. The file is world-readable, as in Consul. */
 const directoryMode = 0o700;
@@ -54,7 +55,7 @@ class DiskAppendFile implements AppendFile {
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) throw failure as Error;
-    await this.#handle?.datasync();
+    await onDisk(async () => await this.#handle?.datasync());
   }
 
   async close(): Promise<void> {
@@ -79,8 +80,8 @@ class DiskAppendFile implements AppendFile {
       this.#replacement = undefined;
       this.#appended = '';
       try {
-        if (replacement !== undefined) await this.#rewrite(replacement);
-        if (appended !== '') await (await this.#opened()).appendFile(appended);
+        if (replacement !== undefined) await onDisk(() => this.#rewrite(replacement));
+        if (appended !== '') await onDisk(async () => await (await this.#opened()).appendFile(appended));
       } catch (error) {
         this.#failure = error;
       }

@@ -3,6 +3,8 @@ import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promis
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../codec/index.ts';
 import type { FileStore } from '../../interfaces/index.ts';
+import { onDisk } from './disk-threads.ts';
+import { syncDirectory } from './disk.ts';
 
 const fileMode = 0o600;
 const directoryMode = 0o700;
@@ -63,6 +65,16 @@ export async function createDataDirectory(root: string): Promise<void> {
 export async function openDataDirectory(root: string): Promise<FileStore> {
   await createDataDirectory(root);
   await Promise.all(directories.map((directory) => removeTemporaryFiles(join(root, directory))));
+  const files = directoryFileStore(root);
+  return {
+    read: (path) => onDisk(() => files.read(path)),
+    write: (path, text, options) => onDisk(() => files.write(path, text, options)),
+    remove: (path, options) => onDisk(() => files.remove(path, options)),
+    list: (directory) => onDisk(() => files.list(directory)),
+  };
+}
+
+function directoryFileStore(root: string): FileStore {
   let temporaryCount = 0;
   return {
     async read(path) {
@@ -116,15 +128,6 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
       }
     },
   };
-}
-
-async function syncDirectory(directory: string): Promise<void> {
-  const handle = await open(directory, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 /** Removes the temporary files that a crash left. Failures are ignored, because the files are harmless. */

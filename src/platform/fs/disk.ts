@@ -1,8 +1,9 @@
 /** Implements {@link Disk} on a directory. All reads and writes run in the thread pool. */
 import { constants, fstatSync } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises';
+import { lstat, mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
+import { onDisk } from './disk-threads.ts';
 
 const fileMode = 0o600;
 const directoryMode = 0o700;
@@ -12,37 +13,44 @@ export function nodeDisk(root: string): Disk {
   return {
     async open(path, { create, durable = false }) {
       const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0) | (durable ? constants.O_DSYNC : 0);
-      const handle = await open(join(root, path), flags, fileMode);
+      const handle = await onDisk(() => open(join(root, path), flags, fileMode));
       // Each write to a durable file checks that the file was not deleted, which a link count of 0 indicates. The check
       // is disabled if the count is 0 from the start, because some network file systems report 0 for every file.
       return new NodeFile(handle, durable && fstatSync(handle.fd).nlink > 0 ? join(root, path) : undefined);
     },
     async list(directory) {
       try {
-        return (await readdir(join(root, directory))).sort();
+        return (await onDisk(() => readdir(join(root, directory)))).sort();
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
         throw error;
       }
     },
     async makeDirectory(path, options) {
-      await mkdir(join(root, path), { recursive: options?.parents ?? true, mode: directoryMode });
+      await onDisk(() => mkdir(join(root, path), { recursive: options?.parents ?? true, mode: directoryMode }));
     },
     async rename(from, to) {
-      await rename(join(root, from), join(root, to));
+      await onDisk(() => rename(join(root, from), join(root, to)));
     },
-    async remove(path) {
-      await rm(join(root, path), { force: true, recursive: true });
-    },
-    async syncDirectory(path) {
-      const handle = await open(join(root, path), 'r');
-      try {
-        await handle.sync();
-      } finally {
-        await handle.close();
-      }
-    },
+    remove: (path) => onDisk(() => removeTree(join(root, path))),
+    syncDirectory: (path) => onDisk(() => syncDirectory(join(root, path))),
   };
+}
+
+/** Removes one entry at a time, because a recursive `rm` uses a thread for each entry of a directory. */
+async function removeTree(path: string): Promise<void> {
+  const isDirectory = (await lstat(path).catch(() => undefined))?.isDirectory() === true;
+  if (isDirectory) for (const name of await readdir(path)) await removeTree(join(path, name));
+  await rm(path, { force: true, recursive: true });
+}
+
+export async function syncDirectory(directory: string): Promise<void> {
+  const handle = await open(directory, 'r');
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }
 
 class NodeFile implements DiskFile {
@@ -56,14 +64,14 @@ class NodeFile implements DiskFile {
   }
 
   async size(): Promise<number> {
-    return (await this.#handle.stat()).size;
+    return (await onDisk(() => this.#handle.stat())).size;
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
     const bytes = Buffer.allocUnsafe(length);
     let filled = 0;
     while (filled < length) {
-      const { bytesRead } = await this.#handle.read(bytes, filled, length - filled, position + filled);
+      const { bytesRead } = await onDisk(() => this.#handle.read(bytes, filled, length - filled, position + filled));
       if (bytesRead === 0) break;
       filled += bytesRead;
     }
@@ -72,7 +80,9 @@ class NodeFile implements DiskFile {
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
     for (let done = 0; done < bytes.length;) {
-      const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, position + done);
+      const { bytesWritten } = await onDisk(() =>
+        this.#handle.write(bytes, done, bytes.length - done, position + done),
+      );
       done += bytesWritten;
     }
     // A write to a deleted file succeeds although the data is lost, so the link count is checked here. The synchronous
@@ -83,14 +93,14 @@ class NodeFile implements DiskFile {
   }
 
   truncate(length: number): Promise<void> {
-    return this.#handle.truncate(length);
+    return onDisk(() => this.#handle.truncate(length));
   }
 
   sync(): Promise<void> {
-    return this.#handle.datasync();
+    return onDisk(() => this.#handle.datasync());
   }
 
   close(): Promise<void> {
-    return this.#handle.close();
+    return onDisk(() => this.#handle.close());
   }
 }

@@ -7,7 +7,7 @@
 import { type DestinationStream, type Logger as Pino, pino } from 'pino';
 import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } from '../../interfaces/index.ts';
 import { safeFields, safeText } from './field-sanitization.ts';
-import { type LogFile, type LogFileOptions, openLogFile } from './file.ts';
+import { LogFile, type LogFileOptions } from './file.ts';
 import { lineKeys, lineTime, textLine } from './format.ts';
 
 /** The number of lines that are buffered for a monitor client in one tick. Further lines are dropped and counted. */
@@ -69,8 +69,10 @@ export interface LogSystem {
    * redacted wherever they appear.
    */
   readonly hide: (secrets: () => readonly string[]) => void;
-  /** Delivers the buffered lines to the monitor clients. Stdout and the file need no flush. */
+  /** Delivers the buffered lines to the monitor clients. */
   readonly flush: () => void;
+  /** Resolves when the log file has received the lines so far. */
+  readonly fileFlushed: () => Promise<void>;
   /** Flushes and closes the log file; later lines go to stdout only. */
   readonly close: () => void;
 }
@@ -98,6 +100,7 @@ export function createLogger(options: LoggerOptions): LogSystem {
     subscribe: (monitor, onLine) => hub.subscribe(monitor, onLine),
     hide: (secrets) => hub.hide(secrets),
     flush: () => hub.flush(),
+    fileFlushed: () => hub.fileFlushed(),
     close: () => hub.close(),
   };
 }
@@ -127,7 +130,7 @@ class LogHub implements DestinationStream {
     this.#color = options.color ?? (options.stdout.isTTY === true && !process.env['NO_COLOR']);
     this.#stdout = options.stdout;
     this.#defer = options.defer ?? setImmediate;
-    this.#file = options.file === undefined ? undefined : openLogFile(options.file, clock);
+    this.#file = options.file === undefined ? undefined : new LogFile(options.file, clock);
     this.#root = pino(
       {
         level: options.level,
@@ -215,6 +218,10 @@ class LogHub implements DestinationStream {
 
   flush(): void {
     for (const subscriber of this.#subscribers) this.#drain(subscriber);
+  }
+
+  async fileFlushed(): Promise<void> {
+    await this.#file?.flushed();
   }
 
   close(): void {

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { type LogFields, type Logger, type LogLevel, logLevels } from '../../../../src/interfaces/index.ts';
 import { logValueLengthMax } from '../../../../src/platform/log/field-sanitization.ts';
 import { logFileParts } from '../../../../src/platform/log/file.ts';
@@ -32,6 +32,7 @@ function open(options: Partial<LoggerOptions> = {}) {
     defer: (callback) => deferred.push(callback),
     ...options,
   });
+  onTestFinished(log.close);
   return {
     ...log,
     written,
@@ -324,10 +325,11 @@ describe('the log file', () => {
       .sort()
       .map((name) => readFileSync(join(path, name), 'utf8'));
 
-  test('the log file has a nanosecond timestamp in its name, mode 0640 and the same lines as stdout', () => {
+  test('the log file has a nanosecond timestamp in its name, mode 0640 and the same lines as stdout', async () => {
     const path = directory();
-    const { logger, written } = open({ color: true, file: { path: join(path, 'agent.txt') } });
+    const { fileFlushed, logger, written } = open({ color: true, file: { path: join(path, 'agent.txt') } });
     logger.info('x');
+    await fileFlushed();
     expect(readdirSync(path)).toEqual([`agent-${clock.wall}000000.txt`]);
     expect(statSync(join(path, `agent-${clock.wall}000000.txt`)).mode & 0o777 & ~process.umask()).toBe(
       0o640 & ~process.umask(),
@@ -345,22 +347,24 @@ describe('the log file', () => {
     expect(logFileParts(path)).toEqual(parts);
   });
 
-  test('the log file is rotated after rotateBytes', () => {
+  test('the log file is rotated after rotateBytes', async () => {
     const path = directory();
-    const { logger } = open({ file: { path: `${path}/`, rotateBytes: 60 } });
+    const { fileFlushed, logger } = open({ file: { path: `${path}/`, rotateBytes: 60 } });
     for (const message of ['one', 'two', 'three']) logger.info(message);
+    await fileFlushed();
     expect(read(path).map((text) => text.trim().split('\n').length)).toEqual([2, 1]);
   });
 
-  test('the log file is rotated after 24 hours', () => {
+  test('the log file is rotated after 24 hours', async () => {
     const path = directory();
-    const { logger } = open({ file: { path: `${path}/` } });
+    const { fileFlushed, logger } = open({ file: { path: `${path}/` } });
     logger.info('one');
     clock.mono += 24 * 60 * 60 * 1000 - 1;
     logger.info('two');
     clock.mono += 1;
     clock.wall += 24 * 60 * 60 * 1000;
     logger.info('three');
+    await fileFlushed();
     expect(read(path).map((text) => text.trim().split('\n').length)).toEqual([2, 1]);
   });
 
@@ -368,22 +372,24 @@ describe('the log file', () => {
     [0, 4],
     [2, 3],
     [-1, 1],
-  ])('with filesMax %i, rotation leaves %i of four files', (filesMax, left) => {
+  ])('with filesMax %i, rotation leaves %i of four files', async (filesMax, left) => {
     const path = directory();
-    const { logger } = open({ file: { path: `${path}/`, rotateBytes: 1, filesMax } });
+    const { fileFlushed, logger } = open({ file: { path: `${path}/`, rotateBytes: 1, filesMax } });
     for (const message of ['one', 'two', 'three', 'four']) logger.info(message);
+    await fileFlushed();
     const files = read(path);
     expect(files).toHaveLength(left);
     expect(files.at(-1)).toContain('four');
   });
 
-  test('the log file is rotated without deleting files that have another base name', () => {
+  test('the log file is rotated without deleting files that have another base name', async () => {
     const path = directory();
     const first = open({ file: { path: join(path, 'other-1'), filesMax: -1 } });
     first.logger.info('x');
-    const { logger } = open({ file: { path: join(path, 'other'), rotateBytes: 1, filesMax: -1 } });
+    const { fileFlushed, logger } = open({ file: { path: join(path, 'other'), rotateBytes: 1, filesMax: -1 } });
     logger.info('one');
     logger.info('two');
+    await fileFlushed();
     expect(readdirSync(path).filter((name) => name.startsWith('other-1-'))).toHaveLength(1);
   });
 
@@ -392,6 +398,14 @@ describe('the log file', () => {
     expect(() => open({ file: { path: `${path}/` } })).toThrow(
       new RegExp(`log_file: cannot open .*ENOENT.*Create the directory ${path}`),
     );
+  });
+
+  test('closing the log file writes the queued lines at once', () => {
+    const path = directory();
+    const { logger, close } = open({ file: { path: `${path}/` } });
+    for (const message of ['one', 'two']) logger.info(message);
+    close();
+    expect(read(path)).toEqual([expect.stringMatching(/one\n.*two\n$/)]);
   });
 
   test('the log file gets no lines after close, but stdout does', () => {

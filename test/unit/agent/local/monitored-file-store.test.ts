@@ -1,0 +1,65 @@
+import { beforeEach, expect, test } from 'vitest';
+import { MonitoredFileStore } from '../../../../src/agent/local/monitored-file-store.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+let clock: VirtualClock;
+let store: MonitoredFileStore;
+/** The functions that complete the pending writes. */
+let hanging: (() => void)[];
+let disk: 'working' | 'hung' | 'full';
+let cause: string | undefined;
+
+const write = (): Promise<string> => store.write('a', '', { sync: true }).then(() => 'written', String);
+
+beforeEach(() => {
+  [clock, hanging, disk, cause] = [new VirtualClock(), [], 'working', undefined];
+  const operation = async (): Promise<void> => {
+    if (disk === 'full') throw new Error('ENOSPC');
+    if (disk === 'hung') await new Promise<void>((resolve) => hanging.push(resolve));
+  };
+  store = new MonitoredFileStore({
+    files: { write: operation, remove: operation, read: async () => '', list: async () => [] },
+    directory: '/data',
+    clock,
+    problems: { raise: (report) => (cause = report.cause), clear: () => (cause = undefined) },
+  });
+});
+
+test('a hung write fails after 10 s, and no later write starts until it has ended', async () => {
+  disk = 'hung';
+  const first = write();
+  await clock.advance(10_000);
+  expect(await first).toContain('has not completed within 10 s');
+  expect(cause).toContain('has not completed within 10 s');
+  expect(await write()).toContain('has not completed');
+  await clock.advance(60_000);
+  expect(hanging).toHaveLength(1);
+
+  disk = 'working';
+  hanging[0]!();
+  await clock.advance(5000);
+  expect(cause).toBeUndefined();
+  expect(await write()).toBe('written');
+});
+
+test('a long queue on a disk that makes progress is not a hang', async () => {
+  disk = 'hung';
+  const writes = [write(), write(), write()];
+  for (const complete of hanging) {
+    await clock.advance(9000);
+    complete();
+    await clock.advance(0);
+  }
+  expect(await Promise.all(writes)).toEqual(['written', 'written', 'written']);
+  expect(cause).toBeUndefined();
+});
+
+test('the problem of a full disk ends without another write by the agent', async () => {
+  disk = 'full';
+  await write();
+  await clock.advance(20_000);
+  expect(cause).toContain('ENOSPC');
+  disk = 'working';
+  await clock.advance(5000);
+  expect(cause).toBeUndefined();
+});
