@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Context } from './support/context.ts';
 import { withEngine } from './support/engine-agent.ts';
-import type { EngineApi } from './support/engine-api.ts';
+import type { EngineApi } from '../helpers/engine-api.ts';
 import { http } from './support/http.ts';
 import { progress, type Section, show } from './support/report.ts';
 import { slope } from './support/stats.ts';

@@ -7,7 +7,7 @@ import { createSocket } from 'node:dgram';
 import { decode, encode } from 'dns-packet';
 import type { Context } from './support/context.ts';
 import { withEngine } from './support/engine-agent.ts';
-import type { EngineApi } from './support/engine-api.ts';
+import type { EngineApi } from '../helpers/engine-api.ts';
 import { http } from './support/http.ts';
 import { progress, type Row, type Section, show } from './support/report.ts';
 import { median, quantile } from './support/stats.ts';

@@ -1,18 +1,19 @@
 // Starts an agent with the configuration of the Consul agent from which the CLI output was recorded. The agent uses
 // free loopback ports and has a folder for the files that commands use. This file also normalizes output for comparison
 // with the recordings.
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { AgentLauncher } from '../helpers/agents/agent-launcher.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import type { Capture } from './cli-capture.ts';
 
 const program = resolve(import.meta.dirname, '../../dist/portolan.js');
 export const built = existsSync(program);
 
-/** The timeout for the agent to become leader, in ms. */
-const startMs = 45_000;
+/** The timeout for the first output of a command, in ms. */
+const firstOutputMs = 45_000;
 
 /** The ports that the recordings used. */
 const recordedPorts = { http: 8500, dns: 8600, server: 8300, serf_lan: 8301, serf_wan: 8302 } as const;
@@ -32,21 +33,17 @@ function withLongExecWait({ argv, stdout }: Capture): readonly string[] {
   return ['exec', '-wait=6s', ...argv.slice(1).filter((word) => !word.startsWith('-wait='))];
 }
 
-export class RecordedAgent {
+export class RecordedAgent extends AgentLauncher {
   readonly dir: string;
   readonly process: ChildProcess;
   readonly #ports: Readonly<Record<string, number>>;
-  #output = '';
 
   private constructor(dir: string, ports: Readonly<Record<string, number>>, mode: readonly string[]) {
+    super();
     this.dir = dir;
     this.#ports = ports;
-    this.process = spawn(process.execPath, [program, 'agent', ...mode, '-config-file', join(dir, 'agent.json')], {
-      cwd: dir,
-    });
-    for (const stream of [this.process.stdout!, this.process.stderr!]) {
-      stream.on('data', (data) => (this.#output += String(data)));
-    }
+    const command = [process.execPath, program, 'agent', ...mode, '-config-file', join(dir, 'agent.json')];
+    this.process = this.spawn(command, { cwd: dir });
   }
 
   /** Starts `srv-1` and resolves when it is the leader. */
@@ -117,19 +114,14 @@ export class RecordedAgent {
   }
 
   /** Polls `path` until `ready` returns true. Only a broken agent reaches the timeout. */
-  async #until(path: string, ready: (text: string) => boolean): Promise<void> {
-    const deadline = Date.now() + startMs;
-    for (;;) {
+  #until(path: string, ready: (text: string) => boolean): Promise<void> {
+    return this.waitUntilReady(path, async () => {
       const text = await fetch(`http://${this.address}${path}`).then(
         (response) => (response.ok ? response.text() : ''),
         () => '',
       );
-      if (ready(text)) return;
-      if (Date.now() > deadline || this.process.exitCode !== null) {
-        throw new Error(`the agent did not get ready (${path}: ${text}):\n${this.#output}`);
-      }
-      await new Promise((done) => setTimeout(done, 50));
-    }
+      return ready(text);
+    });
   }
 
   untilRegistered(): Promise<void> {
@@ -170,7 +162,7 @@ export class RecordedAgent {
         // The interrupt delay starts at the command's first output. Otherwise a busy machine could interrupt the
         // command before it has started.
         const interrupt = (): boolean => child.kill('SIGINT');
-        let timer = setTimeout(interrupt, startMs);
+        let timer = setTimeout(interrupt, firstOutputMs);
         for (const stream of [child.stdout!, child.stderr!]) {
           stream.once('data', () => {
             clearTimeout(timer);
@@ -192,11 +184,7 @@ export class RecordedAgent {
   }
 
   async stop(): Promise<void> {
-    if (this.process.exitCode === null && this.process.signalCode === null) {
-      const ended = new Promise((done) => this.process.once('exit', done));
-      this.process.kill('SIGKILL');
-      await ended;
-    }
+    await this.kill();
     rmSync(this.dir, { recursive: true, force: true });
   }
 }

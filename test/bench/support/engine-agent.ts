@@ -1,7 +1,8 @@
 /** Starts a private Docker engine and an agent in the engine's network namespace. */
+import { Agent } from 'node:http';
 import { startEngine, type TestEngine } from '../../engine/support/dockerd.ts';
 import type { Context } from './context.ts';
-import { EngineApi } from './engine-api.ts';
+import { EngineApi } from '../../helpers/engine-api.ts';
 import { portolan, RunningSubject } from './subject.ts';
 
 /** The first of five consecutive ports in the engine's namespace. */
@@ -25,7 +26,7 @@ export async function withEngine<T>(
   try {
     return await body({
       engine,
-      api: new EngineApi(engine.host),
+      api: new EngineApi(engine.host, new Agent({ keepAlive: true })),
       async startAgent(node, env = {}) {
         await agent?.stop();
         agent = new RunningSubject(portolan(context.bundle, node), {

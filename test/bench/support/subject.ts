@@ -1,11 +1,11 @@
 /** Starts and monitors a measured program, Portolan or Consul. Both accept the same command-line arguments. */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { type ChildProcess, execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
 import { http, type HttpTarget, json } from './http.ts';
 
 /** The start-up timeout (ms). */
@@ -87,20 +87,19 @@ const running = new Set<ChildProcess>();
 process.on('exit', () => running.forEach((child) => child.kill('SIGKILL')));
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(1));
 
-export class RunningSubject {
+export class RunningSubject extends AgentLauncher {
   readonly name: string;
   readonly address: string;
   readonly dnsPort: number;
   readonly serverPort: number;
   readonly gossipPort: number;
   readonly target: HttpTarget;
-  readonly #child: ChildProcess;
   readonly #cwd: string;
   readonly #startedMs: number;
-  #log = '';
 
   constructor({ name, command }: Subject, options: SubjectOptions) {
-    const { address = '127.0.0.1', netns = '', port, env = {}, args = [], servers, joins, node = 'bench' } = options;
+    super();
+    const { address = '127.0.0.1', netns, port, env = {}, args = [], servers, joins, node = 'bench' } = options;
     const { joinAddress = '127.0.0.1', bindAddress = '127.0.0.1' } = options;
     this.name = name;
     this.address = address;
@@ -117,7 +116,6 @@ export class RunningSubject {
           ? ['-server', `-bootstrap-expect=${servers}`, ...data]
           : ['-dev'];
     const argv = [
-      ...(netns === '' ? [] : ['nsenter', `--net=${netns}`]),
       ...command,
       'agent',
       ...role,
@@ -134,25 +132,9 @@ export class RunningSubject {
       ...args,
     ];
     this.#startedMs = performance.now();
-    this.#child = spawn(argv[0]!, argv.slice(1), {
-      cwd: this.#cwd,
-      env: { ...subjectEnv, ...env },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    running.add(this.#child);
-    this.#child.once('exit', () => running.delete(this.#child));
-    for (const stream of [this.#child.stdout!, this.#child.stderr!]) {
-      stream.on('data', (chunk: Buffer) => (this.#log = (this.#log + chunk.toString()).slice(-10_000)));
-    }
-  }
-
-  get pid(): number {
-    return this.#child.pid ?? 0;
-  }
-
-  /** The last part of the program's output. */
-  get log(): string {
-    return this.#log;
+    const child = this.spawn(argv, { netns, cwd: this.#cwd, env: { ...subjectEnv, ...env } });
+    running.add(child);
+    child.once('exit', () => running.delete(child));
   }
 
   /** Waits for the first HTTP response and for a leader. */
@@ -160,9 +142,9 @@ export class RunningSubject {
     let answerMs: number | undefined;
     for (;;) {
       const sinceMs = performance.now() - this.#startedMs;
-      if (this.#child.exitCode !== null || sinceMs > startLimitMs) {
+      if (!this.isRunning || sinceMs > startLimitMs) {
         await this.stop();
-        throw new Error(`${this.name} did not start:\n${this.#log}`);
+        throw new Error(`${this.name} did not start:\n${this.log}`);
       }
       const { host, port } = this.target as { readonly host: string; readonly port: number };
       const response = await http({ host, port }, 'GET', '/v1/status/leader').catch(() => undefined);
@@ -213,18 +195,8 @@ export class RunningSubject {
       .reduce((sum, ms) => sum + ms, 0);
   }
 
-  signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
-  }
-
   async stop(): Promise<void> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) {
-      const exited = once(this.#child, 'exit');
-      this.#child.kill('SIGTERM');
-      const timer = setTimeout(() => this.#child.kill('SIGKILL'), stopLimitMs);
-      await exited;
-      clearTimeout(timer);
-    }
+    await this.end('SIGTERM', stopLimitMs);
     this.target.agent?.destroy();
     rmSync(this.#cwd, { recursive: true, force: true });
   }

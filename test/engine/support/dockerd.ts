@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
-import { EngineApi } from './engine-api.ts';
+import { EngineApi } from '../../helpers/engine-api.ts';
 import { defaultEngineKind, engineEnv, type EngineKind, installationStamp, programDirs } from './engine-programs.ts';
 import { importImages } from './images/busybox-images.ts';
 import { configurePodman } from './podman.ts';

@@ -1,10 +1,10 @@
 /** Runs an agent as a process on a test engine's host, as root or as a user in the socket's group. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { chmod, chown, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
 import { copyProgram } from '../../helpers/agents/copy-program.ts';
 import type { BuildEngine } from './images/base-images.ts';
 import { bundle } from './registrator-fixture.ts';
@@ -31,13 +31,11 @@ export function portsFrom(first: number): { readonly ports: AgentPorts; readonly
   };
 }
 
-export class HostAgent {
+export class HostAgent extends AgentLauncher {
   readonly ports: AgentPorts;
-  readonly #child: ChildProcess;
   readonly #dir: string;
   readonly #command: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
-  #log = '';
 
   /** @param options.user The user ID. The default is root. */
   static async start(
@@ -60,7 +58,7 @@ export class HostAgent {
     return new HostAgent({
       dir,
       ports,
-      command: [`--net=${build.engine.netns}`, ...as, process.execPath, program],
+      command: ['nsenter', `--net=${build.engine.netns}`, ...as, process.execPath, program],
       env: {
         PATH: process.env['PATH'] ?? '',
         DOCKER_HOST: build.engine.host,
@@ -77,35 +75,22 @@ export class HostAgent {
     readonly env: Readonly<Record<string, string>>;
     readonly args: readonly string[];
   }) {
+    super();
     this.ports = options.ports;
     this.#dir = options.dir;
     this.#command = options.command;
     this.#env = options.env;
-    this.#child = spawn('nsenter', [...options.command, ...options.args], {
-      env: options.env,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.on('data', (chunk: Buffer) => (this.#log += chunk.toString()));
-    }
-  }
-
-  get log(): string {
-    return this.#log;
+    this.spawn([...options.command, ...options.args], { env: options.env });
   }
 
   /** Runs a CLI command as the agent's user and returns its stdout. */
   async cli(...args: readonly string[]): Promise<string> {
     const options = { env: { ...this.#env }, maxBuffer: 16 << 20 };
-    return (await promisify(execFile)('nsenter', [...this.#command, ...args], options)).stdout;
+    return (await promisify(execFile)(this.#command[0]!, [...this.#command.slice(1), ...args], options)).stdout;
   }
 
   async close(): Promise<void> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) {
-      const ended = once(this.#child, 'exit');
-      this.#child.kill('SIGKILL');
-      await ended;
-    }
+    await this.kill();
     await rm(this.#dir, { recursive: true, force: true });
   }
 }

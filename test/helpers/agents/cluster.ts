@@ -4,13 +4,13 @@
  */
 import { type ChildProcess, execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
-import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { Agent, request } from 'node:http';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { Agent } from 'node:http';
 import { join, resolve } from 'node:path';
-import { type Answer, decode, encode, type RecordType } from 'dns-packet';
+import type { Answer, RecordType } from 'dns-packet';
 import { waitUntil } from '../wait.ts';
+import { AgentLauncher } from './agent-launcher.ts';
+import { queryDns, type RequestOptions, sendRequest, type TestResponse } from './agent-requests.ts';
 import { bundle } from './bundle.ts';
 import { copyProgram } from './copy-program.ts';
 import type { Host, Network } from './namespaces.ts';
@@ -27,8 +27,6 @@ const stopLimitMs = 30_000;
 const formLimitMs = 60_000;
 /** The default timeout of an HTTP request (ms). */
 const responseLimitMs = 15_000;
-/** The timeout of a DNS query (ms). The query is sent only once, so the timeout allows for a busy machine. */
-const dnsLimitMs = 10_000;
 const commandLimitMs = 60_000;
 
 /** Which program a member runs. */
@@ -57,18 +55,7 @@ export interface ClusterOptions {
   readonly serverConfig?: Readonly<Record<string, unknown>>;
 }
 
-export interface HttpResponse {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
-  readonly text: string;
-}
-
-export interface RequestOptions {
-  readonly body?: string | Uint8Array | object;
-  /** The timeout for the complete response (ms). */
-  readonly timeoutMs?: number;
-  readonly headers?: Readonly<Record<string, string>>;
-}
+export type HttpResponse = Omit<TestResponse, 'json'>;
 
 export interface CommandResult {
   readonly code: number;
@@ -76,7 +63,7 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
-export class Member {
+export class Member extends AgentLauncher {
   readonly name: string;
   readonly kind: Kind;
   readonly server: boolean;
@@ -89,7 +76,8 @@ export class Member {
   readonly #env: Readonly<Record<string, string>>;
   readonly #http = new Agent({ keepAlive: true });
   readonly #restartMs: number | undefined;
-  #child: ChildProcess | undefined;
+  /** The latest run, until the test stops it. */
+  #run: ChildProcess | undefined;
 
   /** @param shared returns the cluster-wide settings, and is called at each start. */
   constructor(
@@ -98,12 +86,14 @@ export class Member {
     command: readonly string[],
     shared: () => Readonly<Record<string, unknown>>,
   ) {
+    const logFile = join(host.directory, 'log');
+    super(logFile);
     this.name = options.name;
     this.kind = options.kind;
     this.server = options.server;
     this.host = host;
     this.dataDir = join(host.directory, 'data');
-    this.logFile = join(host.directory, 'log');
+    this.logFile = logFile;
     this.#command = command;
     this.#env = options.env ?? {};
     this.#restartMs = options.restartMs;
@@ -123,22 +113,18 @@ export class Member {
     return this.host.address;
   }
 
-  get pid(): number {
-    return this.#child?.pid ?? 0;
+  /** The process ID, or 0 after the test has stopped the member. */
+  override get pid(): number {
+    return this.#run?.pid ?? 0;
   }
 
   get running(): boolean {
-    return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null;
+    return this.#run !== undefined && this.isRunning;
   }
 
   /** True if the process has exited on its own and will not be restarted. */
   get hasExitedForGood(): boolean {
-    return this.#child !== undefined && !this.running && this.#restartMs === undefined;
-  }
-
-  /** The output of all runs so far. */
-  get log(): string {
-    return existsSync(this.logFile) ? readFileSync(this.logFile, 'utf8') : '';
+    return this.#run !== undefined && !this.running && this.#restartMs === undefined;
   }
 
   /** The end of the log, for failure messages. */
@@ -165,59 +151,43 @@ export class Member {
     if (this.running) throw new Error(`${this.name} is already running`);
     const file = join(this.host.directory, 'config.json');
     writeFileSync(file, JSON.stringify({ ...this.#config(), ...config }, null, 2));
-    const log = openSync(this.logFile, 'a');
-    this.#child = this.host.spawn([...this.#command, 'agent', `-config-file=${file}`], {
+    const child = this.spawn([...this.#command, 'agent', `-config-file=${file}`], {
+      netns: this.host.netnsPath,
       cwd: this.host.directory,
       env: { ...process.env, ...this.#env },
-      stdio: ['ignore', log, log],
     });
-    closeSync(log);
-    const child = this.#child;
+    this.#run = child;
     const restartMs = this.#restartMs;
     if (restartMs === undefined) return;
     child.once('exit', () => {
       setTimeout(() => {
         // Do not restart if the test has stopped or restarted the member in the meantime.
-        if (this.#child === child) this.start(config);
+        if (this.#run === child) this.start(config);
       }, restartMs);
     });
-  }
-
-  /** Sends SIGKILL and waits for the exit. */
-  async kill(): Promise<void> {
-    await this.#end('SIGKILL');
   }
 
   /**
    * Shuts the member down gracefully.
    * @returns the exit code, or null if a signal ended the process.
    */
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
-    return this.#end(signal);
+  stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
+    return this.end(signal);
   }
 
   /** Suspends the process to simulate a stalled machine. */
   pause(): void {
-    this.#child?.kill('SIGSTOP');
+    this.signal('SIGSTOP');
   }
 
   resume(): void {
-    this.#child?.kill('SIGCONT');
+    this.signal('SIGCONT');
   }
 
-  async #end(signal: NodeJS.Signals): Promise<number | null> {
-    const child = this.#child;
-    this.#child = undefined;
+  override end(signal: NodeJS.Signals, limitMs = stopLimitMs): Promise<number | null> {
+    this.#run = undefined;
     this.#http.destroy();
-    if (child === undefined) return null;
-    if (child.exitCode !== null || child.signalCode !== null) return child.exitCode;
-    const exited = once(child, 'exit');
-    child.kill(signal);
-    if (signal !== 'SIGKILL') child.kill('SIGCONT');
-    const timer = setTimeout(() => child.kill('SIGKILL'), stopLimitMs);
-    await exited;
-    clearTimeout(timer);
-    return child.exitCode;
+    return super.end(signal, limitMs);
   }
 
   /**
@@ -225,31 +195,8 @@ export class Member {
    * @throws if the connection fails or times out.
    */
   request(method: string, path: string, options: RequestOptions = {}): Promise<HttpResponse> {
-    const { body, timeoutMs = responseLimitMs, headers = {} } = options;
-    return new Promise((resolve, reject) => {
-      const sent = request(
-        { host: this.address, port: ports.http, method, path, agent: this.#http, headers },
-        (response) => {
-          const chunks: Buffer[] = [];
-          response.on('data', (chunk: Buffer) => chunks.push(chunk));
-          response.on('error', reject);
-          response.on('end', () => {
-            clearTimeout(timer);
-            const text = Buffer.concat(chunks).toString();
-            resolve({ status: response.statusCode ?? 0, headers: response.headers, text });
-          });
-        },
-      );
-      const timer = setTimeout(() => {
-        sent.destroy(new Error(`${this.name}: ${method} ${path} took longer than ${timeoutMs} ms`));
-      }, timeoutMs);
-      sent.on('error', (error) => {
-        clearTimeout(timer);
-        reject(error);
-      });
-      const raw = typeof body === 'string' || body instanceof Uint8Array || body === undefined;
-      sent.end(raw ? body : JSON.stringify(body));
-    });
+    const target = { host: this.address, port: ports.http, agent: this.#http };
+    return sendRequest(target, method, path, { timeoutMs: responseLimitMs, ...options });
   }
 
   /**
@@ -272,18 +219,7 @@ export class Member {
 
   /** Sends a DNS query over UDP and returns the answer section. */
   async dns(name: string, type: RecordType): Promise<readonly Answer[]> {
-    const socket = createSocket('udp4');
-    try {
-      const received = new Promise<Buffer>((resolve, reject) => {
-        socket.once('message', resolve);
-        socket.once('error', reject);
-        setTimeout(() => reject(new Error(`no DNS answer for ${name}`)), dnsLimitMs).unref();
-      });
-      socket.send(encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }] }), ports.dns, this.address);
-      return decode(await received).answers ?? [];
-    } finally {
-      socket.close();
-    }
+    return (await queryDns({ host: this.address, port: ports.dns }, name, type)).answers ?? [];
   }
 }
 

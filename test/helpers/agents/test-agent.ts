@@ -1,21 +1,12 @@
 /** Runs the built agent with a real data directory and any configuration, for end-to-end tests on loopback. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { type IncomingHttpHeaders, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { decode, type DecodedPacket, encode, type RecordType } from 'dns-packet';
+import type { DecodedPacket, RecordType } from 'dns-packet';
 import { freePorts } from '../free-ports.mjs';
-import { waitUntil } from '../wait.ts';
+import { AgentLauncher } from './agent-launcher.ts';
+import { hasLeader, queryDns, sendRequest, type TestResponse } from './agent-requests.ts';
 import { bundle } from './bundle.ts';
-
-/** The timeout of a start or a graceful stop on a busy machine, in ms. */
-const transitionTimeoutMs = 60_000;
-/** The timeout of a DNS query on a busy machine, in ms. */
-const dnsTimeoutMs = 10_000;
 
 export interface TestAgentOptions {
   /** The kind of agent. The default, `server`, is a single server with its log on disk. */
@@ -27,26 +18,19 @@ export interface TestAgentOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export interface TestResponse {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly text: string;
-  readonly json: unknown;
-}
+export type { TestResponse };
 
 type Ports = Readonly<Record<'http' | 'dns' | 'server' | 'serf_lan' | 'serf_wan', number>>;
 
-export class TestAgent {
+export class TestAgent extends AgentLauncher {
   readonly directory = mkdtempSync(join(tmpdir(), 'portolan-agent-'));
   readonly dataDir = join(this.directory, 'data');
   readonly configFile = join(this.directory, 'config.json');
   readonly ports: Ports;
   readonly #options: TestAgentOptions;
-  #child: ChildProcess | undefined;
-  /** Standard output and standard error of all runs. */
-  log = '';
 
   private constructor(options: TestAgentOptions, ports: Ports) {
+    super();
     this.#options = options;
     this.ports = ports;
     this.configure(options.config ?? {});
@@ -67,18 +51,6 @@ export class TestAgent {
       throw error;
     }
     return agent;
-  }
-
-  get pid(): number | undefined {
-    return this.#child?.pid;
-  }
-
-  get exitCode(): number | null {
-    return this.#child?.exitCode ?? null;
-  }
-
-  get isRunning(): boolean {
-    return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
   /** The command line after the Node.js executable. */
@@ -103,38 +75,18 @@ export class TestAgent {
 
   /** Starts the process and returns at once. */
   launch(): void {
-    const env = { ...process.env, ...this.#options.env };
-    const child = spawn(process.execPath, this.argv, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (chunk: Buffer) => (this.log += chunk.toString()));
-    }
-    this.#child = child;
+    this.spawn([process.execPath, ...this.argv], { env: { ...process.env, ...this.#options.env } });
   }
 
   /** Starts the process and waits until it reports a leader. */
   async start(): Promise<void> {
     this.launch();
-    await waitUntil(
-      () => `a leader\n${this.log}`,
-      async () => {
-        if (!this.isRunning) throw new Error(`the agent exited with code ${this.exitCode}\n${this.log}`);
-        const response = await this.get('/v1/status/leader').catch(() => undefined);
-        return response?.status === 200 && response.json !== '';
-      },
-      transitionTimeoutMs,
-    );
+    await this.waitUntilReady('a leader', () => hasLeader({ host: '127.0.0.1', port: this.ports.http }));
   }
 
   /** Sends a signal and waits for the exit. Returns the exit code, or null if a signal ended the process. */
-  async stop(signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
-    const child = this.#child;
-    if (child === undefined || !this.isRunning) return this.exitCode;
-    const exited = once(child, 'exit');
-    child.kill(signal);
-    const timer = setTimeout(() => child.kill('SIGKILL'), transitionTimeoutMs);
-    await exited;
-    clearTimeout(timer);
-    return child.exitCode;
+  stop(signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
+    return this.end(signal);
   }
 
   async restart(): Promise<void> {
@@ -158,43 +110,12 @@ export class TestAgent {
 
   /** A string or a buffer is sent unchanged; any other body is sent as JSON. */
   request(method: string, path: string, body?: unknown, token?: string): Promise<TestResponse> {
-    const payload =
-      body === undefined || typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body);
     const headers = token === undefined ? {} : { 'X-Consul-Token': token };
-    return new Promise((resolve, reject) => {
-      const target = { host: '127.0.0.1', port: this.ports.http, method, path, headers, agent: false };
-      const outgoing = request(target, (response) => {
-        text(response).then((content) => {
-          resolve({
-            status: response.statusCode ?? 0,
-            headers: response.headers,
-            text: content,
-            json: tryJson(content),
-          });
-        }, reject);
-      });
-      outgoing.on('error', reject);
-      outgoing.end(payload);
-    });
+    return sendRequest({ host: '127.0.0.1', port: this.ports.http }, method, path, { body, headers });
   }
 
   /** Sends one DNS query over UDP. */
-  async dns(name: string, type: RecordType): Promise<DecodedPacket> {
-    const socket = createSocket('udp4');
-    try {
-      socket.send(encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }] }), this.ports.dns, '127.0.0.1');
-      const [message] = await once(socket, 'message', { signal: AbortSignal.timeout(dnsTimeoutMs) });
-      return decode(message as Buffer);
-    } finally {
-      socket.close();
-    }
-  }
-}
-
-function tryJson(content: string): unknown {
-  try {
-    return JSON.parse(content);
-  } catch {
-    return undefined;
+  dns(name: string, type: RecordType): Promise<DecodedPacket> {
+    return queryDns({ host: '127.0.0.1', port: this.ports.dns }, name, type);
   }
 }
