@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { join, resolve } from 'node:path';
 
 export const dnsFixtures = resolve(import.meta.dirname, '../fixtures/golden/dns');
-const runner = join(dnsFixtures, '../replay-dns.mjs');
+const runner = join(import.meta.dirname, 'replay/replay-dns.mjs');
 
 export class DnsReplay {
   /** Maps `recording/case` to the mismatch, or to "" if the response matched. */

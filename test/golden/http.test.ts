@@ -98,7 +98,7 @@ function replay(): Promise<string> {
     const child = spawn(
       process.execPath,
       [
-        join(fixtures, 'run-http.mjs'),
+        join(root, 'test/golden/replay/run-http.mjs'),
         '--bin',
         `${process.execPath} ${binary}`,
         '--logs',

@@ -130,7 +130,7 @@ async function replay(consul: string, directory: string, label: string, client: 
   const child = spawn(
     process.execPath,
     [
-      join(fixtures, 'run-http.mjs'),
+      join(root, 'test/golden/replay/run-http.mjs'),
       '--bin',
       pair,
       '--keep-going',

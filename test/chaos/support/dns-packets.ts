@@ -18,7 +18,7 @@ interface Runner {
   readonly buildQuery: (query: object, id: number) => Buffer;
 }
 
-const { buildQuery } = (await import(join(fixtures, 'replay-dns.mjs'))) as Runner;
+const { buildQuery } = (await import(join(import.meta.dirname, '../../golden/replay/replay-dns.mjs'))) as Runner;
 const read = (file: string): Recording => JSON.parse(readFileSync(join(fixtures, 'dns', file), 'utf8')) as Recording;
 
 /** All DNS queries of the recordings. */

@@ -27,7 +27,7 @@ interface Runner {
 }
 
 const fixtures = join(import.meta.dirname, '../../fixtures/golden');
-const runner = (await import(join(fixtures, 'replay-dns.mjs'))) as Runner;
+const runner = (await import(join(import.meta.dirname, '../../golden/replay/replay-dns.mjs'))) as Runner;
 const docs = readdirSync(join(fixtures, 'dns')).map(
   (file) => JSON.parse(readFileSync(join(fixtures, 'dns', file), 'utf8')) as DnsRecording,
 );
