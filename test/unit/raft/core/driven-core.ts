@@ -77,6 +77,14 @@ export class DrivenCore {
     });
   }
 
+  /** The state of the core as a plain object, which a failed assertion can print. */
+  get state() {
+    const { role, term, leader, last, lastContactMs, commitIndex, durableCommitIndex } = this.core;
+    const { snapshot, configuration, committedConfiguration } = this.core;
+    const log = { last, commitIndex, durableCommitIndex, snapshot };
+    return { role, term, leader, lastContactMs, ...log, configuration, committedConfiguration };
+  }
+
   step(event: RaftEvent): readonly Action[] {
     const actions = this.core.step(event, this.nowMs);
     for (const action of actions) {
@@ -89,6 +97,13 @@ export class DrivenCore {
   advance(ms: number): readonly Action[] {
     this.nowMs += ms;
     return this.step({ kind: 'tick' });
+  }
+
+  /** Advances to the time for which the core has requested its next tick, as the driver does. @returns The delay. */
+  wait(): number {
+    const delayMs = this.core.dueMs - this.nowMs;
+    this.advance(delayMs);
+    return delayMs;
   }
 
   /** Completes the oldest `count` disk writes that have been started, or all of them. */

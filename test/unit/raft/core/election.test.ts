@@ -30,6 +30,11 @@ describe('a voter', () => {
     expect(responsesIn(server.persist())).toMatchObject([{ Granted: true }, { Granted: false }]);
   });
 
+  test('refuses a candidate of an older term', () => {
+    const server = new DrivenCore({ hard: { currentTerm: 3, votedTerm: 0, votedFor: '' } });
+    expect(responsesIn(server.receiveVoteRequest({ Term: 2 }))).toMatchObject([{ Granted: false, Term: 3 }]);
+  });
+
   test('remembers its vote after a restart', () => {
     const server = new DrivenCore({ hard: { currentTerm: 2, votedTerm: 2, votedFor: addressOf('c') } });
     expect(responsesIn(server.receiveVoteRequest({ Term: 2 }))).toMatchObject([{ Granted: false }]);
@@ -77,7 +82,7 @@ describe('no election is started by a server that', () => {
     server.advance(timing.heartbeatTimeoutMs - 1);
     expect(server.core.role).toBe('follower');
     server.advance(timeoutMs);
-    expect(server.core).toMatchObject({ role: 'candidate', leader: '' });
+    expect(server.state).toMatchObject({ role: 'candidate', leader: '' });
   });
 
   test.each([
@@ -89,7 +94,7 @@ describe('no election is started by a server that', () => {
     server.receiveHeartbeat({ Term: 1 });
     server.receive(timeoutNow);
     server.advance(timeoutMs);
-    expect(server.core).toMatchObject({ role: 'follower', term: 1, leader: '' });
+    expect(server.state).toMatchObject({ role: 'follower', term: 1, leader: '' });
   });
 
   test('cannot write to its disk, until the disk recovers', () => {
@@ -105,7 +110,7 @@ describe('no election is started by a server that', () => {
   test('already leads and receives TimeoutNow', () => {
     const server = new DrivenCore().lead();
     server.receive(timeoutNow);
-    expect(server.core).toMatchObject({ role: 'leader', term: 2 });
+    expect(server.state).toMatchObject({ role: 'leader', term: 2 });
   });
 });
 
@@ -136,7 +141,7 @@ describe('a candidate', () => {
     expect(server.core.role).toBe('candidate');
     expect(server.sentTo('e', 'requestVote')).toEqual([]);
     server.respond('d', 'requestVote');
-    expect(server.core).toMatchObject({ role: 'leader', leader: addressOf('a') });
+    expect(server.state).toMatchObject({ role: 'leader', leader: addressOf('a') });
   });
 
   test('does not count a vote from an earlier election', () => {
@@ -144,14 +149,14 @@ describe('a candidate', () => {
     server.advance(timeoutMs);
     server.persist();
     server.respond('b', 'requestVote', { Term: 2 });
-    expect(server.core).toMatchObject({ role: 'candidate', term: 3 });
+    expect(server.state).toMatchObject({ role: 'candidate', term: 3 });
   });
 
   test('follows the winner of its term, ignores late votes and keeps its own vote', () => {
     const server = candidate();
     server.receiveHeartbeat({ Leader: addressOf('c') });
     server.respond('b', 'requestVote');
-    expect(server.core).toMatchObject({ role: 'follower', leader: addressOf('c') });
+    expect(server.state).toMatchObject({ role: 'follower', leader: addressOf('c') });
     const actions = server.receiveVoteRequest({ Term: 2, LeadershipTransfer: true });
     expect(responsesIn(actions)).toMatchObject([{ Granted: false }]);
   });
@@ -159,7 +164,7 @@ describe('a candidate', () => {
   test('gives up when a response has a higher term', () => {
     const server = candidate();
     server.respond('b', 'requestVote', { Term: 5, Granted: false });
-    expect(server.core).toMatchObject({ role: 'follower', term: 5 });
+    expect(server.state).toMatchObject({ role: 'follower', term: 5 });
   });
 
   test('that received TimeoutNow skips the pre-vote and marks its requests as a leadership transfer', () => {
@@ -171,8 +176,8 @@ describe('a candidate', () => {
 });
 
 describe('a pre-vote', () => {
-  function preVoting(speaksPreVote = (_id: string): boolean => true): DrivenCore {
-    const server = new DrivenCore({ speaksPreVote });
+  function preVoting(speaksPreVote = (_id: string): boolean => true, configuration = servers('abc')): DrivenCore {
+    const server = new DrivenCore({ speaksPreVote, configuration });
     server.advance(timeoutMs);
     return server;
   }
@@ -183,7 +188,24 @@ describe('a pre-vote', () => {
     server.respond('b', 'requestPreVote', { Granted: false });
     expect(server.core.term).toBe(1);
     server.respond('c', 'requestPreVote', { Term: 2 });
-    expect(server.core).toMatchObject({ role: 'candidate', term: 2 });
+    expect(server.state).toMatchObject({ role: 'candidate', term: 2 });
+  });
+
+  test('needs a majority of five voters, and the election that follows is not a leadership transfer', () => {
+    const server = preVoting(undefined, servers('abcde'));
+    server.respond('b', 'requestPreVote');
+    expect(server.core.term).toBe(1);
+    server.respond('c', 'requestPreVote');
+    server.persist();
+    expect(server.sentTo('b', 'requestVote')).toMatchObject([{ request: { LeadershipTransfer: false } }]);
+    for (const peer of 'bc') server.respond(peer, 'requestVote');
+    expect(server.core.role).toBe('leader');
+  });
+
+  test('counts as granted by the voters that do not support it', () => {
+    const supportedByB = (id: string): boolean => id === 'b';
+    expect(preVoting(supportedByB).core.term).toBe(2);
+    expect(preVoting((id) => id !== 'e', servers('abcde')).core.term).toBe(1);
   });
 
   test('is not granted by a voter that does not respond, but is by one that does not know the request', () => {
@@ -199,7 +221,7 @@ describe('a pre-vote', () => {
     server.respond('b', 'requestPreVote');
     server.persist();
     server.respond('c', 'requestPreVote');
-    expect(server.core).toMatchObject({ role: 'candidate', term: 2 });
+    expect(server.state).toMatchObject({ role: 'candidate', term: 2 });
   });
 
   test('is not mixed with the late votes of the previous election', () => {
@@ -215,12 +237,30 @@ describe('a pre-vote', () => {
     const server = preVoting();
     server.receiveHeartbeat();
     server.respond('c', 'requestPreVote');
-    expect(server.core).toMatchObject({ role: 'follower', term: 1 });
+    expect(server.state).toMatchObject({ role: 'follower', term: 1 });
   });
 
   test('ends when a voter reports a higher term', () => {
     const server = preVoting();
     server.respond('b', 'requestPreVote', { Term: 5, Granted: false });
-    expect(server.core).toMatchObject({ role: 'follower', term: 5 });
+    expect(server.state).toMatchObject({ role: 'follower', term: 5 });
   });
+});
+
+test('every change of the role or of the leader is reported once', () => {
+  const server = new DrivenCore();
+  const actions = [
+    ...server.receiveHeartbeat(),
+    ...server.receiveHeartbeat(),
+    ...server.advance(timeoutMs),
+    ...server.persist(),
+    ...server.respond('b', 'requestVote'),
+    ...server.receiveHeartbeat({ Term: 3 }),
+  ];
+  expect(ofKind('role', actions).map(({ role, term, leader }) => [role, term, leader])).toEqual([
+    ['follower', 1, addressOf('b')],
+    ['candidate', 2, ''],
+    ['leader', 2, addressOf('a')],
+    ['follower', 3, addressOf('b')],
+  ]);
 });

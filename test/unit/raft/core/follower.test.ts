@@ -40,6 +40,13 @@ describe('a follower acknowledges', () => {
     expect(responsesIn(server.persist())).toMatchObject([{ Term: 2 }]);
   });
 
+  test('a request of a new term from the leader that it already follows, and adopts that term', () => {
+    const server = new DrivenCore();
+    server.receiveHeartbeat();
+    server.receiveHeartbeat({ Term: 2 });
+    expect(responsesIn(server.persist())).toMatchObject([{ Success: true, Term: 2 }]);
+  });
+
   test('a heartbeat without waiting for log writes', () => {
     const server = new DrivenCore();
     server.receiveAppend({ Entries: [entry(2, 1)] });
@@ -61,7 +68,7 @@ describe('a follower rejects', () => {
     const server = new DrivenCore({ terms: [1, 1] });
     server.receiveAppend({ Term: 2, LeaderCommitIndex: 2, ...fields });
     expect(responsesIn(server.persist())).toMatchObject([{ Success: false, LastLog: 2, NoRetryBackoff: true }]);
-    expect(server.core).toMatchObject({ last: { index: 2, term: 1 }, commitIndex: 0 });
+    expect(server.state).toMatchObject({ last: { index: 2, term: 1 }, commitIndex: 0 });
   });
 
   test('an entry that would replace a committed one', () => {
@@ -96,7 +103,7 @@ describe('a follower rejects', () => {
     ];
     expect(ofKind('replyError', actions)).toHaveLength(3);
     expect(responsesIn([...actions, ...server.persist()])).toEqual([]);
-    expect(server.core).toMatchObject({ last: { index: 2 }, term: 2, leader: addressOf('b') });
+    expect(server.state).toMatchObject({ last: { index: 2 }, term: 2, leader: addressOf('b') });
   });
 });
 
@@ -107,6 +114,12 @@ describe("a follower's log", () => {
     expect(ofKind('truncate', actions)).toMatchObject([{ from: 3 }]);
     expect(ofKind('append', actions)).toMatchObject([{ entries: [entry(3, 2)] }]);
     expect(server.core.last).toEqual({ index: 3, term: 2 });
+  });
+
+  test('keeps the terms of the entries before a conflict', () => {
+    const server = new DrivenCore({ terms: [1, 2, 3, 3] });
+    server.receiveAppend({ Term: 4, PrevLogEntry: 3, Entries: [entry(4, 4)] });
+    expect([1, 2, 3, 4].map((index) => server.core.termOf(index))).toEqual([1, 2, 3, 4]);
   });
 
   test('keeps its later entries when a delayed request repeats earlier ones', () => {
@@ -148,7 +161,7 @@ describe("a follower's commit index", () => {
   });
 
   test('is restored after a restart only if the log contains that entry with the same term', () => {
-    const restart = (index: number, term: number) => new DrivenCore({ terms: [1, 1], committed: { index, term } }).core;
+    const restart = (index: number, term: number) => new DrivenCore({ terms: [1, 1], committed: { index, term } }).state;
     expect(restart(2, 1)).toMatchObject({ commitIndex: 2, committedConfiguration: { index: 1 } });
     expect(restart(2, 2).commitIndex).toBe(0);
     expect(restart(3, 1).commitIndex).toBe(0);
@@ -179,7 +192,25 @@ describe('a snapshot', () => {
   test('of a newer term makes a leader follow its sender', () => {
     const server = new DrivenCore().lead();
     expect(ofKind('receiveSnapshot', offer(server, 3))).toHaveLength(1);
-    expect(server.core).toMatchObject({ role: 'follower', term: 3, leader: addressOf('b') });
+    expect(server.state).toMatchObject({ role: 'follower', term: 3, leader: addressOf('b') });
+  });
+
+  test('counts as contact with the leader when it begins and when it is installed', () => {
+    const server = new DrivenCore();
+    server.nowMs = 10;
+    offer(server, 1);
+    expect(server.state).toMatchObject({ leader: addressOf('b'), lastContactMs: 10 });
+    server.nowMs = 20;
+    install(server, 9, 1);
+    expect(server.core.lastContactMs).toBe(20);
+  });
+
+  test('determines the commit index and the configuration after a restart, even if older entries remain', () => {
+    const snapshot = { index: 3, term: 1, configuration: { index: 3, configuration: servers('ab') } };
+    const log = [configurationEntry(2, 1, servers('abc')), configurationEntry(3, 1, servers('ab')), entry(4, 1)];
+    const logBase = { index: 1, term: 1 };
+    const { state } = new DrivenCore({ snapshot, log, logBase, committed: { index: 2, term: 1 } });
+    expect(state).toMatchObject({ commitIndex: 3, last: { index: 4 }, committedConfiguration: snapshot.configuration });
   });
 
   test('that cannot be restored is reported as a failure', () => {
@@ -191,14 +222,14 @@ describe('a snapshot', () => {
     const server = new DrivenCore({ terms: [1, 1, 1, 1] });
     expect(install(server, 3, 2)).toMatchObject([{ kind: 'resetLog', nextIndex: 4 }]);
     expect(responsesIn(server.persist())).toMatchObject(success);
-    expect(server.core).toMatchObject({ last: { index: 3, term: 2 }, snapshot: { index: 3 }, durableCommitIndex: 3 });
+    expect(server.state).toMatchObject({ last: { index: 3, term: 2 }, snapshot: { index: 3 }, durableCommitIndex: 3 });
     expect(server.core.configuration.configuration).toEqual(servers('abcd'));
   });
 
   test('keeps the entries that follow it in a matching log', () => {
     const server = new DrivenCore({ terms: [1, 1, 1, 1] });
     expect(install(server, 3, 1)).toMatchObject([{ kind: 'compactLog', through: 3 }, { kind: 'reply' }]);
-    expect(server.core).toMatchObject({ last: { index: 4 }, commitIndex: 3, configuration: { index: 2 } });
+    expect(server.state).toMatchObject({ last: { index: 4 }, commitIndex: 3, configuration: { index: 2 } });
   });
 
   test('keeps a configuration that follows it in a matching log', () => {
@@ -211,7 +242,7 @@ describe('a snapshot', () => {
   test('that ends before the commit index changes nothing', () => {
     const server = new DrivenCore({ terms: [1, 1, 1], committed: { index: 3, term: 1 } });
     expect(install(server, 2, 1)).toMatchObject([{ kind: 'reply' }]);
-    expect(server.core).toMatchObject({ commitIndex: 3, snapshot: { index: 0 } });
+    expect(server.state).toMatchObject({ commitIndex: 3, snapshot: { index: 0 } });
   });
 
   test('removes only the entries that it covers, and keeps the trailing ones', () => {

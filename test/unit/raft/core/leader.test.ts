@@ -49,6 +49,15 @@ describe('a leader commits', () => {
     expect(server.core.commitIndex).toBe(0);
   });
 
+  test('nothing because of an acknowledgement from an earlier term of its own', () => {
+    const server = new DrivenCore().elect('bc');
+    server.receiveHeartbeat({ Term: 3 });
+    server.persist();
+    server.elect('c').persist();
+    server.respond('b', 'appendEntries', { Term: 2 }, 3);
+    expect(server.state).toMatchObject({ role: 'leader', commitIndex: 0 });
+  });
+
   test('only the entries that a shortened request contained', () => {
     const server = new DrivenCore().lead();
     const proposal = { id: 1, type: 0, data: null, extensions: null };
@@ -87,6 +96,7 @@ describe('a leader sends', () => {
     server.respond('b', 'appendEntries', { Success: false, LastLog: 1 });
     server.fail('b', 'installSnapshot');
     server.respond('b', 'installSnapshot', { Success: false }, 3);
+    server.advance(1);
     expect(server.sentTo('b', 'installSnapshot')).toHaveLength(1);
     expect(server.sentTo('b', 'appendEntries')).toEqual([]);
     server.respond('b', 'installSnapshot', {}, 3);
@@ -102,6 +112,11 @@ describe('a consistent read', () => {
     server.advance(timing.heartbeatTimeoutMs / 5);
     expect(ofKind('done', [...server.step(verify), ...server.respond('b', 'heartbeat')])).toEqual([]);
     expect(ofKind('done', server.respond('b', 'heartbeat'))).toEqual([{ kind: 'done', id: 7, index: 2 }]);
+  });
+
+  test('needs no response if the leader is the only voter', () => {
+    const server = new DrivenCore({ configuration: servers('a') }).lead('');
+    expect(server.step(verify)).toEqual([{ kind: 'done', id: 7, index: 2 }]);
   });
 
   test('is not confirmed by a rejected heartbeat or by a non-voter', () => {
@@ -177,7 +192,7 @@ describe('a leader steps down', () => {
     expect(ofKind('conflict', server.receiveHeartbeat())).toHaveLength(1);
     expect(server.core.role).toBe('leader');
     server.receiveHeartbeat({ Term: 3 });
-    expect(server.core).toMatchObject({ role: 'follower', leader: addressOf('b') });
+    expect(server.state).toMatchObject({ role: 'follower', leader: addressOf('b') });
   });
 });
 
@@ -195,6 +210,17 @@ describe('a leadership transfer', () => {
     expect(ofKind('done', server.receiveVoteRequest({ LeadershipTransfer: true }))).toMatchObject([{ id: 7 }]);
   });
 
+  test('asks an up-to-date target at once, and asks again if that request is lost', () => {
+    const server = new DrivenCore().lead();
+    server.step(transferTo('b'));
+    server.fail('b', 'timeoutNow');
+    expect(server.sentTo('b', 'timeoutNow')).toHaveLength(1);
+  });
+
+  test('is refused by a follower', () => {
+    expect(new DrivenCore().step(transferTo('b'))).toMatchObject(refused('not leader'));
+  });
+
   test('never goes to a non-voter', () => {
     const server = new DrivenCore({ configuration: servers('a', 'b') }).lead('');
     for (const target of ['b', undefined]) expect(server.step(transferTo(target))).toMatchObject(refused('no target'));
@@ -203,7 +229,8 @@ describe('a leadership transfer', () => {
   test('stops blocking proposals after an election timeout', () => {
     const server = new DrivenCore({ timing: { ...timing, electionTimeoutMs: timing.leaderLeaseMs } }).lead();
     server.step(transferTo('b'));
-    expect(ofKind('refused', server.advance(timing.leaderLeaseMs))).toMatchObject(refused('transfer timed out'));
+    expect(ofKind('refused', server.advance(timing.leaderLeaseMs - 1))).toEqual([]);
+    expect(ofKind('refused', server.advance(1))).toMatchObject(refused('transfer timed out'));
     expect(ofKind('accepted', server.propose())).toHaveLength(1);
   });
 });
@@ -225,11 +252,20 @@ describe('a restore', () => {
     expect(ofKind('accepted', server.propose())).toMatchObject([{ index: 3 }]);
   });
 
+  test('is refused by a follower, and changes nothing if the leader is deposed before it ends', () => {
+    const begin = { kind: 'restoreBegin', id: 7, archiveIndex: 9 } as const;
+    expect(new DrivenCore().step(begin)).toMatchObject(refused('not leader'));
+    const server = new DrivenCore().lead();
+    server.step(begin);
+    server.receiveHeartbeat({ Term: 3 });
+    expect(server.step({ kind: 'restoreEnd', position: { index: 10, term: 2 } })).toEqual([]);
+  });
+
   test('replaces the log, so that the followers receive the snapshot', () => {
     const server = new DrivenCore().lead();
     server.step({ kind: 'restoreBegin', id: 7, archiveIndex: 9 });
     server.step({ kind: 'restoreEnd', position: { index: 10, term: 2 } });
-    expect(server.core).toMatchObject({ snapshot: { index: 10 }, commitIndex: 10, last: { index: 11 } });
+    expect(server.state).toMatchObject({ snapshot: { index: 10 }, commitIndex: 10, last: { index: 11 } });
     server.respond('b', 'appendEntries', { Success: false, LastLog: 2 });
     expect(server.sentTo('b', 'installSnapshot')).toHaveLength(1);
   });

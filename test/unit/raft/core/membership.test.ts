@@ -65,6 +65,20 @@ describe('a membership change', () => {
     expect(ofKind('refused', server.receiveHeartbeat({ Term: 3 }))).toMatchObject([{ reason: 'leadership lost' }]);
   });
 
+  test('that waits for another one is refused if a leadership transfer has begun meanwhile', () => {
+    const server = new DrivenCore().lead();
+    request(server, add('d'));
+    request(server, add('e'));
+    server.step({ kind: 'transfer', id: 8, target: 'b' });
+    expect(ofKind('refused', server.acknowledge('bcd'))).toMatchObject([{ reason: 'leadership transfer in progress' }]);
+  });
+
+  test('is refused if 64 others are waiting', () => {
+    const server = new DrivenCore().elect();
+    const actions = Array.from({ length: 65 }, () => request(server, add('d'))).flat();
+    expect(actions).toMatchObject([{ reason: 'too many changes' }]);
+  });
+
   test('blocks a restore until it is committed', () => {
     const server = new DrivenCore().lead();
     request(server, add('d'));
@@ -108,9 +122,9 @@ describe.each([remove('a'), { kind: 'demoteVoter', id: 'a' } as const])('after $
     const server = leaving();
     server.acknowledge('b');
     server.respond('c', 'appendEntries');
-    expect(server.core).toMatchObject({ role: 'leader', commitIndex: 3 });
+    expect(server.state).toMatchObject({ role: 'leader', commitIndex: 3 });
     server.acknowledge('c');
-    expect(server.core).toMatchObject({ role: 'follower', commitIndex: 4 });
+    expect(server.state).toMatchObject({ role: 'follower', commitIndex: 4 });
   });
 
   test('does not count itself for a consistent read or for the lease', () => {
@@ -130,7 +144,7 @@ describe('bootstrapping', () => {
   test('stores the configuration as entry 1 of term 1', () => {
     const server = new DrivenCore({ terms: [] });
     expect(ofKind('accepted', bootstrap(server))).toMatchObject([{ index: 1 }]);
-    expect(server.core).toMatchObject({ term: 1, last: { index: 1, term: 1 }, configuration: { index: 1 } });
+    expect(server.state).toMatchObject({ term: 1, last: { index: 1, term: 1 }, configuration: { index: 1 } });
   });
 
   test.each([
@@ -142,6 +156,11 @@ describe('bootstrapping', () => {
     ],
   ])('is refused by a server that has %s', (_, setup) => {
     expect(bootstrap(new DrivenCore(setup))).toMatchObject([{ kind: 'refused', reason: 'already bootstrapped' }]);
+  });
+
+  test('can be repeated after a crash that saved only the term', () => {
+    const server = new DrivenCore({ terms: [], hard: { currentTerm: 1, votedTerm: 0, votedFor: '' } });
+    expect(ofKind('accepted', bootstrap(server))).toHaveLength(1);
   });
 
   test('is refused for a configuration without a voter', () => {

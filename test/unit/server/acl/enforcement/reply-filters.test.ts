@@ -1,7 +1,9 @@
 // The rules that keep secrets and hidden records out of a reply, beyond the removal of unreadable rows.
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { CallName } from '../../../../../src/model/index.ts';
 import { filterAfterAcl } from '../../../../../src/server/acl/enforcement/filter-after-acl.ts';
+import { enforceAcls } from '../../../../../src/server/acl/index.ts';
 import type { Handlers } from '../../../../../src/server/endpoint-context.ts';
 import { allExcept, callWith, only, resolverOf, serviceOf } from './guarded-call.ts';
 import { queryOf, store } from './stored-objects.ts';
@@ -45,6 +47,41 @@ test('a key listing hides a folder that has no readable key', async () => {
 test('a transaction that writes also hides the results that the token may not read', async () => {
   const call = { store, method: 'Txn.Apply', handler: () => ({ Results: [{ KV: { Key: 'a' } }] }) } as const;
   expect(await callWith(allExcept('key:read a'), call)).toEqual({ Results: [] });
+});
+
+test.each<[CallName, string, object]>([
+  ['Internal.NodeDump', 'node:read b', { Dump: ['a', 'b'].map((Node) => ({ Node, Services: [], Checks: [] })) }],
+  ['PreparedQuery.List', 'query:read b', { Queries: [queryOf('a'), queryOf('b')] }],
+])('%s says that it is filtered even if other records remain', async (method, missing, reply) => {
+  const filtered = await callWith(allExcept(missing, 'acl:write'), { store, method, handler: () => reply });
+  expect(filtered).toMatchObject({ ResultsFilteredByACLs: true });
+});
+
+test("a query without a token is filtered with the caller's token, not with the anonymous one", async () => {
+  const handler = () => ({ Nodes: [instanceOn('a')] });
+  const call = { store, method: 'PreparedQuery.ExecuteRemote', request: { Query: queryOf('') }, handler } as const;
+  expect(await callWith((token) => (token === '' ? allExcept() : only()), call)).toMatchObject({ Nodes: [] });
+});
+
+test('a token whose secret is hidden is marked as redacted, so that it is not replicated', async () => {
+  const call = { store, method: 'ACL.TokenRead', handler: () => ({ Token: { SecretID: 'secret' } }) } as const;
+  expect(await callWith(only('acl:read'), call)).toMatchObject({ Redacted: true });
+  expect(await callWith(only('acl:read'), { ...call, handler: () => ({ Token: null }) })).toEqual({ Token: null });
+});
+
+test('a token is fetched before each of its resolutions, because it may be stored in another datacenter', async () => {
+  const steps: string[] = [];
+  const resolver = Object.assign(
+    resolverOf((token) => {
+      steps.push(`resolve ${token}`);
+      return only();
+    }),
+    { prefetch: (token: string) => setImmediate().then(() => void steps.push(`fetch ${token}`)) },
+  );
+  const handlers = { 'PreparedQuery.ExecuteRemote': async () => ({ Nodes: [] }) } as unknown as Handlers;
+  const request = { Token: 'caller', Query: queryOf('', 'query') } as never;
+  await enforceAcls(handlers, { resolver, store })['PreparedQuery.ExecuteRemote'](request, undefined);
+  expect(steps).toEqual(['caller', 'caller', 'query'].flatMap((token) => [`fetch ${token}`, `resolve ${token}`]));
 });
 
 test('an anonymous caller is not told that records were hidden', async () => {
