@@ -1,4 +1,5 @@
 // The steps of `npm test`, `npm run test:system` and `npm run test:soak`.
+import { soakFiles } from './soak-files.mjs';
 
 const sourceFolders = ['src', 'test', 'deploy', '.ci'];
 const checks = [
@@ -9,10 +10,13 @@ const checks = [
   { name: 'unused code', command: ['knip'] },
 ];
 /**
- * All unit tests run in one vitest invocation, so that each source file is transformed only once. Without
- * `--maxWorkers`, vitest would use only one core of a two-core machine.
+ * The unit and simulation tests run in one vitest invocation, so that each source file is transformed only once.
+ * Without `--maxWorkers`, vitest would use only one core of a two-core machine.
  */
-const unit = { name: 'unit/', command: ['vitest', 'run', 'test/unit/', '--maxWorkers=100%'] };
+const inProcess = {
+  name: 'unit/ and simulation/',
+  command: ['vitest', 'run', 'test/unit/', 'test/simulation/', '--maxWorkers=100%'],
+};
 const smokeFiles = ['smoke', 'lazy-loading', 'containers/registration'].map((name) => `test/e2e/${name}.test.ts`);
 const smoke = { name: 'e2e smoke', command: ['vitest', 'run', ...smokeFiles, '--no-file-parallelism'] };
 const manual = { name: 'manual', command: [process.execPath, 'test/manual/run.mjs'] };
@@ -31,20 +35,33 @@ function shards(path, count) {
   });
 }
 
-const soak = { PORTOLAN_SOAK: 'true' };
-const soakFuzz = { ...soak, PORTOLAN_FUZZ: process.env.PORTOLAN_FUZZ ?? '1000000' };
+/** The fuzzers whose only size is the number of inputs. */
+const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];
+
+/** Each file with a soak size is a step of its own, so that a failure names its file and the steps fill both cores. */
+function soakSteps() {
+  const env = { PORTOLAN_SOAK: 'true' };
+  const fuzzEnv = { ...env, PORTOLAN_FUZZ: process.env.PORTOLAN_FUZZ ?? '1000000' };
+  const files = soakFiles().filter((file) => !fuzzers.some((prefix) => file.startsWith(prefix)));
+  return [
+    ...fuzzers.map((prefix) => suite(prefix, fuzzEnv)),
+    // All unit tests run, because each property test gets a new seed.
+    suite('unit/', env),
+    ...files.filter((file) => !file.startsWith('unit/')).map((file) => suite(file, env)),
+  ];
+}
 
 /** The concurrency of each tier is sized for two cores. Long steps come first. */
 const tiers = {
   fast: {
     concurrency: 4,
-    steps: [unit, suite('simulation/'), ...shards('golden/', 3), smoke, ...checks],
+    steps: () => [inProcess, ...shards('golden/', 3), smoke, ...checks],
   },
   system: {
     // Three steps run at once: two CPU-bound steps and the interop suite, which mostly waits for timers. If there are
     // more CPU-bound steps than cores, the programs under test sometimes time out waiting for each other.
     concurrency: 3,
-    steps: [
+    steps: () => [
       suite('interop/'),
       ...shards('engine/', 3),
       ...shards('chaos/', 3),
@@ -54,23 +71,7 @@ const tiers = {
       suite('tools/'),
     ],
   },
-  soak: {
-    concurrency: 2,
-    steps: [
-      suite('e2e/write-fuzz', soakFuzz),
-      suite('chaos/fuzz', soakFuzz),
-      suite('simulation/', soak),
-      suite('unit/', soak),
-      suite('e2e/acl/write-authorization', soak),
-      suite('engine/recovery', soak),
-      suite('engine/public-address', soak),
-      suite('chaos/servers', soak),
-      suite('chaos/linearizability', soak),
-      suite('e2e/commands/lock-contention', soak),
-      suite('chaos/connections', soak),
-      ...['gossip-namespaces', 'serf', 'rpc', 'client-agents-acl'].map((name) => suite(`interop/${name}.test`, soak)),
-    ],
-  },
+  soak: { concurrency: 2, steps: soakSteps },
 };
 
 /**
@@ -79,7 +80,7 @@ const tiers = {
  */
 export function stepsFor(args) {
   const [first = 'fast'] = args;
-  if (args.length <= 1 && Object.hasOwn(tiers, first)) return tiers[first];
+  if (args.length <= 1 && Object.hasOwn(tiers, first)) return { ...tiers[first], steps: tiers[first].steps() };
   const steps = args.flatMap((arg) => {
     const path = arg.replace(/^test\//, '');
     if (path === 'check') return checks;

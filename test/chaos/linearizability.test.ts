@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Random } from '../../src/interfaces/index.ts';
 import { Cluster, type Kind, type Member } from '../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../helpers/agents/namespaces.ts';
-import { countFrom, seedOr, sizeOf } from '../helpers/settings.ts';
+import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
@@ -14,7 +14,6 @@ import { kvModel, type KvOperation } from './support/kv-model.ts';
 import { checkHistory } from './support/linearizability.ts';
 
 const histories = countFrom('PORTOLAN_HISTORIES', sizeOf({ quick: 60, soak: 200 }));
-const seed = seedOr(sizeOf({ quick: 1, soak: 1 + (Date.now() % 1_000_000) }));
 /** The number of concurrent histories, each with its own keys. */
 const concurrency = 5;
 const clients = 4;

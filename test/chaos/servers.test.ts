@@ -6,7 +6,7 @@ import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { Cluster, type Kind, type Member, ports } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
-import { countFrom, seedOr, sizeOf } from '../helpers/settings.ts';
+import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { recordsOfServer, saveSnapshot } from '../helpers/snapshot-records.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -14,7 +14,6 @@ import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
 import { WriteLoad } from './support/write-load.ts';
 
 const kills = countFrom('PORTOLAN_KILLS', sizeOf({ quick: 8, soak: 100 }));
-const seed = seedOr(sizeOf({ quick: 1, soak: 1 + (Date.now() % 1_000_000) }));
 /**
  * The time limit for a restarted server to serve consistent reads (ms). Time spent waiting for a CPU is not counted,
  * because three servers, the test and possibly other work share the machine.

@@ -6,6 +6,7 @@
  */
 import { expect, test } from 'vitest';
 import { routes as declaredRoutes } from '../../src/http/routes/route-table.ts';
+import { runSeed as seed } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { Client } from './write-fuzz/client.ts';
 import { createCredentials } from './write-fuzz/credentials.ts';
@@ -16,7 +17,6 @@ import { Targets } from './write-fuzz/targets.ts';
 
 const defaultInputs = 3000;
 const inputs = Number(process.env['PORTOLAN_FUZZ'] ?? defaultInputs);
-const seed = Number(process.env['PORTOLAN_SEED'] ?? 1);
 /** Each round starts with an empty server, which keeps the state bounded. */
 const inputsPerRound = 20_000;
 /**

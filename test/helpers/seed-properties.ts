@@ -1,5 +1,5 @@
-// Property tests use a fixed seed, so that a result depends only on the code. Soak runs try a new seed each time.
+// Gives all property tests the seed of the run. fast-check prints it when a property fails.
 import { configureGlobal } from 'fast-check';
-import { seedOr, sizeOf } from './settings.ts';
+import { runSeed } from './settings.ts';
 
-configureGlobal({ seed: seedOr(sizeOf({ quick: 1, soak: Date.now() % 2 ** 31 })) });
+configureGlobal({ seed: runSeed });

@@ -1,5 +1,6 @@
 /**
- * Sizes and seeds of randomized tests. The default sizes are small; `npm run test:soak` selects the full ones.
+ * Sizes and seeds of randomized tests. The default sizes are small and the default seeds are fixed, so that a result
+ * depends only on the code. `npm run test:soak` selects the full sizes and new seeds.
  * PORTOLAN_SEEDS, PORTOLAN_FUZZ and similar variables set a size directly, and PORTOLAN_SEED repeats one seed.
  */
 const { env } = process;
@@ -22,14 +23,17 @@ export function countFrom(name: string, fallback: number): number {
 /** Returns PORTOLAN_SEED, or the given default. */
 export const seedOr = (fallback: number): number => countFrom('PORTOLAN_SEED', fallback);
 
+/** The seed of a randomized test, or the first one if it runs several. A failing test must print the seed that it used. */
+export const runSeed = seedOr(isSoak ? 1 + (Date.now() % 1_000_000_000) : 1);
+
 /** True if PORTOLAN_SEED selects a single seed. */
 export const isOneSeed = (env['PORTOLAN_SEED'] ?? '') !== '';
 
 /** Returns the seeds for a test that runs once per seed. */
 export function seedsOf({ quick, soak }: { readonly quick: number; readonly soak: number }): readonly number[] {
-  if (isOneSeed) return [seedOr(0)];
+  if (isOneSeed) return [runSeed];
   const count = countFrom('PORTOLAN_SEEDS', sizeOf({ quick, soak }));
-  return Array.from({ length: count }, (_, at) => at + 1);
+  return Array.from({ length: count }, (_, at) => runSeed + at);
 }
 
 /** Returns `soak` in a soak run, and `quick` otherwise. */

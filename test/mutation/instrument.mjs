@@ -8,7 +8,11 @@ const opposites = { min: 'max', max: 'min', some: 'every', every: 'some' };
 function* mutationsOf(node, source) {
   const textOf = ({ start, end }) => source.slice(start, end);
   const { type, operator, left, right, callee } = node;
-  if (type === 'IfStatement' || type === 'ConditionalExpression') yield* [[node.test, 'true'], [node.test, 'false']];
+  if (type === 'IfStatement' || type === 'ConditionalExpression')
+    yield* [
+      [node.test, 'true'],
+      [node.test, 'false'],
+    ];
   if (type === 'LogicalExpression' && operator !== '??') {
     for (const operand of [left, right]) yield [operand, String(operator === '&&')];
   }
@@ -43,7 +47,8 @@ export function instrument(path, source) {
       const change = `${source.slice(start, end)}  ->  ${replacement ?? '(removed)'}`.replaceAll(/\n\s*/g, ' ');
       const order = ids.push(`${path}:${lines.length}:${lines.at(-1).length + 1}  ${change}`);
       const test = `globalThis.isMutated(${JSON.stringify(ids.at(-1))})`;
-      const [before, after] = replacement === null ? [`{ if (!${test}) `, '}'] : [`(${test} ? (${replacement}) : `, ')'];
+      const [before, after] =
+        replacement === null ? [`{ if (!${test}) `, '}'] : [`(${test} ? (${replacement}) : `, ')'];
       // At one position, closing texts precede opening ones, and an outer node encloses an inner one.
       insertions.push({ at: start, rank: order, text: before }, { at: end, rank: -order, text: after });
     }

@@ -6,7 +6,9 @@ import { join, relative } from 'node:path';
 import { startVitest } from 'vitest/node';
 import { instrument } from './instrument.mjs';
 
-const [sources, tests] = ['src/', 'test/'].map((folder) => process.argv.slice(2).filter((arg) => arg.startsWith(folder)));
+const [sources, tests] = ['src/', 'test/'].map((folder) =>
+  process.argv.slice(2).filter((arg) => arg.startsWith(folder)),
+);
 if (sources.length === 0 || tests.length === 0) {
   console.error('usage: node test/mutation/run.mjs src/PATH... test/PATH...');
   process.exit(2);
@@ -38,7 +40,10 @@ const options = {
   sequence: { hooks: 'list' },
   env: { PORTOLAN_MUTATION_RESULTS: results },
 };
-await startVitest('test', tests, options, { plugins: [plugin], test: { setupFiles: ['test/mutation/try-mutants.mjs'] } });
+await startVitest('test', tests, options, {
+  plugins: [plugin],
+  test: { setupFiles: ['test/mutation/try-mutants.mjs'] },
+});
 
 for (const line of readFileSync(results, 'utf8').split('\n').filter(Boolean)) outcomes.set(...JSON.parse(line));
 rmSync(folder, { recursive: true });

@@ -49,7 +49,10 @@ async function fails({ task, steps }, mutant) {
   run = { mutant, steps: 0, stepsMax: (steps + 1000) * stepsFactorMax };
   let timer;
   const hung = new Promise((resolve) => (timer = setTimeout(resolve, task.result.duration + delayMsMax, true)));
-  const failed = repeat(task).then(() => false, () => true);
+  const failed = repeat(task).then(
+    () => false,
+    () => true,
+  );
   return await Promise.race([failed, hung]).finally(() => clearTimeout(timer));
 }
 

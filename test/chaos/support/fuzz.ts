@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { AgentProcess } from '../../helpers/agents/agent-process.ts';
-import { countFrom, seedOr, sizeOf } from '../../helpers/settings.ts';
+import { countFrom, runSeed } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
@@ -14,7 +14,7 @@ import { waitUntil } from '../../helpers/wait.ts';
  */
 export const fuzzRequests = countFrom('PORTOLAN_FUZZ', 4_000);
 /** The seed is fixed, except in soak runs, which try a new one each time. PORTOLAN_SEED=<n> repeats a run. */
-export const fuzzSeed = seedOr(sizeOf({ quick: 1, soak: Date.now() % 1_000_000_000 }));
+export const fuzzSeed = runSeed;
 /**
  * The timeout of one fuzz test (ms). A request takes 1 ms on an idle machine, and 17 ms when all suites share two slow
  * cores.

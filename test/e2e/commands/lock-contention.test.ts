@@ -8,13 +8,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { countFrom, seedOr, sizeOf } from '../../helpers/settings.ts';
+import { countFrom, runSeed as seed, sizeOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { type CommandProcess, portolan } from './command-process.ts';
 
 const handovers = countFrom('PORTOLAN_HANDOVERS', sizeOf({ quick: 24, soak: 500 }));
-const seed = seedOr(1);
 /** One in this many lock hand-overs uses a slow fault, which can end a session. */
 const slowFaultPeriod = 100;
 /** The longest hand-over, in ms. It covers the expiry of a session and its lock delay after a leader change. */

@@ -161,7 +161,8 @@ describe("a follower's commit index", () => {
   });
 
   test('is restored after a restart only if the log contains that entry with the same term', () => {
-    const restart = (index: number, term: number) => new DrivenCore({ terms: [1, 1], committed: { index, term } }).state;
+    const restart = (index: number, term: number) =>
+      new DrivenCore({ terms: [1, 1], committed: { index, term } }).state;
     expect(restart(2, 1)).toMatchObject({ commitIndex: 2, committedConfiguration: { index: 1 } });
     expect(restart(2, 2).commitIndex).toBe(0);
     expect(restart(3, 1).commitIndex).toBe(0);
