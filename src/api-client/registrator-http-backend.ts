@@ -10,7 +10,7 @@ import {
   type ServiceDefinition,
   serviceMaintenanceCheckPrefix,
 } from '../model/index.ts';
-import type { RegisteredService, RegistrationBackend } from '../registrator/index.ts';
+import { catalogInstanceOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
 import { type AgentClient, AgentConnectionError, type ClientRequest, UnexpectedResponseError } from './agent-client.ts';
 import { serviceRegistrationBody } from './service-registration-body.ts';
 
@@ -76,9 +76,20 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
     (await call(signal, (options) =>
       client.json<Record<string, T> | null>('GET', path, { ...options, ...extraOptions }),
     )) ?? {};
-  const maintenanceOf = async (serviceId: string, signal?: AbortSignal): Promise<HealthCheck | undefined> => {
-    const checks = await read<HealthCheck>('/v1/agent/checks', signal, filterFor([['ServiceID', serviceId]]));
-    return checks[`${serviceMaintenanceCheckPrefix}${serviceId}`];
+  const checksOf = (serviceId: string, signal?: AbortSignal): Promise<Record<string, HealthCheck>> =>
+    read<HealthCheck>('/v1/agent/checks', signal, filterFor([['ServiceID', serviceId]]));
+  const maintenanceOf = async (serviceId: string, signal?: AbortSignal): Promise<HealthCheck | undefined> =>
+    (await checksOf(serviceId, signal))[`${serviceMaintenanceCheckPrefix}${serviceId}`];
+  /**
+   * Deregisters checks, because an agent keeps the status of a check that is registered again. A critical check stays,
+   * because the service would be discoverable without it until the registration.
+   */
+  const removeResults = async (serviceId: string, checkIds: readonly string[], signal?: AbortSignal): Promise<void> => {
+    if (checkIds.length === 0) return;
+    const checks = await checksOf(serviceId, signal);
+    for (const id of checkIds) {
+      if ((checks[id]?.Status ?? 'critical') !== 'critical') await put(`/v1/agent/check/deregister/${id}`, signal);
+    }
   };
   return {
     name: client.endpoint,
@@ -112,6 +123,7 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
 
     async register(definition: ServiceDefinition, signal, others) {
       const maintenance = others?.previousId === undefined ? undefined : await maintenanceOf(others.previousId, signal);
+      await removeResults(definition.id ?? '', others?.restart ?? [], signal);
       // `replace-existing-checks` deletes every check that the registration does not contain. If some of those checks
       // must be kept, the option is omitted and the unwanted checks are removed individually.
       const replacesAll = others === undefined || others.keep.length === 0;
@@ -125,6 +137,14 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
         const query = { enable: 'true', reason: maintenance.Notes };
         await put(`/v1/agent/service/maintenance/${definition.id}`, signal, { query });
       }
+    },
+
+    async instancesOf({ name }, signal) {
+      type Entries = readonly Parameters<typeof catalogInstanceOf>[0][];
+      const entries = await call(signal, (options) =>
+        client.json<Entries>('GET', `/v1/health/service/${name}`, { ...options, query: { stale: true } }),
+      );
+      return entries.map(catalogInstanceOf);
     },
 
     async deregister(serviceId, signal) {

@@ -8,7 +8,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { ServiceDefinition } from '../model/index.ts';
-import { ownershipOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
+import { isStateCheckId, ownershipOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 import { asBackendError, RegistrationRejectedError } from './registrator-http-backend.ts';
 
@@ -124,6 +124,17 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
       } finally {
         writing.delete(key);
       }
+    },
+
+    async instancesOf({ name }, signal) {
+      const own = new Map([...services.values()].map((service) => [keyOf(service), service]));
+      // A key has no health status, so only this host's stopping containers can be recognized.
+      return (await read(`${prefix}/${name}/`, true, signal)).map(({ Key }) => {
+        const service = own.get(Key);
+        if (service === undefined) return { container: undefined, isAvailable: true };
+        const isAvailable = ![...service.checks.keys()].some((id) => isStateCheckId(id, service.id));
+        return { container: ownershipOf(service)?.container, isAvailable };
+      });
     },
 
     async deregister(serviceId, signal) {

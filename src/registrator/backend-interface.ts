@@ -44,12 +44,22 @@ export interface ForeignKey {
   readonly hasSameValue: boolean;
 }
 
-/** The registered checks of a service that are not in its new definition, and how to treat them. */
-interface OtherChecks {
-  /** The IDs of the checks to keep, which a configuration file or the API has added. */
+/** An instance of a service on any host. */
+export interface CatalogInstance {
+  /** The container's full ID, or undefined if the instance does not come from a registrator. */
+  readonly container: string | undefined;
+  /** Whether the instance is discoverable and its container is not stopping. */
+  readonly isAvailable: boolean;
+}
+
+/** How a registration treats the checks that the service already has. */
+interface ExistingChecks {
+  /** The IDs of the checks to keep, which a configuration file, the API or maintenance mode has added. */
   readonly keep: readonly string[];
   /** The IDs of the checks to remove, which come from an earlier definition. */
   readonly remove: readonly string[];
+  /** The IDs of the defined checks whose results belong to an earlier container run. They start again as new checks. */
+  readonly restart?: readonly string[];
   /**
    * The service's previous ID, if its container was renamed. The backend moves the maintenance mode from that ID to the
    * new one. It also moves checks that were added through the API, if it can read their definitions.
@@ -78,9 +88,14 @@ export interface RegistrationBackend {
   foreignKey?(definition: ServiceDefinition, signal?: AbortSignal): Promise<ForeignKey | undefined>;
   /**
    * Creates or replaces a service. Afterwards it has exactly the checks in the definition and in `others.keep`. A check
-   * that already exists keeps its status.
+   * that already exists keeps its status, unless it is in `others.restart`.
    */
-  register(definition: ServiceDefinition, signal?: AbortSignal, others?: OtherChecks): Promise<void>;
+  register(definition: ServiceDefinition, signal?: AbortSignal, others?: ExistingChecks): Promise<void>;
+  /**
+   * Returns the instances of a service on all hosts. If a backend omits the method, every service leaves discovery when
+   * its container is stopping.
+   */
+  instancesOf?(definition: ServiceDefinition, signal?: AbortSignal): Promise<readonly CatalogInstance[]>;
   deregister(serviceId: string, signal?: AbortSignal): Promise<void>;
   /** Disables a service's maintenance mode. A backend without that mode omits the method. */
   endMaintenance?(definition: ServiceDefinition & { readonly id: string }, signal?: AbortSignal): Promise<void>;

@@ -18,7 +18,7 @@ import { AntiEntropy } from '../local/anti-entropy.ts';
 import { PersistedDefaultTokens } from '../local/persisted-default-tokens.ts';
 import { LocalState } from '../local/local-state.ts';
 import { Persistence } from '../local/persistence.ts';
-import { createLocalBackend } from '../local/registrator-backend.ts';
+import { createInstanceLookup, createLocalBackend } from '../local/registrator-backend.ts';
 import { Registry } from '../local/registry.ts';
 import { Timeline } from '../local/timeline.ts';
 import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
@@ -130,7 +130,15 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       sidecarPorts: { min: config.ports.sidecarMin, max: config.ports.sidecarMax },
     },
   });
-  const backend = createLocalBackend(state, registry, config.acl.tokens.containerDefault);
+  const { containerDefault } = config.acl.tokens;
+  const backend = {
+    ...createLocalBackend(state, registry, containerDefault),
+    instancesOf: createInstanceLookup(role.caller, config.datacenter, () => [
+      tokens.dns,
+      tokens.agent,
+      containerDefault,
+    ]),
+  };
   const registrators = createRegistrators(context, backend, timeline);
   return { timeline, state, remoteExec, events, sync, registry, registrators };
 }

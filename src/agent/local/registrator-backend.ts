@@ -1,9 +1,38 @@
 /** The backend through which the registrator registers containers with this agent. It calls the registry directly. */
 import { AgentRequestError } from '../../http/index.ts';
-import { type CheckStatus, type ServiceDefinition, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
-import type { RegisteredService, RegistrationBackend } from '../../registrator/index.ts';
+import {
+  type CheckStatus,
+  isAclDenial,
+  type NamedCaller,
+  type ServiceDefinition,
+  serviceMaintenanceCheckPrefix,
+} from '../../model/index.ts';
+import { catalogInstanceOf, type RegisteredService, type RegistrationBackend } from '../../registrator/index.ts';
 import type { LocalState } from './local-state.ts';
 import type { Registry } from './registry.ts';
+
+/**
+ * Creates the backend's lookup of instances. No single token of the agent is certain to read the catalog, so the lookup
+ * tries each until one returns instances.
+ */
+export function createInstanceLookup(
+  caller: NamedCaller,
+  datacenter: string,
+  tokens: () => readonly string[],
+): NonNullable<RegistrationBackend['instancesOf']> {
+  return async ({ name, token }, signal) => {
+    for (const Token of new Set([...tokens(), ...(token === undefined ? [] : [token])])) {
+      try {
+        const request = { Datacenter: datacenter, ServiceName: name, AllowStale: true, Token };
+        const { Nodes } = await caller.call('Health.ServiceNodes', request, signal);
+        if (Nodes.length > 0) return Nodes.map(catalogInstanceOf);
+      } catch (error) {
+        if (!isAclDenial(error)) throw error;
+      }
+    }
+    return [];
+  };
+}
 
 /** @param defaultToken the ACL token for containers that specify no token, or "" for the agent's default token. */
 export function createLocalBackend(state: LocalState, registry: Registry, defaultToken = ''): RegistrationBackend {
@@ -61,6 +90,7 @@ export function createLocalBackend(state: LocalState, registry: Registry, defaul
         replaceExistingChecks: true,
         origin: 'registrator',
         keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
+        restartedChecks: others?.restart ?? [],
       });
       // If the container was registered under a different service ID before, its checks are moved to the new ID. This
       // happens in the same tick as the registration, so that the new service is never visible without them.

@@ -24,7 +24,7 @@ import {
   serviceMaintenanceCheckPrefix,
   taggedAddressesProblem,
 } from '../../model/index.ts';
-import { isContainerCheckId, ownershipOf } from '../../registrator/index.ts';
+import { isContainerCheckId, isDrainReason, ownershipOf } from '../../registrator/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { PersistedDefaultTokens } from './persisted-default-tokens.ts';
@@ -76,6 +76,8 @@ interface RegisterOptions extends RequestOptions {
    * omits it.
    */
   readonly keepsCheck?: (checkId: string) => boolean;
+  /** The IDs of existing checks that lose their result and start as new checks. */
+  readonly restartedChecks?: readonly string[];
 }
 
 export class Registry {
@@ -222,7 +224,7 @@ export class Registry {
 
   async #apply(
     { service, checks, token }: ServiceRegistration,
-    { replaceExistingChecks, origin, keepsCheck }: Omit<RegisterOptions, 'token'>,
+    { replaceExistingChecks, origin, keepsCheck, restartedChecks = [] }: Omit<RegisterOptions, 'token'>,
   ): Promise<void> {
     const state = this.#state;
     // A non-container service can replace a container's service that has the same ID. The container's checks are then
@@ -243,7 +245,7 @@ export class Registry {
       }
     }
     state.setService({ service, token, origin });
-    for (const id of dropped) this.#removeCheck(id);
+    for (const id of [...dropped, ...restartedChecks]) this.#removeCheck(id);
     const newChecks = checks.filter(({ check }) => !state.checks.has(check.CheckID));
     for (const registration of checks) this.#setCheck(registration, token, origin);
     await Promise.all([
@@ -494,8 +496,11 @@ export class Registry {
     };
     this.#guard.admit({ checks: [{ check, definition: {} }] }, 'api', details.authorizer);
     // If maintenance mode is already in the requested state, the request changes nothing, even if it gives a new
-    // reason. It only saves that state if an earlier request failed to save it.
-    if (this.#state.checks.has(id) === enable) {
+    // reason. It only saves that state if an earlier request failed to save it. A drain is the exception: it would end
+    // at the container's next start, so maintenance mode replaces it.
+    const current = this.#state.checks.get(id)?.check;
+    const replacesDrain = enable && isDrainReason(current?.Notes ?? '') && !isDrainReason(details.notes);
+    if ((current !== undefined) === enable && !replacesDrain) {
       await this.#persistence?.retryCheck(id).catch((error: unknown) => {
         throw new AgentRequestError(500, (error as Error).message, { cause: error });
       });

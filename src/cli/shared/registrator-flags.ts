@@ -135,7 +135,7 @@ export const mappingFlags = {
   'on-stop': {
     kind: 'string',
     value: 'REACTION',
-    help: `Action when a container receives a stop signal: ${stopReactions.join(', ')}. Default: critical.`,
+    help: `Action when a container receives a stop signal and another instance is available: ${stopReactions.join(', ')}. Default: critical.`,
   },
 } as const satisfies FlagSpecs;
 

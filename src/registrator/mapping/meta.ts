@@ -2,6 +2,7 @@
  * Builds service metadata within Consul's limits. Consul rejects the whole registration if one pair is invalid. This
  * module corrects or drops the pair and adds a note, so the service is still registered.
  */
+import { metaKeys } from '../reconcile/ownership-metadata.ts';
 
 /** Consul's limits on the key size and value size in bytes, and on the number of pairs per service. */
 const keyBytesMax = 128;
@@ -42,7 +43,7 @@ export function buildMeta(
       continue;
     }
     // `__proto__` stays reserved, because assigning it would not create a property.
-    if (Object.hasOwn(own, key) || key === '__proto__') {
+    if (Object.hasOwn(own, key) || key === metaKeys.networkOwner || key === '__proto__') {
       notes.push(`${source}: not added to the metadata: the key "${key}" is reserved by Portolan; rename it`);
       continue;
     }

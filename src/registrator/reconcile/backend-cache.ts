@@ -5,7 +5,9 @@
  */
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
+import { managedCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
+import { hasStateCheck } from '../state-check.ts';
 import { metaKeys, type Ownership, ownershipOf } from './ownership-metadata.ts';
 
 interface Entry {
@@ -124,7 +126,9 @@ export class BackendCache {
       sameMeta(service.meta, definition.meta ?? {}) &&
       // Tags are not compared if tag override is enabled, because other API clients may then change them.
       (definition.enableTagOverride === true || sameList(service.tags, definition.tags ?? [])) &&
-      (definition.checks ?? []).every((check) => service.checks.has(check.id!))
+      (definition.checks ?? []).every((check) => service.checks.has(check.id!)) &&
+      // A state check can remain if its removal after a registration failed.
+      (hasStateCheck(desired) || !service.checks.has(managedCheckId.state(desired.id)))
     );
   }
 

@@ -5,11 +5,17 @@
  */
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
 import { ConcurrencyLimiter } from '../../lib/index.ts';
-import { type CheckStatus, checkStatuses, type ServiceDefinition } from '../../model/index.ts';
-import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend-interface.ts';
+import {
+  type CheckStatus,
+  checkStatuses,
+  type ServiceDefinition,
+  serviceMaintenanceCheckPrefix,
+} from '../../model/index.ts';
+import type { CatalogInstance, RegisteredService, IdOwners, RegistrationBackend } from '../backend-interface.ts';
 import { isObsoleteDrain } from '../drain-reason.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
+import { isStateCheckId } from '../state-check.ts';
 import { BackendCache } from './backend-cache.ts';
 import { conflictOf, keyConflictOf, type WriterIdentity } from './id-conflicts.ts';
 import { ownershipOf, withDigest } from './ownership-metadata.ts';
@@ -17,6 +23,8 @@ import { withRequestTimeout } from './request-timeout.ts';
 
 /** The timeout of one backend request, in ms. */
 const backendTimeoutMs = 10_000;
+/** The timeout of a catalog query, in ms. It is short, because the container's other events wait for it. */
+const catalogTimeoutMs = 2_000;
 /** The number of attempts to deregister all services at shutdown, and the delay between attempts in ms. */
 const shutdownAttempts = 3;
 const shutdownRetryMs = 500;
@@ -80,6 +88,18 @@ export class BackendWriter {
   /** Reloads the cache from the backend. */
   async refresh(): Promise<void> {
     await this.#cache.refresh(() => this.#request('service list', (signal) => this.#deps.backend.list(signal)));
+  }
+
+  async lookUp(serviceId: string): Promise<RegisteredService | undefined> {
+    return (await this.#request('service lookup', (signal) => this.#deps.backend.holders(serviceId, [], signal)))
+      .service;
+  }
+
+  /** Lists the instances of a service. A failure does not mark the backend as down, because it may be caused by the servers. */
+  async instancesOf({ definition }: DesiredService): Promise<readonly CatalogInstance[] | undefined> {
+    const { backend, clock, stopping } = this.#deps;
+    const request = async (signal: AbortSignal) => backend.instancesOf?.(definition, signal);
+    return await withRequestTimeout(clock, catalogTimeoutMs, `${backend.name} (catalog)`, stopping, request);
   }
 
   /**
@@ -165,7 +185,7 @@ export class BackendWriter {
     problems: string[],
   ): Promise<void> {
     let { managed } = service;
-    if (!this.#cache.isUpToDate(service)) {
+    if (!this.#cache.isUpToDate(service) || outdatedChecksOf(context, service, registered).length > 0) {
       try {
         await this.#register(context, service, registered);
       } catch (error) {
@@ -284,17 +304,22 @@ export class BackendWriter {
     const defined = new Set((definition.checks ?? []).map(({ id }) => id));
     const existing = [...(registered?.checks.keys() ?? [])].filter((id) => !defined.has(id));
     const previous = registered === undefined ? await this.#previousOf(context, service) : undefined;
+    // Consul treats maintenance mode as one more check, which a registration would delete.
+    if (registered?.maintenanceReason !== undefined) existing.push(`${serviceMaintenanceCheckPrefix}${service.id}`);
     const others = {
       previousId: previous?.id,
       keep: existing.filter((id) => !isContainerCheckId(id, service.id)),
       remove: existing.filter((id) => isContainerCheckId(id, service.id)),
+      restart: outdatedChecksOf(context, service, registered),
     };
     const { clock, logger, metrics, backend } = this.#deps;
     this.#cache.touch(definition.id);
     try {
       await this.#request('registration', (signal) =>
         backend.register(
-          previous ? withStatusesOf(previous, service) : this.#withoutInitialStatus(service),
+          previous && !context.hasRestarted
+            ? withStatusesOf(previous, service)
+            : this.#withoutInitialStatus(service, others.restart),
           signal,
           others,
         ),
@@ -307,10 +332,13 @@ export class BackendWriter {
     const replaced = registered && ownershipOf(registered);
     if (replaced !== undefined && !context.engines.has(replaced.engine)) this.#deps.onServiceTakenOver?.();
     if (context.isStopping && registered !== undefined) {
-      logger.info('draining because the container is stopping', {
-        service: definition.id,
-        container: context.containerName,
-      });
+      const isLast = service.managed.some(
+        ({ checkId, status }) => isStateCheckId(checkId, service.id) && status === 'passing',
+      );
+      const message = isLast
+        ? 'the last instance stays discoverable while its container is stopping'
+        : 'draining because the container is stopping';
+      logger.info(message, { service: definition.id, container: context.containerName });
       return;
     }
     metrics.count(['registrator', 'register']);
@@ -343,12 +371,13 @@ export class BackendWriter {
    * Omits the initial status of existing checks, because sending it again would reset their status. Managed checks keep
    * the status field, which contains their current status.
    */
-  #withoutInitialStatus({ definition, managed }: DesiredService): ServiceDefinition {
+  #withoutInitialStatus({ definition, managed }: DesiredService, restarted: readonly string[]): ServiceDefinition {
     const registered = this.#cache.get(definition.id)?.checks;
     if (registered === undefined) return definition;
     const checks = (definition.checks ?? []).map((check) => {
       const isManaged = managed.some((each) => each.checkId === check.id);
-      if (isManaged || check.status === undefined || !registered.has(check.id!)) return check;
+      const isNew = !registered.has(check.id!) || restarted.includes(check.id!);
+      if (isManaged || check.status === undefined || isNew) return check;
       const { status: _, ...rest } = check;
       return rest;
     });
@@ -431,6 +460,23 @@ export class BackendWriter {
       error: problem?.message,
     });
   }
+}
+
+/**
+ * Returns the IDs of the checks whose results describe an earlier run of the container, or another container that had
+ * the same service ID. Managed checks are omitted, because the registrator sets their status itself.
+ */
+function outdatedChecksOf(
+  context: WriteContext,
+  { definition, managed }: DesiredService,
+  registered: RegisteredService | undefined,
+): string[] {
+  if (registered === undefined) return [];
+  const container = ownershipOf(registered)?.container ?? context.container;
+  if (!context.hasRestarted && container === context.container) return [];
+  return (definition.checks ?? []).flatMap(({ id }) =>
+    registered.checks.has(id!) && !managed.some(({ checkId }) => checkId === id) ? id! : [],
+  );
 }
 
 /**

@@ -4,9 +4,10 @@
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
-import { isRunning } from '../engine/container-facts.ts';
+import { containerName, isRunning } from '../engine/container-facts.ts';
 import type { RegistratorOptions } from '../options.ts';
-import { signalMax, stopReactionOf, StopSignals } from './stop-signals.ts';
+import { withClearAdvice } from '../state-check.ts';
+import { signalMax, type Stopping, stopReactionOf, StopSignals } from './stop-signals.ts';
 
 export type Verdict = {
   /** The delay before the container must be inspected again, in ms. */
@@ -17,7 +18,10 @@ export type Verdict = {
       readonly kind: 'present';
       /** The reason why the services are critical although the container is running. */
       readonly note?: string;
-      readonly isStopping?: true;
+      /** If the container is stopping, this says what happens to the services that have other instances. */
+      readonly onStop?: 'critical' | 'deregister';
+      /** The kind of state that `note` reports, if it is inferred from history and an operator can clear it. */
+      readonly inferred?: 'stop' | 'restart loop';
     }
   | {
       /** The container is not running, but its services stay registered. They are critical if `note` is set. */
@@ -44,6 +48,14 @@ const restartDelayMs = 100;
  * the next start to estimate the restart delay.
  */
 const startSlackMs = 2_000;
+/** A run of this length ends a restart loop, in ms. The engine resets its restart delay after the same time. */
+const stableRunMs = 10_000;
+/**
+ * The interval at which a stop or a restart loop is compared with the checks and the other instances, in ms. The
+ * shorter interval applies just after a stop signal, when other replicas are most likely to be signalled too.
+ */
+const inferredRecheckMs = 1_000;
+const earlyStopRecheckMs = 200;
 /** The offset that shells and the engine add to a signal number in an exit code. */
 const signalExitBase = 128;
 
@@ -52,6 +64,8 @@ export class ContainerLifecycle {
   /** The times of the most recent starts, oldest first. At most `flapsMax` are kept. */
   readonly #starts: number[] = [];
   #startedAt = '';
+  /** Whether the current run is known not to be part of a restart loop. */
+  #isRunStable = false;
   #restartCount = 0;
   #endedAtMs: number | undefined;
   #exitCode: number | undefined;
@@ -69,6 +83,9 @@ export class ContainerLifecycle {
         if (restarts <= 0) this.#starts.length = 0;
         for (let i = 0; i < Math.max(1, restarts); i++) this.#starts.push(nowMs);
         this.#addUnobservedStarts(inspect, nowMs, wallMs);
+        // While a container runs, `FinishedAt` is the end of its previous run.
+        const previousRunMs = Date.parse(state.FinishedAt ?? '') - Date.parse(this.#startedAt);
+        this.#isRunStable = restarts === 1 && previousRunMs >= stableRunMs;
         this.#startedAt = startedAt;
         this.#restartCount = inspect.RestartCount ?? 0;
       } else if (state.Restarting === true) {
@@ -80,6 +97,11 @@ export class ContainerLifecycle {
     }
     if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
     while (this.#starts.length > policy.flapsMax) this.#starts.shift();
+  }
+
+  /** Ends a restart loop for the current run. The earlier starts still count if the container exits again. */
+  markRunStable(): void {
+    this.#isRunStable = true;
   }
 
   #addUnobservedStarts(inspect: ContainerInspect, nowMs: number, wallMs: number): void {
@@ -107,15 +129,22 @@ export class ContainerLifecycle {
   ): Verdict {
     const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
     if (inspect !== undefined && isRunning(inspect)) {
-      const stopping = this.signals.stopping(inspect, nowMs);
-      const reaction = stopping === undefined ? 'none' : stopReactionOf(inspect, serviceLabels, policy);
-      if (stopping !== undefined && reaction !== 'none') {
-        const recheck = stopping.remainingMs === undefined ? {} : { recheckMs: stopping.remainingMs };
-        if (reaction === 'deregister') return { kind: 'absent', ...recheck };
-        return { kind: 'present', note: stopping.note, isStopping: true, ...recheck };
-      }
       if (inspect.State?.Paused === true) return { kind: 'present', note: 'the container is paused' };
-      return loop === undefined ? { kind: 'present' } : { kind: 'present', ...loop };
+      const untilStableMs = this.#isRunStable ? 0 : (this.#starts.at(-1) ?? 0) + stableRunMs - nowMs;
+      if (loop !== undefined && untilStableMs > 0) {
+        const end = `when its checks pass or it has run for ${formatGoDurationMs(stableRunMs)}`;
+        const note = withClearAdvice(loop.note, end, containerName(inspect));
+        return {
+          kind: 'present',
+          note,
+          inferred: 'restart loop',
+          recheckMs: Math.min(untilStableMs, inferredRecheckMs),
+        };
+      }
+      const stopping = this.signals.stopping(inspect, nowMs);
+      const onStop = stopping === undefined ? 'none' : stopReactionOf(inspect, serviceLabels, policy);
+      if (stopping === undefined || onStop === 'none') return { kind: 'present' };
+      return { kind: 'present', onStop, ...describeStop(stopping, containerName(inspect), nowMs) };
     }
     const status = inspect?.State?.Status;
     if (status === 'created') return { kind: 'absent' };
@@ -171,6 +200,17 @@ export class ContainerLifecycle {
     const note = `restart loop: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
     return { note, recheckMs: remainingMs };
   }
+}
+
+function describeStop(
+  { note, sinceMs, limitMs }: Stopping,
+  name: string,
+  nowMs: number,
+): { note: string; recheckMs: number; inferred?: 'stop' } {
+  if (sinceMs === undefined) return { note, recheckMs: inferredRecheckMs };
+  const end = limitMs === Infinity ? 'when the container exits' : `${formatGoDurationMs(limitMs)} after the signal`;
+  const recheckMs = nowMs - sinceMs < inferredRecheckMs ? earlyStopRecheckMs : inferredRecheckMs;
+  return { note: withClearAdvice(note, end, name), recheckMs, inferred: 'stop' };
 }
 
 /**

@@ -11,9 +11,12 @@ import { managedCheckId } from '../mapping/checks/checks.ts';
 import { emptyMapping, type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { Settings } from '../option-validation.ts';
+import { hasStateCheck } from '../state-check.ts';
 import { type ContainerRecord, takeExitInspect, takeCachedInspect } from './container-record.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { Verdict } from './container-lifecycle.ts';
+import { reviewInferredState } from './inferred-state-review.ts';
+import type { StoppingServices } from './stopping-services.ts';
 import type { TaskStopWatch } from './task-stop-watch.ts';
 
 /**
@@ -38,6 +41,8 @@ export interface StepResult {
    * reconciliation.
    */
   readonly recheckMs: number | undefined;
+  /** Whether that step only reviews the checks and the other instances, so that it needs no inspect request. */
+  readonly isReview: boolean;
   /** The monotonic time of the inspection, in ms. */
   readonly inspectedMs: number;
 }
@@ -45,6 +50,7 @@ export interface StepResult {
 interface ContainerStepDeps {
   readonly inspector: EngineInspector;
   readonly services: ContainerServices;
+  readonly stoppingServices: StoppingServices;
   readonly taskStops: TaskStopWatch;
   readonly clock: Clock;
   /** Called when a container's explanation has changed. */
@@ -55,12 +61,14 @@ export class ContainerReconciler {
   readonly #taskStops: TaskStopWatch;
   readonly #inspector: EngineInspector;
   readonly #services: ContainerServices;
+  readonly #stoppingServices: StoppingServices;
   readonly #clock: Clock;
   readonly #changed: () => void;
 
   constructor(deps: ContainerStepDeps) {
     this.#inspector = deps.inspector;
     this.#services = deps.services;
+    this.#stoppingServices = deps.stoppingServices;
     this.#taskStops = deps.taskStops;
     this.#clock = deps.clock;
     this.#changed = deps.changed;
@@ -80,9 +88,13 @@ export class ContainerReconciler {
     const wallMs = this.#clock.wallMs();
     record.lifecycle.observe(inspect, settings, nowMs, wallMs);
     if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
+    await reviewInferredState(record, (id) => this.#services.lookUp(record, id));
     const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
     let mapping: Mapping | undefined = emptyMapping;
-    let recheckMs = verdict.recheckMs;
+    let { kind, recheckMs } = verdict;
+    const running = verdict.kind === 'present' ? verdict : undefined;
+    const wasStopping = record.lastInstances.size > 0 && this.#services.idsOf(record).length > 0;
+    if (running?.onStop === undefined) record.lastInstances.clear();
     if (verdict.kind === 'present') {
       this.#recordHealth(record, inspect!);
       record.facts = await this.#inspector.factsOf(inspect!, record.healthyRun, verdict.note);
@@ -91,23 +103,22 @@ export class ContainerReconciler {
         recheckMs = Math.min(recheckMs ?? Infinity, record.addressBackoff.next());
       }
       mapping = await this.#map(record, record.facts, settings);
+      if (verdict.onStop !== undefined) mapping = await this.#stoppingServices.adjust(record, mapping, verdict.onStop);
+      if (verdict.onStop === 'deregister' && mapping.services.length === 0) kind = 'absent';
     } else if (verdict.kind === 'kept') {
       const { facts } = record;
-      // The services of a stopped container stay registered. They change only if `verdict.note` has a message to
+      const note = verdict.note ?? (wasStopping ? 'the container was stopped' : undefined);
+      // The services of a stopped container stay registered. They change only if `note` has a message to
       // report. The container is then mapped again from its last known facts, which adds a critical check with that
       // message.
-      if (verdict.note === undefined) mapping = undefined;
-      else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
+      if (note === undefined) mapping = undefined;
+      else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note }, settings);
       else if (this.#haveStateCheck(record)) mapping = undefined;
       else {
         // The registrator has never seen this container running, so its services are mapped from its configured ports.
         const restarted = inspect && asRestarted(inspect);
         if (restarted !== undefined) {
-          mapping = await this.#map(
-            record,
-            await this.#inspector.factsOf(restarted, undefined, verdict.note),
-            settings,
-          );
+          mapping = await this.#map(record, await this.#inspector.factsOf(restarted, undefined, note), settings);
         }
       }
     }
@@ -122,8 +133,11 @@ export class ContainerReconciler {
       );
       if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
     }
-    this.#storeExplanation(record, verdict.kind, mapping);
-    return { kind: verdict.kind, recheckMs, inspectedMs: nowMs };
+    if (running?.inferred !== undefined && mapping !== undefined) {
+      record.inferred = { kind: running.inferred, services: mapping.services.filter(hasStateCheck) };
+    }
+    this.#storeExplanation(record, kind, mapping);
+    return { kind, recheckMs, isReview: (running?.inferred ?? running?.onStop) !== undefined, inspectedMs: nowMs };
   }
 
   /**

@@ -5,6 +5,7 @@
 import { Backoff, type ContainerInspect, type Random, type Timer } from '../../interfaces/index.ts';
 import { type ContainerFacts, isRunning, shortId } from '../engine/container-facts.ts';
 import type { ContainerExplanation } from '../explain.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
 import type { DeregisterMode, HostAddress } from '../options.ts';
 import type { Settings } from '../option-validation.ts';
@@ -29,14 +30,18 @@ export interface ContainerRecord {
   inspect: ContainerInspect | undefined;
   /** A `die` event that has not been processed yet, with its wall-clock time in ms. */
   pendingExit: { readonly exitCode: number; readonly atMs: number } | undefined;
-  /**
-   * Whether only `kill` events triggered the next reconcile step. If so, that step can reuse the last inspect response.
-   */
-  isSignalled: boolean;
+  /** Whether the next step can reuse the last inspect response, because no event has reported a change of it. */
+  reusesInspect: boolean;
+  /** The inferred state that the last step has written, and the services that have a check for it. */
+  inferred: { readonly kind: 'stop' | 'restart loop'; readonly services: readonly DesiredService[] } | undefined;
+  /** While the container is stopping, this records for each service name whether no other instance is available. */
+  readonly lastInstances: Map<string, { readonly isLast: boolean; readonly wasListed: boolean }>;
   /** Whether the last step has failed. */
   hasFailed: boolean;
   /** The `StartedAt` of the run whose services were last written. */
   writtenRun: string | undefined;
+  /** The run of each service that a failed step has written, so that the retry does not restart its checks again. */
+  readonly partlyWrittenRuns: Map<string, string>;
   /** The facts from the last inspection in which the container was running. */
   facts: ContainerFacts | undefined;
   /** The last mapping and its inputs. */
@@ -81,9 +86,12 @@ export function createRecord(id: string, random: Random): ContainerRecord {
     name: shortId(id),
     inspect: undefined,
     pendingExit: undefined,
-    isSignalled: false,
+    reusesInspect: false,
+    inferred: undefined,
+    lastInstances: new Map(),
     hasFailed: false,
     writtenRun: undefined,
+    partlyWrittenRuns: new Map(),
     facts: undefined,
     mapped: undefined,
     healthyRun: undefined,
@@ -132,14 +140,20 @@ export function takeExitInspect(
 }
 
 /**
- * Returns the cached inspect response if only a stop signal triggered this reconcile step. The cache avoids a new
+ * Returns the cached inspect response if only a stop signal or a timer triggered this step. The cache avoids a new
  * inspect request, which blocks while the engine tears down an exited container. That wait would delay marking the
  * services critical and deregistering them.
  */
 export function takeCachedInspect(record: ContainerRecord): ContainerInspect | undefined {
-  const { isSignalled, inspect } = record;
-  record.isSignalled = false;
+  const { reusesInspect, inspect } = record;
+  record.reusesInspect = false;
   // After a failed step, the last response may be outdated.
   const isCurrent = inspect !== undefined && isRunning(inspect) && !record.hasFailed;
-  return isSignalled && isCurrent ? inspect : undefined;
+  return reusesInspect && isCurrent ? inspect : undefined;
+}
+
+/** Returns whether the container has exited or has received a stop signal. */
+export function isEnding({ inspect, pendingExit, lifecycle }: ContainerRecord, nowMs: number): boolean {
+  if (inspect === undefined || !isRunning(inspect) || pendingExit !== undefined) return true;
+  return lifecycle.signals.stopping(inspect, nowMs) !== undefined;
 }

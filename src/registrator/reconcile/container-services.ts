@@ -48,6 +48,12 @@ export class ContainerServices {
     return this.idsOf(record).map((id) => this.#writer.cache.get(id)!);
   }
 
+  /** Reads one of the container's services from the backend instead of the cache. */
+  async lookUp(record: ContainerRecord, serviceId: string): Promise<RegisteredService | undefined> {
+    const service = await this.#writer.lookUp(serviceId);
+    return service !== undefined && ownershipOf(service)?.container === record.id ? service : undefined;
+  }
+
   isClaimed(serviceId: string): boolean {
     return this.#claims.holder(serviceId) !== undefined;
   }
@@ -109,8 +115,7 @@ export class ContainerServices {
       containerName: record.name,
       eventMs: record.eventMs,
       startedAt,
-      hasRestarted: record.writtenRun !== undefined && record.writtenRun !== startedAt,
-      isStopping: verdict.kind === 'present' && verdict.isStopping === true,
+      isStopping: verdict.kind === 'present' && verdict.onStop !== undefined,
       engines: this.#deps.engineIds,
       isCleanupEnabled: this.#deps.options.cleanup,
       yieldsToOtherEngines: this.#deps.options.isAdditionalEngine,
@@ -123,7 +128,9 @@ export class ContainerServices {
     for (const service of wanted.values()) {
       await yieldIfDue();
       try {
-        const conflict = await this.#writer.write(writeContext, service, found);
+        const hasRestarted = (record.partlyWrittenRuns.get(service.id) ?? record.writtenRun ?? startedAt) !== startedAt;
+        const conflict = await this.#writer.write({ ...writeContext, hasRestarted }, service, found);
+        record.partlyWrittenRuns.set(service.id, startedAt);
         if (conflict === undefined) continue;
         if (service.hasDefaultId && canQualifyIds && !record.hasQualifiedIds) {
           record.hasQualifiedIds = true;
@@ -162,6 +169,7 @@ export class ContainerServices {
     this.#report(record, mapping, problems);
     if (failure !== undefined) throw failure;
     record.writtenRun = startedAt;
+    record.partlyWrittenRuns.clear();
     return { hasConflict };
   }
 

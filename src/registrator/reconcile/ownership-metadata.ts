@@ -10,6 +10,7 @@
  * | `portolan-container` | full container id                                                   |
  * | `portolan-port`      | `80/tcp`, with `@9002` for an extra binding; "0" without ports      |
  * | `portolan-digest`    | digest of the definition                                            |
+ * | `portolan-network`   | full id of the container whose network it uses; otherwise omitted   |
  */
 import { createHash } from 'node:crypto';
 import type { ServiceDefinition } from '../../model/index.ts';
@@ -21,6 +22,7 @@ export const metaKeys = {
   container: 'portolan-container',
   port: 'portolan-port',
   digest: 'portolan-digest',
+  networkOwner: 'portolan-network',
 } as const;
 
 const sourceName = 'portolan';
@@ -32,6 +34,8 @@ export interface Ownership {
   readonly container: string;
   readonly port: string;
   readonly digest: string;
+  /** The container whose network the service's container uses. */
+  readonly networkOwner?: string | undefined;
 }
 
 /** Returns the ownership metadata. {@link withDigest} fills in the digest. */
@@ -42,6 +46,7 @@ export function ownershipMeta(ownership: Omit<Ownership, 'digest'>): Record<stri
     [metaKeys.container]: ownership.container,
     [metaKeys.port]: ownership.port,
     [metaKeys.digest]: '',
+    ...(ownership.networkOwner === undefined ? {} : { [metaKeys.networkOwner]: ownership.networkOwner }),
   };
 }
 
@@ -63,7 +68,8 @@ export function ownershipOf(service: Pick<RegisteredService, 'meta' | 'isFromFil
   if (service.isFromFile === true) return undefined;
   const { [metaKeys.engine]: engine, [metaKeys.container]: container, [metaKeys.port]: port } = service.meta;
   if (engine === undefined || container === undefined || port === undefined || container === '') return undefined;
-  return { engine, container, port, digest: service.meta[metaKeys.digest] ?? '' };
+  const { [metaKeys.digest]: digest = '', [metaKeys.networkOwner]: networkOwner } = service.meta;
+  return { engine, container, port, digest, networkOwner };
 }
 
 /** Parses a gliderlabs/registrator service ID: `<host name>:<container>:<port>[:udp]`. */

@@ -20,13 +20,14 @@ import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '
 import { type Settings, settingsOf, withQualifiedIds } from '../option-validation.ts';
 import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { backendMessages, engineMessages, ConnectionTracker, taskMetadataMessages } from './connection-status.ts';
-import { type ContainerRecord, createRecord } from './container-record.ts';
+import { type ContainerRecord, createRecord, isEnding } from './container-record.ts';
 import { ContainerServices } from './container-services.ts';
 import { ContainerReconciler, type EngineSettings, type StepResult } from './container-reconciler.ts';
 import { removeLeftovers } from './gliderlabs-cleanup.ts';
 import { NetworkOwners } from './network-owners.ts';
 import { ownershipOf } from './ownership-metadata.ts';
 import { recoverPodmanServices } from './legacy-podman-services.ts';
+import { StoppingServices } from './stopping-services.ts';
 import { TaskStopWatch } from './task-stop-watch.ts';
 
 /**
@@ -114,6 +115,14 @@ class Reconciler implements Registrator {
     this.#step = new ContainerReconciler({
       inspector: this.#inspector,
       services: this.#services,
+      stoppingServices: new StoppingServices({
+        instancesOf: (service) => this.#writer.instancesOf(service),
+        isEnding: (id) => {
+          const record = this.#records.get(id);
+          return record !== undefined && isEnding(record, deps.clock.monotonicMs());
+        },
+        logger: deps.logger,
+      }),
       taskStops: new TaskStopWatch({
         ...deps,
         stopping: this.#stopping.signal,
@@ -282,9 +291,15 @@ class Reconciler implements Registrator {
     const { signals } = record.lifecycle;
     const nowMs = this.#clock.monotonicMs();
     signals.record(signal, Number(event.timeNano) / 1e6, nowMs);
+    const stopping = record.inspect && signals.stopping(record.inspect, nowMs);
     // A signal that does not stop the container, such as SIGHUP, needs no reconciliation.
-    if (record.inspect !== undefined && signals.stopping(record.inspect, nowMs) === undefined) return;
+    if (record.inspect !== undefined && stopping === undefined) return;
     this.#enqueue(record.id, true, event);
+    if (stopping === undefined) return;
+    for (const dependent of this.#networkOwners.dependentsOf(record.id)) {
+      this.#recordOf(dependent).lifecycle.signals.recordOwnerStop(stopping, record.name);
+      this.#enqueue(dependent, true, event);
+    }
   }
 
   // The following methods run the full reconciliation of all containers.
@@ -430,7 +445,7 @@ class Reconciler implements Registrator {
   }
 
   /** Schedules a step for a container. If its worker is busy, the step runs after the current one. */
-  #enqueue(id: string, urgent: boolean, event?: EngineEvent): void {
+  #enqueue(id: string, urgent: boolean, event?: EngineEvent, reusesInspect = event?.Action === 'kill'): void {
     if (this.#stopping.signal.aborted) return;
     // The state is unknown while the engine or the backend is down, so the container is left to the next full
     // reconciliation.
@@ -439,8 +454,8 @@ class Reconciler implements Registrator {
       return;
     }
     const record = this.#recordOf(id);
-    // If only `kill` events triggered the next step, that step reuses the last inspect response.
-    record.isSignalled = event?.Action === 'kill' && (record.isSignalled || !record.needsAnotherStep);
+    // The next step reuses the last inspect response only if all its triggers allow that.
+    record.reusesInspect = reusesInspect && (record.reusesInspect || !record.needsAnotherStep);
     if (event !== undefined) record.eventMs ??= Number(event.timeNano) / 1e6;
     record.needsAnotherStep = true;
     record.worker ??= this.#limiter.run(() => this.#work(record), { urgent });
@@ -458,7 +473,8 @@ class Reconciler implements Registrator {
         // A new container can change the default names of the other containers in its ECS task.
         if (isNew)
           for (const { Id } of record.facts?.siblings ?? []) if (this.#records.has(Id)) this.#enqueue(Id, true);
-        if (result.recheckMs !== undefined && record.timer === undefined) this.#enqueueLater(record, result.recheckMs);
+        if (result.recheckMs !== undefined && record.timer === undefined)
+          this.#enqueueLater(record, result.recheckMs, result.isReview);
         this.#forgetWhenDone(record, result);
         record.backoff.reset();
         record.hasFailed = false;
@@ -496,9 +512,9 @@ class Reconciler implements Registrator {
     this.#changes.increment();
   }
 
-  #enqueueLater(record: ContainerRecord, delayMs: number): void {
+  #enqueueLater(record: ContainerRecord, delayMs: number, reusesInspect = false): void {
     record.timer?.cancel();
-    record.timer = this.#clock.after(delayMs, () => this.#enqueue(record.id, true));
+    record.timer = this.#clock.after(delayMs, () => this.#enqueue(record.id, true, undefined, reusesInspect));
   }
 
   /**

@@ -9,10 +9,17 @@ import { ContainerNotes } from '../mapping/container-notes.ts';
 import type { RegistratorOptions } from '../options.ts';
 
 /**
- * The time after which a running container is assumed to have ignored a stop signal, in ms. The container's own stop
- * timeout is added to it. The time is long because `docker stop -t` can choose any timeout.
+ * How long after its stop timeout a running container is assumed to have ignored its stop signal, in ms. The margin
+ * covers a longer timeout in `docker stop -t`, which Docker does not report.
  */
-const stoppingMsMax = 3_600_000;
+const stopMarginMs = 60_000;
+/** Docker's stop timeout for a container that sets none, in seconds. */
+const stopTimeoutSecondsDefault = 10;
+/**
+ * The same limit for other terminating signals, in ms. They come from `docker kill` or from Ctrl-C in `docker attach`,
+ * so no SIGKILL follows.
+ */
+const otherSignalMs = 10_000;
 
 /** The Linux signal names in the order of their numbers, starting at 1. */
 const signalNames =
@@ -27,10 +34,11 @@ const realtimeSignalMin = 34;
 export const signalMax = 64;
 
 /**
- * SIGINT, SIGKILL and SIGTERM stop every container, in addition to its configured stop signal. SIGQUIT is excluded
+ * SIGINT, SIGKILL and SIGTERM count as a stop for every container, in addition to its configured stop signal. SIGQUIT is excluded
  * because it makes a JVM print a thread dump.
  */
 const terminatingSignals: ReadonlySet<number> = new Set([2, 9, 15]);
+const stopSignalDefault = 15;
 
 /** Parses a signal such as `15`, `TERM`, `SIGTERM` or `SIGRTMIN+3`. Returns undefined for an unknown signal. */
 export function signalNumber(text: string): number | undefined {
@@ -43,13 +51,13 @@ export function signalNumber(text: string): number | undefined {
 
 const taskStopNote = 'the container is stopping (ECS is stopping its task)';
 
-interface Stopping {
-  /**
-   * The output of the check that marks a stopping container as critical. {@link StopSignals.restore} parses this text.
-   */
+export interface Stopping {
+  /** The start of the state check's output. {@link StopSignals.restore} parses this text. */
   readonly note: string;
-  /** The time until the container counts as having ignored the signal, in ms. Undefined if there is no limit. */
-  readonly remainingMs: number | undefined;
+  /** The monotonic time of the signal, in ms. Undefined if the stop is certain, as for an ECS task. */
+  readonly sinceMs?: number;
+  /** The time after which the container counts as having ignored the signal, in ms. It can be infinite. */
+  readonly limitMs: number;
 }
 
 /** The signals that one container has received. */
@@ -57,6 +65,15 @@ export class StopSignals {
   /** The last delivery of each signal: on the engine's wall clock, and on the local monotonic clock. */
   readonly #received = new Map<number, { readonly engineMs: number; readonly localMs: number }>();
   #isTaskStopping = false;
+  #ownerStop: Stopping | undefined;
+
+  /** Records that the container whose network this one uses is stopping, which ends this container's reachability. */
+  recordOwnerStop(stop: Stopping, ownerName: string): void {
+    this.#ownerStop = {
+      ...stop,
+      note: `the container is stopping (${ownerName}, whose network it uses, was signalled)`,
+    };
+  }
 
   /** Records that ECS has decided to stop the container's task. That decision is final, so it never expires. */
   recordTaskStop(): void {
@@ -75,7 +92,7 @@ export class StopSignals {
 
   /** Recovers the signal from the check output that an earlier registrator process wrote. */
   restore(checkOutput: string, nowMs: number, wallMs: number): void {
-    if (checkOutput === taskStopNote) return this.recordTaskStop();
+    if (checkOutput.startsWith(taskStopNote)) return this.recordTaskStop();
     const [, signal, time = ''] = /^the container is stopping \(signal (\d+) at (\S+)\)/.exec(checkOutput) ?? [];
     const engineMs = Date.parse(time);
     if (signal === undefined || Number.isNaN(engineMs) || this.#received.has(Number(signal))) return;
@@ -84,26 +101,25 @@ export class StopSignals {
 
   clear(): void {
     this.#received.clear();
+    this.#ownerStop = undefined;
   }
 
   /** Returns undefined if the container has received no stop signal in its current run. */
   stopping({ Config: config, State: state }: ContainerInspect, nowMs: number): Stopping | undefined {
-    if (this.#isTaskStopping) return { note: taskStopNote, remainingMs: undefined };
-    const stopSignal = signalNumber(config?.StopSignal ?? '');
-    const timeoutS = config?.StopTimeout ?? 0;
-    const limitMs = timeoutS < 0 ? Infinity : stoppingMsMax + timeoutS * 1000;
-    for (const [number, { engineMs, localMs }] of this.#received) {
-      if (number !== stopSignal && !terminatingSignals.has(number)) continue;
+    if (this.#isTaskStopping) return { note: taskStopNote, limitMs: Infinity };
+    const stopSignal = signalNumber(config?.StopSignal ?? '') ?? stopSignalDefault;
+    const timeoutS = config?.StopTimeout ?? stopTimeoutSecondsDefault;
+    const stopLimitMs = timeoutS < 0 ? Infinity : timeoutS * 1000 + stopMarginMs;
+    const stops = [...this.#received].flatMap(([number, { engineMs, localMs }]): Stopping[] => {
+      if (number !== stopSignal && !terminatingSignals.has(number)) return [];
       // A signal from before the container's last start is ignored. Such events are replayed after a reconnect.
-      if (engineMs <= Date.parse(state?.StartedAt ?? '')) continue;
-      const remainingMs = localMs + limitMs - nowMs;
-      if (!(remainingMs > 0) || !Number.isFinite(engineMs)) continue;
-      return {
-        note: `the container is stopping (signal ${number} at ${new Date(engineMs).toISOString()})`,
-        remainingMs: remainingMs === Infinity ? undefined : Math.min(remainingMs, stoppingMsMax),
-      };
-    }
-    return undefined;
+      if (engineMs <= Date.parse(state?.StartedAt ?? '') || !Number.isFinite(engineMs)) return [];
+      const note = `the container is stopping (signal ${number} at ${new Date(engineMs).toISOString()})`;
+      return [{ note, sinceMs: localMs, limitMs: number === stopSignal ? stopLimitMs : otherSignalMs }];
+    });
+    return [...stops, this.#ownerStop].find(
+      (stop) => stop !== undefined && (stop.sinceMs ?? nowMs) + stop.limitMs > nowMs,
+    );
   }
 }
 

@@ -50,17 +50,29 @@ async function run(name: string, more: Partial<MockContainer> = {}): Promise<str
   return id;
 }
 
+/** Adds a second instance of a service, so that a stopping container can leave discovery. */
+async function addReplica(service: string): Promise<string> {
+  const id = `replica-of-${service}`;
+  await host.agent.put(
+    '/v1/agent/service/register',
+    { ID: id, Name: service, Address: '192.0.2.99', Port: 80 },
+    'root',
+  );
+  return id;
+}
+
 describe('stop signals', () => {
   test.each([
     ['default', undefined, signals.term],
     ['apache', 'SIGWINCH', signals.winch],
   ])('a stop signal removes the container "%s" from DNS until it starts again', async (name, stopSignal, signal) => {
     const id = await run(name, stopSignal === undefined ? {} : { stopSignal });
+    const replica = await addReplica(name);
     host.engine.kill(name, signal);
-    await waitForPassing(name, []);
-    expect((await host.agent.dns(`${name}.service.consul`, 'A')).answers).toEqual([]);
+    await waitForPassing(name, [replica]);
+    expect((await host.agent.dns(`${name}.service.consul`, 'A')).answers).toMatchObject([{ data: '192.0.2.99' }]);
     host.engine.restart(name);
-    await waitForPassing(name, [id]);
+    await waitForPassing(name, [id, replica]);
   });
 
   test('SIGHUP, SIGQUIT and SIGWINCH do not drain a container by default, and a label can disable draining', async () => {
@@ -75,15 +87,16 @@ describe('stop signals', () => {
 
   test('a container that received a stop signal stays drained after a crash of the agent', async () => {
     const id = await run('slow');
+    const replica = await addReplica('slow');
     host.engine.kill('slow', signals.term);
     const output = async (): Promise<string> => (await host.checks())[`service:${id}:container`]?.Output ?? '';
     await waitUntil('the check output', async () => (await output()).includes('is stopping'));
-    await untilSaved(host.agent, 'checks/state', await output());
-    await waitForPassing('slow', []);
+    await untilSaved(host.agent, 'checks/state', 'is stopping (signal 15');
+    await waitForPassing('slow', [replica]);
     await host.agent.restart();
     await host.settle();
     expect(await output()).toContain('is stopping (signal 15');
-    await waitForPassing('slow', []);
+    await waitForPassing('slow', [replica]);
   });
 });
 
@@ -163,7 +176,8 @@ test('drain_on_stop = false turns draining off, and a label turns it on again', 
   await host.agent.restart();
   const id = await run('plain');
   await run('labelled', { labels: { SERVICE_DRAIN_ON_STOP: 'true' } });
+  const replicas = [await addReplica('plain'), await addReplica('labelled')] as const;
   for (const name of ['plain', 'labelled']) host.engine.kill(name, signals.term);
-  await waitForPassing('labelled', []);
-  expect(await passingIds('plain')).toEqual([id]);
+  await waitForPassing('labelled', [replicas[1]]);
+  expect(await passingIds('plain')).toEqual([id, replicas[0]]);
 });

@@ -135,10 +135,12 @@ test('an awsvpc task keeps its address if the agent restarts while the ECS agent
 
 test("a task's service stops passing when ECS decides to stop the task, before any signal, and does not pass again after an agent restart", async () => {
   const task: MockTask = { containerIds: [run('old', 'web', { ports: { 80: 32_007 } })] };
-  ecs.tasks.push(task, { containerIds: [run('new', 'web', { ports: { 80: 32_008 } })] });
-  await waitForPassing('old', `${hostAddress}:32007`);
+  ecs.tasks.push(task, {
+    containerIds: [run('new', 'web', { ports: { 80: 32_008 }, labels: { SERVICE_NAME: 'old' } })],
+  });
+  await waitUntil('both tasks', async () => (await passing('old')).split(',').length === 2);
   task.isStopping = true;
-  await waitForPassing('old', '');
+  await waitForPassing('old', `${hostAddress}:32008`);
   // The check is registered as critical first, and gets its output in a second step.
   await waitUntil('the reason in the check output', async () =>
     Object.values(await host.checks()).some(
@@ -150,7 +152,6 @@ test("a task's service stops passing when ECS decides to stop the task, before a
   ecs.isDown = true;
   await host.agent.restart();
   await host.settle();
-  await waitForPassing('new', `${hostAddress}:32008`);
-  expect(await passing('old')).toBe('');
+  await waitForPassing('old', `${hostAddress}:32008`);
   expect(host.agent.log).toContain('cannot reach the ECS agent');
 });

@@ -73,6 +73,7 @@ test('the consulkv:// backend writes, repairs and deletes its own keys, also aft
 
   await agent.request('DELETE', '/v1/kv/services/app/host:web:80');
   await waitForKeys({ ...foreign, ...web });
+  // The key is deleted at the stop signal, because the service has an instance on another host.
   engine.kill('web', 15);
   await waitForKeys(foreign);
   expect((await agent.get('/v1/kv/?keys')).json).toEqual(Object.keys(foreign));

@@ -4,13 +4,21 @@ import { sleep } from '../../../src/interfaces/index.ts';
 import type { CheckStatus, ServiceDefinition } from '../../../src/model/index.ts';
 import { checkTypeOf } from '../../../src/model/index.ts';
 import type {
+  CatalogInstance,
   ContainerFacts,
   RegisteredService,
   IdOwners,
   RegistrationBackend,
   RegistratorOptions,
 } from '../../../src/registrator/index.ts';
-import { mapContainer, type Mapping, registratorOptions, settingsOf } from '../../../src/registrator/index.ts';
+import {
+  isStateCheckId,
+  mapContainer,
+  type Mapping,
+  ownershipOf,
+  registratorOptions,
+  settingsOf,
+} from '../../../src/registrator/index.ts';
 
 export const hostAddress = '10.99.0.10';
 
@@ -175,6 +183,8 @@ export class FakeBackend implements RegistrationBackend {
   dropsResponses = false;
   /** The latency of a request, in ms. */
   latency: () => number = () => 0;
+  /** Returns the instances on other hosts. By default, every service has one that is available. */
+  remoteInstances: () => readonly CatalogInstance[] = () => [{ container: undefined, isAvailable: true }];
   /** Returns a reason to reject a registration, or undefined to accept it. */
   refuse: (definition: ServiceDefinition) => string | undefined = () => undefined;
 
@@ -206,7 +216,20 @@ export class FakeBackend implements RegistrationBackend {
     });
   }
 
-  register(definition: ServiceDefinition): Promise<void> {
+  async instancesOf({ name }: ServiceDefinition): Promise<readonly CatalogInstance[]> {
+    const local = [...this.services.values()].filter((service) => service.name === name);
+    return [
+      ...local.map((service) => ({
+        container: ownershipOf(service)?.container,
+        isAvailable: [...service.checks].every(
+          ([id, { status }]) => status !== 'critical' && !isStateCheckId(id, service.id),
+        ),
+      })),
+      ...this.remoteInstances(),
+    ];
+  }
+
+  register(...[definition, , others]: Parameters<RegistrationBackend['register']>): Promise<void> {
     return this.#request(`register ${definition.id}`, () => {
       const reason = this.refuse(definition);
       if (reason !== undefined) throw new RefusedError(500, reason);
@@ -223,7 +246,7 @@ export class FakeBackend implements RegistrationBackend {
         checks: new Map(
           (definition.checks ?? []).map((check) => [
             check.id!,
-            before?.checks.get(check.id!) ?? {
+            (others?.restart?.includes(check.id!) ? undefined : before?.checks.get(check.id!)) ?? {
               status: check.status ?? 'critical',
               output: '',
               type: checkTypeOf(check),

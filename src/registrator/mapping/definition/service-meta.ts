@@ -29,7 +29,12 @@ export function serviceMeta(
         return isMetadataKey(key) ? [{ key, value, source }] : [];
       }),
     ],
-    ownershipMeta({ engine: settings.engine.id, container: facts.inspect.Id, port: portKey }),
+    ownershipMeta({
+      engine: settings.engine.id,
+      container: facts.inspect.Id,
+      port: portKey,
+      networkOwner: facts.owner?.Id,
+    }),
   );
   context.notes.addAll(notes);
   return meta;

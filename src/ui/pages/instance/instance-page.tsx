@@ -27,7 +27,7 @@ import { LocalMaintenance } from './local-maintenance.tsx';
 import { RemoteMaintenance } from './remote-drain-instructions.tsx';
 
 /** The metadata keys with which the registrator marks its services. */
-const ownershipKey = /^(?:external-source|portolan-(?:engine|container|port|digest))$/;
+const ownershipKey = /^(?:external-source|portolan-(?:engine|container|port|digest|network))$/;
 /** The length of a container ID as the Docker CLI displays it. */
 const shortIdLength = 12;
 

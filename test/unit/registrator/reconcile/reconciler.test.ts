@@ -1,74 +1,19 @@
 // Tests how the registrator reacts to changes in containers, the engine and the backend, on a virtual clock.
-import { afterEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { parseGoDurationMs } from '../../../../src/codec/index.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
 import {
-  createRegistrator,
   managedCheckTtlMs,
   formatExplanation,
   ownershipOf,
   parseDeregisterMode,
-  type Registrator,
-  type RegistratorOptions,
 } from '../../../../src/registrator/index.ts';
 import { isFailure } from '../../../../src/registrator/reconcile/container-lifecycle.ts';
 import { signalNumber } from '../../../../src/registrator/reconcile/stop-signals.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
-import { FakeEngine, type FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
-import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../support.ts';
-
-const started: Registrator[] = [];
-afterEach(async () => {
-  for (const registrator of started.splice(0)) await registrator.stop('leave-services');
-});
-
-class Host {
-  readonly clock = new VirtualClock();
-  readonly engine = new FakeEngine({ clock: this.clock, latencyMs: 1, eventLatencyMs: 0 });
-  readonly backend = new FakeBackend(this.clock);
-  #port = 8000;
-
-  boot(options: Partial<RegistratorOptions> = {}, logger = silentLogger): Registrator {
-    const registrator = createRegistrator({
-      engine: this.engine,
-      backend: this.backend,
-      options: optionsOf(options),
-      clock: this.clock,
-      random: new SeededRandom(1),
-      logger,
-      metrics: noMetrics,
-    });
-    registrator.start();
-    started.push(registrator);
-    return registrator;
-  }
-
-  run(name: string, more: Partial<FakeContainerSpec> = {}): string {
-    const published = { '80/tcp': [{ HostIp: '', HostPort: String(this.#port++) }] };
-    return this.engine.run({ name, published, ...more });
-  }
-
-  async settle(ms = 100): Promise<void> {
-    await this.clock.advance(ms);
-  }
-
-  get ids(): string[] {
-    return [...this.backend.services.keys()].sort();
-  }
-
-  check(service: string, name: string): { status: string; output: string } | undefined {
-    return this.backend.services.get(service)?.checks.get(`service:${service}:${name}`);
-  }
-}
-
-async function host(options: Partial<RegistratorOptions> = {}): Promise<Host & { registrator: Registrator }> {
-  const made = new Host();
-  const registrator = made.boot(options);
-  await made.settle();
-  return Object.assign(made, { registrator });
-}
+import { FakeEngine } from '../../../helpers/sim/fake-engine.ts';
+import { silentLogger } from '../support.ts';
+import { Host, host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';
 
@@ -164,7 +109,7 @@ describe('events', () => {
     expect(h.ids).toEqual([web]);
   });
   test.each(['critical', 'deregister'] as const)(
-    'with -on-stop=%s, a service becomes available again if its container still runs an hour after the stop signal',
+    'with -on-stop=%s, a service becomes available again if its container still runs a minute after its stop timeout',
     async (onStop) => {
       const h = await host({ onStop });
       const id = h.run('web');
@@ -174,7 +119,7 @@ describe('events', () => {
       if (onStop === 'deregister') expect(h.ids).toEqual([]);
       else expect(h.check(web, 'container')?.output).toMatch(/^the container is stopping \(signal 15 at /);
       const writes = h.backend.writes.length;
-      await h.settle(3_590_000);
+      await h.settle(65_000);
       expect(h.backend.writes.slice(writes).filter((write) => write.startsWith('register'))).toEqual([]);
       await h.settle(15_000);
       expect(h.ids).toEqual([web]);
@@ -598,18 +543,7 @@ describe('cleanup by ownership', () => {
     h.boot({ engineId: 'A' });
     h.run('web');
     await h.settle();
-    const other = new FakeEngine({ clock: h.clock });
-    const registrator = createRegistrator({
-      engine: other,
-      backend: h.backend,
-      options: optionsOf({ engineId: 'B' }),
-      clock: h.clock,
-      random: new SeededRandom(2),
-      logger: silentLogger,
-      metrics: noMetrics,
-    });
-    registrator.start();
-    started.push(registrator);
+    h.boot({ engineId: 'B' }, silentLogger, { engine: new FakeEngine({ clock: h.clock }) });
     await h.settle(200_000);
     expect(h.ids).toEqual([web]);
   });
