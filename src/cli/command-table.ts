@@ -75,6 +75,7 @@ import { tls } from './commands/tls.ts';
 import { top } from './commands/top.ts';
 import { validate } from './commands/validate.ts';
 import { version } from './commands/version.ts';
+import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import type { CompletionNode } from './completion.ts';
 import { suggestion } from './typo-suggestion.ts';
@@ -154,6 +155,7 @@ export const commands: readonly Command[] = [
   top,
   validate,
   version,
+  wait,
   watch,
 ];
 

@@ -105,5 +105,6 @@ export const examples: Readonly<Record<string, string>> = {
   top: 'top',
   validate: 'validate /etc/portolan/config',
   version: 'version',
+  wait: 'wait -timeout=1m db',
   watch: 'watch -type=service -service=shop ./on-change.sh',
 };

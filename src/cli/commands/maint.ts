@@ -4,6 +4,7 @@ import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
 import { findContainerServices, listAgentServices } from '../shared/container-service-lookup.ts';
+import { enableMaintenance, listAgentChecks, setMaintenance } from '../shared/maintenance.ts';
 import { byBytes } from '../text-formatting.ts';
 
 export const maint = command({
@@ -36,10 +37,7 @@ export const maint = command({
       agent.json<{ readonly Config: { readonly NodeName: string } }>('GET', '/v1/agent/self'),
     );
     if (!enable && !disable) {
-      const checks = await attempt(
-        'Error getting checks',
-        agent.json<Readonly<Record<string, HealthCheck>>>('GET', '/v1/agent/checks'),
-      );
+      const checks = await attempt('Error getting checks', listAgentChecks(agent));
       const found = underMaintenance(self.Config.NodeName, Object.values(checks));
       if (json) writeJson(io, found);
       else {
@@ -59,7 +57,7 @@ export const maint = command({
       out(`Node maintenance is now ${state}`);
     } else {
       const apply = async (id: string): Promise<void> => {
-        await agent.ok('PUT', `/v1/agent/service/maintenance/${id}`, { query });
+        await (enable ? enableMaintenance(agent, id, reason) : setMaintenance(agent, id, undefined));
         out(`Service maintenance is now ${state} for ${JSON.stringify(id)}`);
       };
       const applyByName = async (error: unknown): Promise<void> => {

@@ -8,6 +8,10 @@ import { type ContainerExplanation, ownershipOf } from '../../registrator/index.
 const idPrefixLengthMin = 12;
 
 export interface ContainerServices {
+  /** The container's ID, which may be shortened. */
+  readonly id: string;
+  /** The container's name, or the text by which it was found if the agent does not report the name. */
+  readonly name: string;
   readonly services: readonly NodeService[];
   /**
    * The IDs of the container's services that the agent did not list, for example because the ACL token cannot read
@@ -16,10 +20,16 @@ export interface ContainerServices {
   readonly unlistedIds: readonly string[];
   /** The start time of the container in the engine's format, or "" if it is unknown. */
   readonly startedAt: string;
+  /** Whether the agent reports that the container is not running. */
+  readonly isStopped: boolean;
+  /** Why the container has no services, if it has none. */
+  readonly skipReason: string;
 }
 
-export async function listAgentServices(agent: AgentClient): Promise<readonly NodeService[]> {
-  return Object.values((await agent.json<Record<string, NodeService> | null>('GET', '/v1/agent/services')) ?? {});
+export async function listAgentServices(agent: AgentClient, signal?: AbortSignal): Promise<readonly NodeService[]> {
+  return Object.values(
+    (await agent.json<Record<string, NodeService> | null>('GET', '/v1/agent/services', { signal })) ?? {},
+  );
 }
 
 /**
@@ -34,23 +44,32 @@ export async function findContainerServices(
   agent: AgentClient,
   reference: string,
   listed: readonly NodeService[],
+  signal?: AbortSignal,
 ): Promise<ContainerServices | undefined> {
-  const containers = await explainContainer(agent, reference);
+  const containers = await explainContainer(agent, reference, signal);
   const ids = containers.length > 0 ? containers.map(({ id }) => id) : containerIdsIn(listed, reference);
   if (ids.length === 0) return undefined;
   if (ids.length > 1) throw new Error(`several containers match; use one of the IDs ${ids.join(', ')}`);
   const [container] = containers;
   const listedIds = new Set(listed.map(({ ID }) => ID));
   return {
+    id: ids[0]!,
+    name: container?.name ?? reference,
+    isStopped: container?.startedAt === '',
+    skipReason: container?.skipped[0]?.reason ?? `it is ${container?.state ?? 'unknown'}`,
     services: listed.filter((service) => containerOf(service).startsWith(ids[0]!)),
     unlistedIds: (container?.services ?? []).map(({ id }) => id).filter((id) => !listedIds.has(id)),
     startedAt: container?.startedAt ?? '',
   };
 }
 
-async function explainContainer(agent: AgentClient, reference: string): Promise<readonly ContainerExplanation[]> {
+async function explainContainer(
+  agent: AgentClient,
+  reference: string,
+  signal?: AbortSignal,
+): Promise<readonly ContainerExplanation[]> {
   try {
-    const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${reference}`);
+    const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${reference}`, { signal });
     return engines.flatMap(({ containers }) => containers);
   } catch (error) {
     if (error instanceof UnexpectedResponseError && [403, 404].includes(error.status)) return [];
@@ -67,6 +86,15 @@ function containerIdsIn(services: readonly NodeService[], reference: string): re
   return [...new Set(matching.map(containerOf))].filter((id) => id !== '');
 }
 
-function containerOf({ Meta }: NodeService): string {
+/** Returns the IDs of the containers that use the network of this container and have services. */
+export function networkDependentsOf({ id }: ContainerServices, listed: readonly NodeService[]): readonly string[] {
+  const owners = listed.flatMap(({ Meta }) => ownershipOf({ meta: Meta ?? {} }) ?? []);
+  return [
+    ...new Set(owners.filter(({ networkOwner }) => networkOwner?.startsWith(id)).map(({ container }) => container)),
+  ];
+}
+
+/** Returns the full ID of the service's container, or "" if it has none. */
+export function containerOf({ Meta }: NodeService): string {
   return ownershipOf({ meta: Meta ?? {} })?.container ?? '';
 }

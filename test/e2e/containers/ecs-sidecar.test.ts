@@ -220,9 +220,14 @@ describe('the life cycle of a task', { timeout: timeoutMs }, () => {
   test('when ECS decides to stop the task, only services with another instance are deregistered, and the sidecar leaves on SIGTERM', async () => {
     await agent.put('/v1/agent/service/register', { ID: 'other-api', Name: 'api', Port: 80 });
     task.desiredStatus = 'STOPPED';
-    const idsOf = async (name: string): Promise<string> => (await instances(name)).map(({ Service }) => Service.ID).join();
+    const idsOf = async (name: string): Promise<string> =>
+      (await instances(name)).map(({ Service }) => Service.ID).join();
     await waitUntil('the other instance to take over', async () => (await idsOf('api')) === 'other-api', timeoutMs);
-    await waitUntil('the stop of shop', async () => JSON.stringify(await instances('shop')).includes('is stopping'), timeoutMs);
+    await waitUntil(
+      'the stop of shop',
+      async () => JSON.stringify(await instances('shop')).includes('is stopping'),
+      timeoutMs,
+    );
     await waitForStatus('shop', 'passing');
     expect(await agent.stop('SIGTERM')).toBe(0);
     await waitUntil('the leave', async () => (await memberOf(task))?.Status === memberStatus.left, timeoutMs);
