@@ -11,6 +11,7 @@ import { SystemRandom } from '../../src/platform/system-random.ts';
 import { type RouterOptions } from '../../src/router/index.ts';
 import { createRemoteResolver } from '../../src/server/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
+import { withoutNewerFields } from '../helpers/newer-fields.mjs';
 import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from './support/clients.ts';
@@ -125,7 +126,7 @@ async function send(baseUrl: string, { method = 'GET', path, body, token }: Requ
   const text = await response.text();
   let content: unknown = text;
   try {
-    content = JSON.parse(text);
+    content = JSON.parse(text, withoutNewerFields);
   } catch {
     // A body that is not JSON is kept and compared as text.
   }
@@ -226,6 +227,17 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     expect(await allows('web')).toEqual({ Allowed: false });
     await send(ours.url, { method: 'DELETE', path });
     expect(await allows('web')).toEqual({ Allowed: true });
+  });
+
+  test('service defaults that were read with TransparentProxy can be written back through Consul 1.8 servers', async () => {
+    const path = '/v1/config/service-defaults/rewritten';
+    await send(real.http, { method: 'PUT', path: '/v1/config', body: { Kind: 'service-defaults', Name: 'rewritten' } });
+    const entry = (await (await fetch(ours.url + path)).json()) as { ModifyIndex: number };
+    expect(entry).toHaveProperty('TransparentProxy', {});
+    const write = { method: 'PUT', path: `/v1/config?cas=${entry.ModifyIndex}`, body: { ...entry, Protocol: 'grpc' } };
+    expect(await send(ours.url, write)).toMatchObject({ status: 200, content: true });
+    expect(await send(real.http, { path })).toMatchObject({ content: { Protocol: 'grpc' } });
+    await send(ours.url, { method: 'DELETE', path });
   });
 
   const writes: readonly Request[] = [

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStreamSplitter, type MsgpackValue, TarReader, writeTar } from '../../src/codec/index.ts';
 import { SnapshotRestore, StateStore, writeSnapshot } from '../../src/state/index.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
+import { withoutNewerFields } from '../helpers/newer-fields.mjs';
 import { waitUntil } from '../helpers/wait.ts';
 import { differingPaths } from '../unit/model/wire/differing-paths.ts';
 import { describeWith, realConsul } from './support/clients.ts';
@@ -273,7 +274,9 @@ const readPaths: readonly string[] = [
 
 async function readAll(port: number): Promise<Readonly<Record<string, unknown>>> {
   const responses: Record<string, unknown> = {};
-  for (const path of readPaths) responses[path] = await (await call(port, 'GET', path)).json();
+  for (const path of readPaths) {
+    responses[path] = JSON.parse(await (await call(port, 'GET', path)).text(), withoutNewerFields);
+  }
   return responses;
 }
 

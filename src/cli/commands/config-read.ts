@@ -18,8 +18,12 @@ export const configRead = command({
     if (name === '') throw new CliError('Must specify the -name parameter');
     const entry = await attempt(
       `Error reading config entry ${kind}/${name}`,
-      client().json<unknown>('GET', `/v1/config/${kind}/${name}`, { query: { stale: values.stale } }),
+      client().json<{ TransparentProxy?: object }>('GET', `/v1/config/${kind}/${name}`, {
+        query: { stale: values.stale },
+      }),
     );
+    // An empty `TransparentProxy` is omitted, so that a Consul 1.8 agent accepts the output too.
+    if (Object.keys(entry.TransparentProxy ?? {}).length === 0) delete entry.TransparentProxy;
     writeJson(io, entry);
     return 0;
   },

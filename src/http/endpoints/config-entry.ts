@@ -3,7 +3,6 @@ import { GoJsonError, isValidFilter, parseGoJson } from '../../codec/index.ts';
 import { filterSliced, runSliced } from '../../interfaces/index.ts';
 import {
   CallError,
-  type ConfigEntry,
   type ConfigEntryBody,
   configEntryFilterFields,
   configEntryModified,
@@ -85,18 +84,8 @@ async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResp
     return jsonList(request, entries, configEntryView, metaHeaders(reply, null));
   }
   const reply = await api.caller.call('ConfigEntry.Get', { ...query, Kind, Name }, signal);
-  const view = reply.Entry === null ? undefined : configEntryView(withClientDefaults(request, reply.Entry));
+  const view = reply.Entry === null ? undefined : configEntryView(reply.Entry);
   return entryResponse(request, { Kind, Name }, view, metaHeaders(reply, null));
-}
-
-/**
- * Adds an empty `TransparentProxy` to a service-defaults entry, because Terraform's provider crashes without this
- * field, which current Consul always returns. Only Go clients get the field, so that the responses to other clients
- * remain those of Consul 1.8.
- */
-function withClientDefaults(request: ApiRequest, entry: ConfigEntry): ConfigEntry {
-  const isGoClient = request.header('user-agent').startsWith('Go-http-client/');
-  return isGoClient && entry.Kind === 'service-defaults' ? { TransparentProxy: {}, ...entry } : entry;
 }
 
 /**

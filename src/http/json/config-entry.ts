@@ -72,10 +72,12 @@ export function decodeLoosely(fields: Fields, body: unknown): Readonly<Record<st
 }
 
 export function configEntryView(entry: ConfigEntry): Readonly<Record<string, unknown>> {
+  // Unlike Consul 1.8, current Consul always returns `TransparentProxy`, and Terraform's provider crashes without it.
+  const defaults = entry.Kind === 'service-defaults' && { TransparentProxy: entry.TransparentProxy ?? {} };
   return {
     Kind: entry.Kind,
     Name: entry.Name,
-    ...fieldsView(fieldsOf[entry.Kind], entry),
+    ...fieldsView(fieldsOf[entry.Kind], { ...entry, ...defaults }),
     CreateIndex: entry.CreateIndex,
     ModifyIndex: entry.ModifyIndex,
   };

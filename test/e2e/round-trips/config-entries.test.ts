@@ -36,12 +36,13 @@ test('the entries are unchanged after a snapshot is restored', async () => {
   for (const entry of entriesWithProxySettings) expect(await read(entry.Kind, entry.Name)).toEqual(entry);
 });
 
-test('an unset TransparentProxy is returned as an empty object only to clients with a Go User-Agent', async () => {
+test('service defaults always have TransparentProxy, and can be written back with it', async () => {
   await write({ Kind: 'service-defaults', Name: 'plain' });
-  expect(await read('service-defaults', 'plain')).not.toHaveProperty('TransparentProxy');
-  const url = `http://127.0.0.1:${client.ports.http}/v1/config/service-defaults/plain`;
-  const response = await fetch(url, { headers: { 'User-Agent': 'Go-http-client/1.1' } });
-  expect(await response.json()).toHaveProperty('TransparentProxy', {});
+  const entry = await read('service-defaults', 'plain');
+  expect(entry['TransparentProxy']).toEqual({});
+  expect((await client.get('/v1/config/service-defaults')).json).toContainEqual(expect.objectContaining(entry));
+  await write({ ...entry, Protocol: 'http' });
+  expect(await read('service-defaults', 'plain')).toEqual({ ...entry, Protocol: 'http' });
 });
 
 test('the sources of service-intentions keep their order, and the wildcard is last', async () => {

@@ -112,7 +112,7 @@ describe('encoding', () => {
   test.each<[ConfigEntry, string]>([
     [
       { Kind: 'service-defaults', Name: 'x', ...indexes },
-      '{"Kind":"service-defaults","Name":"x","Protocol":"","MeshGateway":{},"Expose":{},"CreateIndex":1,"ModifyIndex":2}',
+      '{"Kind":"service-defaults","Name":"x","Protocol":"","TransparentProxy":{},"MeshGateway":{},"Expose":{},"CreateIndex":1,"ModifyIndex":2}',
     ],
     [
       { Kind: 'proxy-defaults', Name: 'global', Config: { b: 1, a: 2 }, Meta: { k: 'v' }, ...indexes },

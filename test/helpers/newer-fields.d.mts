@@ -1,0 +1,1 @@
+export function withoutNewerFields(key: string, value: unknown): unknown;
