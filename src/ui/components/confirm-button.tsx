@@ -7,18 +7,19 @@ export function ConfirmButton(props: {
   readonly label: string;
   readonly question: string;
   readonly confirmLabel: string;
+  /** The function from the moment at which the dialog opened is called, so it acts on the data that the user saw. */
   readonly onConfirm: () => void;
   /** Describes the consequences. It is rendered only while the dialog is open. */
   readonly children: ComponentChildren;
 }): JSX.Element {
-  const [isOpen, setOpen] = useState(false);
+  const [opened, setOpened] = useState<Pick<typeof props, 'onConfirm'>>();
   return (
     <>
-      <button class="button quiet danger" type="button" onClick={() => setOpen(true)}>
+      <button class="button quiet danger" type="button" onClick={() => setOpened(props)}>
         {props.label}
       </button>
-      {isOpen && (
-        <Modal kind="form" label={props.question} onClose={() => setOpen(false)}>
+      {opened !== undefined && (
+        <Modal kind="form" label={props.question} onClose={() => setOpened(undefined)}>
           {(close) => (
             <div class="stack">
               <h2>{props.question}</h2>
@@ -32,7 +33,7 @@ export function ConfirmButton(props: {
                   type="button"
                   onClick={() => {
                     close();
-                    props.onConfirm();
+                    opened.onConfirm();
                   }}
                 >
                   {props.confirmLabel}

@@ -324,6 +324,54 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     expect(await ui.api('GET', '/v1/query')).toMatchObject([{ Service: { Near: '_ip' } }]);
   });
 
+  test('creating or renaming a config entry does not replace another entry', async () => {
+    const entry = (Name: string): object => ({ Kind: 'service-defaults', Name, Protocol: 'grpc' });
+    for (const name of ['taken', 'edited']) await ui.api('PUT', '/v1/config', entry(name));
+    const intentions = { Kind: 'service-intentions', Name: 'taken', Sources: [{ Name: 'a', Action: 'deny' }] };
+    await ui.api('PUT', '/v1/config', intentions);
+    const replacement = { Kind: 'service-defaults', Name: 'taken', Protocol: 'http' };
+    const page = await ui.open('dc1/config-entries/create');
+    for (const body of [replacement, { ...intentions, Sources: [{ Name: 'b', Action: 'allow' }] }]) {
+      await field(page, 'JSON definition').fill(JSON.stringify(body));
+      await button(page, 'Create').click();
+      await page.getByText(`The config entry ${body.Kind}/taken already exists.`).waitFor();
+    }
+    await button(page, 'Discard changes').click();
+    await page
+      .getByRole('row', { name: /edited/ })
+      .getByRole('link')
+      .click();
+    await page.getByRole('heading', { name: 'service-defaults/edited' }).waitFor();
+    await field(page, 'JSON definition').fill(JSON.stringify(replacement));
+    await button(page, 'Save').click();
+    await page.getByText('cannot be changed').waitFor();
+    expect(await ui.api('GET', '/v1/config/service-defaults/taken')).toMatchObject({ Protocol: 'grpc' });
+    expect(await ui.api('GET', '/v1/config/service-intentions/taken')).toMatchObject(intentions);
+
+    await button(page, 'Discard changes').click();
+    await button(page, 'Delete').click();
+    await ui.api('PUT', '/v1/config', { ...entry('edited'), Protocol: 'tcp' });
+    await button(page, 'Yes, delete this config entry').click();
+    await page.getByText('was not deleted because another client modified it').waitFor();
+  });
+
+  test('a key that changes while the confirmation is open is not deleted, and a folder takes no value', async () => {
+    await ui.api('PUT', '/v1/kv/contested', 'old');
+    const page = await ui.open('dc1/kv/contested/edit');
+    await button(page, 'Delete').click();
+    await ui.api('PUT', '/v1/kv/contested', 'new');
+    await expect.poll(() => page.locator('textarea').inputValue(), pollOptions).toBe('new');
+    await button(page, 'Yes, delete this key').click();
+    await page.getByText('was not deleted because another client modified it').waitFor();
+    expect(await ui.api('GET', '/v1/kv/contested')).toHaveLength(1);
+
+    await ui.visit(page, 'dc1/kv/create');
+    await field(page, 'Key or folder').fill('folder/');
+    await field(page, 'Value').fill('lost');
+    await button(page, 'Create').click();
+    await page.getByText('A folder has no value.').waitFor();
+  });
+
   test('Help opens the section of the manual for each page, without a login', async () => {
     const page = await ui.open('setting', '');
     for (const [path, section] of [

@@ -24,6 +24,9 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
   const key = folder + name;
   const canWrite = useCanWrite({ resource: 'key', name: key });
   const create = async (): Promise<void> => {
+    if (key.endsWith('/') && value !== '') {
+      throw new Error('A folder has no value. Remove the value, or the slash at the end of the name.');
+    }
     // `cas=0` creates the key only if it does not exist.
     const { text } = await apiRequest(`${kvApi(key)}&cas=0`, { method: 'PUT', body: value });
     if (text.trim() !== 'true') throw new Error(`The key ${key} already exists.`);

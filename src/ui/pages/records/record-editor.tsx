@@ -20,6 +20,10 @@ import { applyChanges, conflictsOf, type Edit, type Entry, isBlank, textOf, with
 import { newToken } from './new-secret.tsx';
 import { type RecordKind, recordUrl } from './record-kinds.tsx';
 
+/** Returns the modify index, which a prepared query has in a nested object. */
+const versionOf = (record: Entry | undefined): unknown =>
+  record?.['ModifyIndex'] ?? (record?.['RaftIndex'] as Entry | undefined)?.['ModifyIndex'];
+
 export function RecordEditor(props: {
   readonly kind: RecordKind;
   /** The record's key, or "" for a new record. */
@@ -59,9 +63,11 @@ export function RecordEditor(props: {
     // The endpoint for a prepared query returns a list with one item.
     return [JSON.parse(text) as Entry].flat()[0]!;
   };
-  const write = async (values: Entry): Promise<string> => {
+  const write = async (values: Entry, current?: Entry): Promise<string> => {
     const { method, path } = target!;
-    const { text } = await apiRequest(inDatacenter(path), { method, body: form.toBody(values) });
+    const body = form.toBody(values);
+    const text = await (kind.write?.(body, current) ??
+      apiRequest(inDatacenter(path), { method, body }).then((response) => response.text));
     refresh(inDatacenter(kind.list));
     return text;
   };
@@ -81,7 +87,7 @@ export function RecordEditor(props: {
     const current = await readRecord();
     setFetched(current);
     if (conflictsOf(accepted, form.fromRecord(current)).length > 0) return;
-    await write({ ...form.fromRecord(current), ...accepted?.changes });
+    await write({ ...form.fromRecord(current), ...accepted?.changes }, current);
     // A failed read is ignored. If the write removed the current token's own permissions, the token can no longer read
     // the record, although the write succeeded.
     const saved = await readRecord().catch(() => current);
@@ -93,6 +99,11 @@ export function RecordEditor(props: {
     announce('Saved');
   };
   const remove = async (): Promise<void> => {
+    const current = await readRecord();
+    setFetched(current);
+    if (versionOf(current) !== versionOf(fetched ?? record)) {
+      throw new Error(`The ${singular} was not deleted because another client modified it.`);
+    }
     await apiRequest(inDatacenter(removal!.path), { method: removal!.method });
     refresh(inDatacenter(kind.list));
     setEdit(undefined);

@@ -6,6 +6,7 @@ import { anonymousTokenAccessor, globalManagementPolicyId } from '../../data/acl
 import { usePolled } from '../../data/live-query.ts';
 import type { Permission } from '../../data/permissions.ts';
 import { inDatacenter, pageUrl } from '../../router.ts';
+import { configKey, configPath, writeConfigEntry } from './config-entry-writes.ts';
 import { type Entry, listOf, textOf } from './field-helpers.ts';
 import { intentionForm, jsonForm, policyForm, type RecordForm, roleForm, tokenForm } from './record-forms.tsx';
 
@@ -28,6 +29,8 @@ export interface RecordKind {
   readonly listsStubs?: boolean;
   readonly create?: { readonly method: 'PUT' | 'POST'; readonly path: string; readonly template: Entry };
   readonly update?: (key: string) => { readonly method: 'PUT'; readonly path: string };
+  /** Sends the `create` and `update` requests of a kind that needs more than one plain request. */
+  readonly write?: (body: string, current: Entry | undefined) => Promise<string>;
   /** Returns the request that deletes a record, or undefined if the record is built in and cannot be deleted. */
   readonly remove: (key: string) => { readonly method: 'PUT' | 'DELETE'; readonly path: string } | undefined;
   /** Describes the effect of a deletion. */
@@ -98,10 +101,6 @@ function Users({ link, id }: { readonly link: 'policy' | 'role'; readonly id: st
     </>
   );
 }
-
-/** A config entry's key is `KIND/NAME`. */
-const configPath = (key: string): string => `/v1/config/${key.split('/').map(encodeURIComponent).join('/')}`;
-const configKey = (entry: Entry): string => `${textOf(entry, 'Kind')}/${textOf(entry, 'Name')}`;
 
 export const kinds: readonly RecordKind[] = [
   {
@@ -272,6 +271,7 @@ export const kinds: readonly RecordKind[] = [
       template: { Kind: 'service-defaults', Name: 'web', Protocol: 'http' },
     },
     update: () => ({ method: 'PUT', path: '/v1/config' }),
+    write: writeConfigEntry,
     remove: (key) => ({ method: 'DELETE', path: configPath(key) }),
     consequence: () => 'The default configuration then applies.',
     form: jsonForm,
