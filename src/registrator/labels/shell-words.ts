@@ -34,8 +34,19 @@ export function splitWords(text: string): string[] | undefined {
   return words;
 }
 
-/** Returns whether the command uses shell syntax: pipes, lists, redirections, variables or globs. */
+/**
+ * Matches a first word that only a shell can run: an assignment, a negation, or a keyword or built-in command that is
+ * not also a program, as `test` and `true` are.
+ */
+const shellFirstWord =
+  /^\s*(?:[A-Za-z_]\w*=|(?:[!:.]|\[\[|cd|command|eval|exec|exit|export|set|source|trap|type|ulimit|umask|unset)(?:\s|$))/;
+/** Matches a word with a bracket expression that is probably a glob. URLs, options and `a[0]` also have brackets. */
+const bracketGlob = /^[^[:=]*\[[^\]:]{2,}\][^:]*$/;
+
+/** Returns whether the command uses shell syntax: pipes, lists, redirections, variables, globs or built-in commands. */
 export function needsShell(text: string): boolean {
+  if (shellFirstWord.test(text)) return true;
+  let unquoted = '';
   let quote = '';
   for (let at = 0; at < text.length; at++) {
     const char = text[at]!;
@@ -47,6 +58,7 @@ export function needsShell(text: string): boolean {
       if (char === '"') quote = '';
     } else if (char === '"' || char === "'") quote = char;
     else if ('|&;<>()*?~#\n'.includes(char)) return true;
+    else unquoted += char;
   }
-  return false;
+  return unquoted.split(/\s/).some((word) => bracketGlob.test(word));
 }

@@ -393,6 +393,12 @@ function commandOf(variable: Variable, shell: Variable | undefined, subject: Che
   const words = splitWords(command);
   if (words === undefined) throw new CheckError(`${variable.source}: the command has an unclosed quote`);
   if (words.length === 0) throw new CheckError(`${variable.source}: the command is empty`);
+  // Docker would repeat the assignment, which is often a password, in the error that becomes the check's output.
+  if (/^[A-Za-z_]\w*=/.test(words[0]!)) {
+    throw new CheckError(
+      `${variable.source}: a command that starts with NAME=value needs a shell, or the prefix "env"`,
+    );
+  }
   return words;
 }
 

@@ -235,6 +235,15 @@ describe('features that gliderlabs/registrator lacks', () => {
     for (const value of ['true', 'True', '1', 'yes', 'on']) {
       expect(argv('DOCKER=a b', `SHELL=${value}`)).toEqual(['/bin/sh', '-c', 'a b']);
     }
+    for (const command of ['PGPASSWORD=x psql', '! test -f /drain', 'ls /a[0-9]', 'cd /a', 'command -v a', 'exit 0']) {
+      expect(argv(`DOCKER=${command}`)).toEqual(['/bin/sh', '-c', command]);
+    }
+    for (const command of ['a b=c', '[ -f a ]', 'curl http://[::1]/', 'cdn-check', 'a --list=[1]']) {
+      expect(argv(`DOCKER=${command}`)).toEqual(command.split(' '));
+    }
+    const withoutShell = checks(['DOCKER=PGPASSWORD=s3cret psql', 'SHELL=false']);
+    expect(withoutShell[0]?.id).toBe(`${id}:note`);
+    expect(JSON.stringify(withoutShell)).not.toContain('s3cret');
     expect(checks(['DOCKER=a "b'])[0]?.id).toBe(`${id}:note`);
     expect(mapped(['DOCKER=a'], { execChecks: false }).notes[0]).toContain('exec checks are disabled');
   });
