@@ -42,6 +42,8 @@ export interface ContainerExplanation {
   readonly notes: readonly string[];
   /** The notes that report a probable mistake. The field is omitted if there are none. */
   readonly warnings?: readonly string[];
+  /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container. */
+  readonly isIgnored?: true;
 }
 
 export interface ServiceExplanation {
@@ -151,6 +153,7 @@ export function explainMapping(
     skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))],
     notes,
     ...(warnings.length === 0 ? {} : { warnings }),
+    ...(mapping?.isIgnored && { isIgnored: true }),
   };
 }
 

@@ -39,8 +39,8 @@ export class ContainerLogReader implements ContainerLogsApi {
     let failure: EngineError | undefined;
     for (const [index, registrator] of this.#registrators.entries()) {
       try {
-        const name = (await registrator.explain(container)).containers[0]?.name ?? '';
-        if (!registrator.containerNames().includes(name)) continue;
+        const { name = '', isIgnored = false } = (await registrator.explain(container)).containers[0] ?? {};
+        if (isIgnored || !registrator.containerNames().includes(name)) continue;
         const logs = await this.#engines[index]?.logs?.(name, lines, signal);
         if (logs === undefined) throw new EngineError('this container runtime does not provide logs', 501);
         return logs;

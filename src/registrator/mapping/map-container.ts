@@ -42,6 +42,8 @@ export interface Mapping {
   readonly notes: readonly string[];
   /** The notes that report a probable mistake. */
   readonly warnings: readonly string[];
+  /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container, whichever reason `skipped` reports. */
+  readonly isIgnored?: true;
 }
 
 export const emptyMapping: Mapping = { services: [], skipped: [], notes: [], warnings: [] };
@@ -76,9 +78,11 @@ function withServiceLabels(facts: ContainerFacts): ContainerFacts {
 function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const { inspect } = facts;
   const notes = new ContainerNotes();
-  const none = (skipped: Skipped): Mapping => ({ ...emptyMapping, skipped: [skipped] });
   const variables = yield* readVariablesSliced(inspect, settings.namespace, notes);
   const general = variables.for(undefined);
+  const isUnnamed = settings.explicit && !variables.all().some(({ key }) => key === 'name' || key === 'port');
+  const ignored = isIgnored(general) || isUnnamed ? { isIgnored: true as const } : {};
+  const none = (skipped: Skipped): Mapping => ({ ...emptyMapping, skipped: [skipped], ...ignored });
   const refused =
     containerSkipReason(inspect, settings) ??
     podInfraSkipReason(inspect, settings) ??
@@ -166,6 +170,7 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     skipped: joined.slice(0, skippedMax),
     notes: notes.list(),
     warnings: notes.warnings(),
+    ...(builder.services.length === 0 && ignored),
   };
 }
 

@@ -21,6 +21,8 @@ beforeAll(async () => {
   webId = host.engine.run({ name: 'web', ports: { 80: 8080 }, logs: output });
   host.engine.run({ name: 'terminal', ports: { 80: 8081 }, logs: output, tty: true });
   host.engine.run({ name: 'ignored', ports: { 80: 8082 }, logs: ['secret'], labels: { SERVICE_IGNORE: 'yes' } });
+  host.engine.run({ name: 'isolated', network: 'none', logs: ['secret'], labels: { SERVICE_IGNORE: '1' } });
+  host.engine.run({ name: 'mistaken', ports: { 80: 8083 }, logs: ['secret'], labels: { SERVICE_IGNORE: 'false' } });
   await host.settle();
   // The logs of a container become available only after the agent has saved the container's service.
   for (const name of ['web', 'terminal']) {
@@ -42,7 +44,7 @@ test('the last lines of a container are returned by name or ID, with or without 
   });
 });
 
-test.each(['ignored', 'unknown', 'web%2Flogs%3F'])(
+test.each(['ignored', 'isolated', 'mistaken', 'unknown', 'web%2Flogs%3F'])(
   'a request for the logs of the container %s returns 404',
   async (name) => {
     expect(await logs(name)).toMatchObject({ status: 404, text: expect.stringContaining('No such container') });
