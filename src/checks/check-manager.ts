@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from '../interfaces/index.ts';
-import { ConcurrencyLimiter, redactUrlPasswords } from '../lib/index.ts';
+import { ConcurrencyLimiter, redactUrls } from '../lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../model/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
 import { ContainerSlots } from './container-slots.ts';
@@ -201,7 +201,7 @@ class CheckManager implements Checks {
     const outputBytesMax = outputLimit(options.outputMaxSize ?? outputBytesDefault, definition.outputMaxSize);
     const log = new StatusLog(logger, checkId, initial.restored === true ? initial.status : undefined);
     const report = (status: CheckStatus, rawOutput: string, isEarly: boolean): void => {
-      const output = options.discardOutput?.() === true ? '' : redactUrlPasswords(rawOutput);
+      const output = options.discardOutput?.() === true ? '' : redactUrls(rawOutput);
       log.record(status, output, isEarly);
       this.#deps.onStatus(checkId, status, output);
     };

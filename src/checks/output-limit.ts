@@ -3,7 +3,7 @@
  * keep their beginning.
  */
 import { formatGoDurationMs } from '../codec/index.ts';
-import { redactLeadingCredentials, redactUrlPasswords } from '../lib/index.ts';
+import { redactLeadingCredentials, redactUrls } from '../lib/index.ts';
 
 /** The default of `check_output_max_size`, in bytes. */
 export const outputBytesDefault = 4096;
@@ -16,7 +16,7 @@ export function outputLimit(agentBytesMax: number, checkBytesMax: number | undef
 /** Truncates a TTL note and appends its original size. */
 export function limitNote(rawNote: string, bytesMax: number): string {
   // Passwords are removed first, because a URL that is cut before its `@` can no longer be recognized.
-  const note = redactUrlPasswords(rawNote);
+  const note = redactUrls(rawNote);
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length <= bytesMax) return note;
   return `${bytes.toString('utf8', 0, bytesMax)} ... (captured ${bytesMax} of ${bytes.length} bytes)`;

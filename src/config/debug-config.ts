@@ -6,9 +6,9 @@
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { mapSliced } from '../interfaces/index.ts';
-import { hostPort } from '../lib/index.ts';
+import { hostPort, isSecretSetting } from '../lib/index.ts';
 import type { Config, GossipConfig } from './config.ts';
-import { isSecretName, redacted, sanitized, sanitizedDefinition } from './debug-redaction.ts';
+import { redacted, sanitized, sanitizedDefinition } from './debug-redaction.ts';
 
 /** The values that the agent detects at run time if they are not configured. */
 export interface DetectedAddresses {
@@ -240,7 +240,7 @@ export function* debugConfigSliced(
 function settingsByPath(block: object, prefix: string, isSecretBlock: boolean): (readonly [string, unknown])[] {
   return Object.entries(block).flatMap(([key, value]: [string, unknown]) => {
     const path = prefix + key;
-    const isSecret = isSecretBlock || isSecretName(key) || path === 'gossip.encrypt';
+    const isSecret = isSecretBlock || isSecretSetting(key) || path === 'gossip.encrypt';
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
       return settingsByPath(value, `${path}.`, isSecret);
     }

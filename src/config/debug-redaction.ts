@@ -1,16 +1,12 @@
 /** Removes secrets from the settings that `/v1/agent/self` shows. */
-import { redactUrl, redactUrlPasswords } from '../lib/index.ts';
+import { isSecretSetting, redactSettings, redactUrl, redactUrls } from '../lib/index.ts';
 
 const hidden = 'hidden';
-/** Matches the names of settings whose values are secrets. `_` and `-` are removed from a name before it is matched. */
-const secretName = /token|secret|password|authorization|credential|cookie|accesskey|privatekey|apikey/i;
 /** The fields of checks and watch handlers that often contain credentials under arbitrary names. */
 const opaqueFields = new Set(['header', 'body', 'scriptArgs', 'args', 'command']);
 const urlFields = new Set(['http', 'url']);
-
-export function isSecretName(name: string): boolean {
-  return secretName.test(name.replaceAll(/[_-]/g, ''));
-}
+/** The syntax of a setting in a cloud join string. */
+const joinSetting = { name: /(?<![\w-])([\w-]+)=/g, value: /"(?:[^"\\]|\\.)*"|\S+/y };
 
 /**
  * Replaces a secret with "hidden". Empty values, booleans and numbers are kept, because they only show how a feature is
@@ -22,15 +18,15 @@ export function redacted(value: unknown): unknown {
 
 /** Redacts the values of keys that are named like a secret, URL passwords and the credentials in join strings. */
 export function sanitized(value: unknown): unknown {
-  if (typeof value === 'string') return redactUrlPasswords(withoutCredentials(value));
-  return mapChildren(value, (key, field) => (isSecretName(key) ? redacted(field) : sanitized(field)));
+  if (typeof value === 'string') return redactUrls(withoutCredentials(value));
+  return mapChildren(value, (key, field) => (isSecretSetting(key) ? redacted(field) : sanitized(field)));
 }
 
 /** Like {@link sanitized}, for a service, check or watch. It also hides headers, bodies, commands and query strings. */
 export function sanitizedDefinition(value: unknown): unknown {
   if (typeof value === 'string') return sanitized(value);
   return mapChildren(value, (key, field) => {
-    if (opaqueFields.has(key) || isSecretName(key)) return redacted(field);
+    if (opaqueFields.has(key) || isSecretSetting(key)) return redacted(field);
     if (urlFields.has(key) && typeof field === 'string') return redactUrl(field).replace(/\?.*/s, `?${hidden}`);
     return sanitizedDefinition(field);
   });
@@ -48,9 +44,5 @@ function mapChildren(value: unknown, map: (key: string, child: unknown) => unkno
 
 /** Redacts the credentials in a cloud join string such as `provider=aws … secret_access_key=x`. */
 function withoutCredentials(text: string): string {
-  if (!text.includes('provider=')) return text;
-  return text.replaceAll(
-    /(?<![\w-])(?=[\w-]*?(?:secret|token|password|access_key))([\w-]+=)(?:"(?:[^"\\]|\\.)*"|\S+)/g,
-    `$1${hidden}`,
-  );
+  return text.includes('provider=') ? redactSettings(text, joinSetting, hidden) : text;
 }

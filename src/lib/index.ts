@@ -27,11 +27,13 @@ export { crc32 } from './checksums/crc32.ts';
 export { hashName, ShardedWeakMap } from './collections/sharded-weak-map.ts';
 export { ShardedMap, ShardedSet } from './collections/sharded-map.ts';
 export { frozenList } from './collections/frozen-list.ts';
-export { isSecretName } from './secret-names.ts';
 export {
+  isSecretName,
+  isSecretSetting,
   redactLeadingCredentials,
+  redactSettings,
   redactUrl,
   redactUrlAndQuery,
-  redactUrlPasswords,
-} from './url-password-redaction.ts';
+  redactUrls,
+} from './redaction.ts';
 export { trimTrailing } from './trim-trailing.ts';

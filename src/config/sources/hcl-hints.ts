@@ -3,7 +3,7 @@
  * a user who is used to JSON, YAML or shell syntax.
  */
 import type { HclError } from '../../codec/index.ts';
-import { isSecretName } from '../debug-redaction.ts';
+import { isSecretSetting } from '../../lib/index.ts';
 
 /** Matches an unquoted value such as `dc1`, `10.0.0.1`, `5m` or `True`. */
 const unquotedValue = /^\s*[\w."-]+\s*=\s*([^\s"'`[{<#/,]+)/;
@@ -30,7 +30,7 @@ export function describeUnquotedSecret(text: string, { line, column }: HclError)
   for (const match of code.matchAll(unquotedAssignment)) {
     const [, key = '', value = ''] = match;
     if (plainValue.test(value)) continue;
-    if (key === 'encrypt' || isSecretName(key) || openTokensBlock.test(code.slice(0, match.index))) {
+    if (key === 'encrypt' || isSecretSetting(key) || openTokensBlock.test(code.slice(0, match.index))) {
       return `At ${line}:${column}: the value of ${key} must be in double quotes`;
     }
   }

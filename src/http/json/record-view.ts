@@ -3,7 +3,7 @@
  * omitted, and where null becomes [].
  */
 import { formatGoDuration } from '../../codec/index.ts';
-import { byteStringToUtf8, redactUrl, redactUrlPasswords } from '../../lib/index.ts';
+import { byteStringToUtf8, redactUrl, redactUrls } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type ConnectProxyConfig,
@@ -215,7 +215,7 @@ function definitionView(definition: HealthCheckDefinition): unknown {
     H2PING: nonEmpty(definition.H2PING),
     H2PingUseTLS: nonEmpty(definition.H2PingUseTLS),
     OSService: nonEmpty(definition.OSService),
-    ScriptArgs: nonEmptyMap(definition.ScriptArgs?.map((arg) => redactUrlPasswords(arg))),
+    ScriptArgs: nonEmptyMap(definition.ScriptArgs?.map((arg) => redactUrls(arg))),
     DockerContainerID: nonEmpty(definition.DockerContainerID),
     Shell: nonEmpty(definition.Shell),
     GRPC: nonEmpty(definition.GRPC),

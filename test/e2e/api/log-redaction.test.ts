@@ -37,3 +37,14 @@ test('a denied request for a long key that starts with "secret/" is logged promp
   expect((await agent.get(`/v1/kv/secret/${'a'.repeat(500_000)}`)).status).toBe(403);
   await waitUntil('the log line', () => agent.log.includes('/v1/kv/secret/'));
 });
+
+test('a URL password that contains a slash reaches neither the output of a check nor the log', async () => {
+  await manage(agent, 'PUT', '/v1/agent/check/register', { Name: 'slash', TTL: '1h', Status: 'passing' });
+  const Output = 'cannot connect to postgres://app:k3J/9xQ@db/x';
+  await manage(agent, 'PUT', '/v1/agent/check/update/slash', { Status: 'critical', Output });
+  const checks = await manage(agent, 'GET', '/v1/agent/checks');
+  expect(checks).toHaveProperty('slash.Output', 'cannot connect to postgres://app:xxxxx@db/x');
+  await agent.get('/v1/kv/denied?api_key=9xQ&db_pass=9xQ');
+  await waitUntil('the log line', () => agent.log.includes('/v1/kv/denied'));
+  expect(agent.log).not.toContain('9xQ');
+});

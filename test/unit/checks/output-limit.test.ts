@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { limitNote, outputLimit, programOutput, timeoutOutput } from '../../../src/checks/output-limit.ts';
-import { redactUrlPasswords, TailBuffer } from '../../../src/lib/index.ts';
+import { redactUrls, TailBuffer } from '../../../src/lib/index.ts';
 
 describe('the size limit of check output', () => {
   test.each([
@@ -30,7 +30,7 @@ describe('the size limit of check output', () => {
     for (let limit = 1; limit < output.length; limit++) {
       const tail = programOutput(output.subarray(-limit), output.length).split('\n').at(-1)!;
       const note = limitNote(output.toString(), limit);
-      expect(redactUrlPasswords(`${tail} ${note}`)).not.toMatch(/[A-Z]/);
+      expect(redactUrls(`${tail} ${note}`)).not.toMatch(/[A-Z]/);
     }
   });
 

@@ -51,6 +51,11 @@ describe('redaction', () => {
       'x',
       { url: '/v1/agent/join/provider=aws%20secret_access_key%3Ds3cret' },
     ],
+    ['a password that contains a slash', 'x', { url: 'postgres://app:s3cret/9xQ@db/x' }],
+    ['an API key in a URL', 'x', { url: '/status?next=/a?api_key=s3cret' }],
+    ['a passphrase on a command line', 'x', { script: 'tool passphrase=s3cret' }],
+    ['a password under a short name', 'x', { script: 'db_pass=s3cret tool' }],
+    ['an API key in a quoted body', 'cannot read {"name":"a","apiKey":"s3cret"}', undefined],
     ['a token in the path of the legacy ACL API', 'x', { url: '/v1/acl/info/s3cret' }],
     ['a token on a command line', 'x', { script: 'consul kv get --token=s3cret -http-addr=x a' }],
     ['a token after its flag', 'x', { script: 'consul kv get -token s3cret-0001 a' }],
@@ -73,6 +78,7 @@ describe('redaction', () => {
 test.each([
   ["Updated agent's ACL token", { token: 'default' }],
   ['set -token or CONSUL_HTTP_TOKEN to use another token', { method: 'GET', url: '/v1/acl/token/self' }],
+  ['joining provider=aws tag_key=role', { key: 'app/color' }],
   ['cannot reach http://127.0.0.1:8500/a@b', undefined],
 ])('%s is not redacted', (message, fields) => {
   expect(open(['short']).write(message, fields)).not.toContain('hidden');
@@ -84,15 +90,29 @@ test('a URL password is still hidden if the length limit cuts the line in the mi
 });
 
 // If a redaction pattern took quadratic time, each of these inputs would take minutes and exceed the test timeout.
-test.each(['token', 'a', '-', ' -token', ' ', '\\', '"secret', 'secret', '://a:', ':', 'authorization ', 'token="'])(
-  'redaction of a megabyte of %j finishes',
-  (unit) => {
-    const repeated = unit.repeat(1_000_000 / unit.length);
-    for (const prefix of ['', '"', ' -', ' -token ', '://', 'authorization:']) {
-      expect(withoutSecrets(`?token=s3cret ${prefix}${repeated}`, [])).toMatch(/^\?token=<hidden> /);
-    }
-  },
-);
+test.each([
+  'token',
+  'a',
+  '-',
+  ' -token',
+  ' ',
+  '\\',
+  '"secret',
+  'secret',
+  '://a:',
+  ':',
+  'authorization ',
+  'token="',
+  'a=',
+  '"a',
+  '://:1?',
+  '@',
+])('redaction of a megabyte of %j finishes', (unit) => {
+  const repeated = unit.repeat(1_000_000 / unit.length);
+  for (const prefix of ['', '"', ' -', ' -token ', '://', 'authorization:']) {
+    expect(withoutSecrets(`?token=s3cret ${prefix}${repeated}`, [])).toMatch(/^\?token=<hidden> /);
+  }
+});
 
 test('a line is still written to every output, whatever quotes, escapes and secret markers its text contains', () => {
   const word = constantFrom(

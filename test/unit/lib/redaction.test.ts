@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { redactUrl, redactUrlAndQuery, redactUrlPasswords } from '../../../src/lib/index.ts';
+import { redactLeadingCredentials, redactUrl, redactUrlAndQuery, redactUrls } from '../../../src/lib/index.ts';
 
 test.each([
   ['http://user:hunter2@host/a@b', 'http://user:xxxxx@host/a@b'],
@@ -15,7 +15,7 @@ test.each([
 });
 
 test('the password of every URL in a text is redacted', () => {
-  expect(redactUrlPasswords('from http://a:b@c/ to postgres://d:e@f@g and http://h:80/i@j')).toBe(
+  expect(redactUrls('from http://a:b@c/ to postgres://d:e@f@g and http://h:80/i@j')).toBe(
     'from http://a:xxxxx@c/ to postgres://d:xxxxx@g and http://h:80/i@j',
   );
 });
@@ -27,4 +27,21 @@ test.each([
   ['http://host/token=a?token=&format=token', 'http://host/token=a?token=&format=token'],
 ])('the URL %j with its query is shown as %j', (url, expected) => {
   expect(redactUrlAndQuery(url)).toBe(expected);
+});
+
+test.each([
+  ['postgres://app:k3J/9xQ@db/x', 'postgres://app:xxxxx@db/x'],
+  ['amqp://app:/a?b#c@queue', 'amqp://app:xxxxx@queue'],
+  ['redis://app:12#ab@cache', 'redis://app:xxxxx@cache'],
+  ['redis://app:12,ab@cache', 'redis://app:xxxxx@cache'],
+  ['https://0123456789abcdef@git.example.com', 'https://xxxxx@git.example.com'],
+  ['http://host:80?mail=a@b', 'http://host:80?mail=a@b'],
+  ['{"url":"http://host:80","mail":"a@b"}', '{"url":"http://host:80","mail":"a@b"}'],
+  ['{"url":"http://host","mail":"a@b"}', '{"url":"http://host","mail":"a@b"}'],
+])('the text %j is shown as %j', (text, expected) => {
+  expect(redactUrls(text)).toBe(expected);
+});
+
+test('a password with a slash is redacted if the start of its URL was cut off', () => {
+  expect(redactLeadingCredentials('3J/9xQ@db/x failed')).toBe('xxxxx@db/x failed');
 });
