@@ -218,6 +218,8 @@ describe.skipIf(skip)('the image', () => {
         return names.every((name) => name in listed) && listed;
       });
     await services('one');
+    expect(await api('portolan', '/v1/catalog/service/one')).toMatchObject([{ ServiceAddress: engine.hostAddress }]);
+    expect(await log('portolan')).not.toContain('listens beyond loopback');
     await inside('portolan', 'portolan', 'kv', 'put', 'quay', '7');
     await inside('portolan', 'portolan', 'services', 'register', '-name=tide', '-port=1');
 

@@ -26,7 +26,7 @@ export interface KeyringOptions {
   readonly logger: Logger;
 }
 
-const keyringPaths = { lan: 'serf/local.keyring', wan: 'serf/remote.keyring' } as const;
+export const keyringPaths = { lan: 'serf/local.keyring', wan: 'serf/remote.keyring' } as const;
 /**
  * Returns the path of the marker file for an unconfirmed key. The file is deleted when gossip first reaches another
  * member with that key.

@@ -1,14 +1,26 @@
-/** Detects whether other hosts or containers can use the HTTP API without credentials. */
+/** Detects whether other hosts or containers can use the HTTP API or the cluster ports without credentials. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Config } from '../../config/index.ts';
 import { isLoopbackLiteral } from '../../environment/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
+import { keyringPaths } from '../cluster/pool-keyring.ts';
 import { httpListeners } from '../component-options.ts';
 
-/** Logs a warning if a listener on a non-loopback address is protected by neither ACLs nor client certificates. */
+/** Logs a warning for each kind of unprotected port that listens on an address other than loopback. */
 export function warnOfExposedApi(config: Config, logger: Logger): void {
+  warnOfExposedHttp(config, logger);
+  warnOfExposedRpc(config, logger);
+  warnOfExposedGossip(config, logger);
+}
+
+const deniesByDefault = ({ acl }: Config): boolean => acl.enabled && acl.defaultPolicy === 'deny';
+const singleHostFix = 'on a single host, use -bind=127.0.0.1';
+
+function warnOfExposedHttp(config: Config, logger: Logger): void {
   const { acl, tls } = config;
-  if (acl.enabled && acl.defaultPolicy === 'deny') return;
+  if (deniesByDefault(config)) return;
   const verifiesClients = tls.verifyIncoming || tls.verifyIncomingHttps;
   const addresses = httpListeners(config).flatMap((listener) =>
     listener.kind !== 'tcp' || isLoopbackLiteral(listener.host) || (listener.tls && verifiesClients)
@@ -20,5 +32,36 @@ export function warnOfExposedApi(config: Config, logger: Logger): void {
   logger.warn(`the HTTP API listens beyond loopback ${protection}: anyone who can connect can read and change data`, {
     addresses: addresses.join(','),
     fix: 'enable ACLs with default_policy = "deny", or restrict access with -client=127.0.0.1 or a firewall',
+  });
+}
+
+/** ACLs alone do not protect this port, because it also carries Raft, which has no tokens. */
+function warnOfExposedRpc(config: Config, logger: Logger): void {
+  const { addresses, ports, tls, autoEncrypt } = config;
+  if (!config.server.enabled || isLoopbackLiteral(addresses.bind)) return;
+  const verifiesClients = tls.verifyIncoming || tls.verifyIncomingRpc;
+  if (verifiesClients && (!autoEncrypt.allowTls || deniesByDefault(config))) return;
+  const [weakness, fix] = verifiesClients
+    ? ['and issues certificates without a token', 'enable ACLs with default_policy = "deny"']
+    : ['without client certificates', `${singleHostFix}; otherwise use a cluster secret or verify_incoming_rpc`];
+  const access = deniesByDefault(config) ? 'can bypass ACLs through Raft' : 'can read and change data';
+  logger.warn(`the server RPC port listens beyond loopback ${weakness}: anyone who can connect ${access}`, {
+    addresses: hostPort(addresses.bind, ports.server),
+    fix,
+  });
+}
+
+function warnOfExposedGossip({ addresses, ports, gossip, server, dataDir }: Config, logger: Logger): void {
+  // An agent keeps using the keyring in its data directory after `encrypt` has been removed.
+  const hasKey = gossip.encrypt !== '' || (dataDir !== null && existsSync(join(dataDir, keyringPaths.lan)));
+  if (hasKey && gossip.verifyIncoming) return;
+  const listeners = [
+    { host: addresses.serfLan, port: ports.serfLan },
+    ...(server.enabled && ports.serfWan >= 0 ? [{ host: addresses.serfWan, port: ports.serfWan }] : []),
+  ].filter(({ host }) => !isLoopbackLiteral(host));
+  if (listeners.length === 0) return;
+  logger.warn('gossip listens beyond loopback and requires no key: anyone who can connect can join the cluster', {
+    addresses: listeners.map(({ host, port }) => hostPort(host, port)).join(','),
+    fix: `${singleHostFix}; otherwise use a cluster secret or encrypt`,
   });
 }

@@ -14,3 +14,19 @@ test.each([
   await waitUntil('the end of the start', () => agent.log.includes('agent running!'));
   expect(/WARN.*the HTTP API listens beyond loopback.*0\.0\.0\.0:\d+/.test(agent.log)).toBe(warns);
 });
+
+const exposed = { bind_addr: '0.0.0.0', advertise_addr: '127.0.0.1' };
+const encrypt = Buffer.alloc(32, 1).toString('base64');
+
+test.each([
+  [['the server RPC port', 'gossip'], exposed],
+  [['the server RPC port'], { ...exposed, encrypt }],
+  [['gossip'], { serf_wan: '0.0.0.0', encrypt, encrypt_verify_incoming: false }],
+  [[], {}],
+])('a server warns about the cluster ports %j for the configuration %j', async (expected, config) => {
+  const agent = await TestAgent.start({ config });
+  onTestFinished(() => agent.close());
+  await waitUntil('the end of the start', () => agent.log.includes('agent running!'));
+  const warnings = agent.log.matchAll(/WARN.*agent: (.*) listens beyond loopback.*0\.0\.0\.0:\d+/g);
+  expect(Array.from(warnings, ([, port]) => port)).toEqual(expected);
+});
