@@ -25,3 +25,29 @@ export const initialPolicies = {
     Rules: 'node_prefix "" { policy = "write" }\n',
   },
 } as const;
+
+/**
+ * Returns the policy of a host that may register only some services.
+ * @param suffix makes the name of the policy unique.
+ * @param services names, or prefixes that end with `*`.
+ */
+export function invitedServicesPolicy(
+  suffix: string,
+  services: readonly string[],
+): Readonly<Record<'Name' | 'Description' | 'Rules', string>> {
+  const rules = services.map((name) =>
+    name.endsWith('*')
+      ? `service_prefix "${name.slice(0, -1)}" { policy = "write" }\n`
+      : `service "${name}" { policy = "write" }\n`,
+  );
+  return {
+    Name: `${initialPolicies.services.Name}-${suffix}`,
+    Description: 'Register the services of an invited host',
+    Rules: `${rules.join('')}service "consul" { policy = "read" }\n`,
+  };
+}
+
+/** Returns whether {@link invitedServicesPolicy} has created the policy with this name. */
+export function isInvitedServicesPolicy(name: string): boolean {
+  return name.startsWith(`${initialPolicies.services.Name}-`);
+}

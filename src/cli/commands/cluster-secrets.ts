@@ -1,9 +1,15 @@
 /** The `cluster` commands that create and revoke secrets while the cluster is running. */
-import { X509Certificate } from 'node:crypto';
+import { randomUUID, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { AgentClient } from '../../api-client/index.ts';
 import { type ClusterSecret, encodeClusterSecret } from '../../config/index.ts';
-import { type ACLToken, initialPolicies } from '../../model/index.ts';
+import {
+  type ACLPolicy,
+  type ACLToken,
+  initialPolicies,
+  invitedServicesPolicy,
+  isInvitedServicesPolicy,
+} from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../shared-flags.ts';
 import { issueCertificate, readAuthority } from '../shared/certificate-issuance.ts';
@@ -27,36 +33,52 @@ const invite = command({
   operands: 'DIRECTORY NAME',
   summary: 'Create a secret for one host or a group of hosts',
   description: [
-    'Creates DIRECTORY/NAME.secret with a token of its own, so that it can be revoked separately. A host that uses the secret has the node name NAME and cannot change any other node. Run the command on a server, because it reads the current gossip key.',
+    'Creates DIRECTORY/NAME.secret with a token of its own, so that it can be revoked separately. A host that uses the secret has the node name NAME and cannot change other nodes or their services and checks. It can register any service on its own node, unless you use -service. Run the command on a server, because it reads the current gossip key.',
     usesAdminToken,
   ],
   flags: {
     ...clientFlags,
-    shared: { kind: 'bool', help: 'Create a secret for any number of hosts, which choose their own node names.' },
+    shared: {
+      kind: 'bool',
+      help: 'Create a secret for any number of hosts, which choose their own node names and can change every node.',
+    },
+    service: {
+      kind: 'list',
+      value: 'NAME',
+      help: 'Service that the host may register. A final * matches any ending, as in "web-*". Can be repeated. Default: all services.',
+    },
   },
   async run({ io, values, args, out, client }) {
     const { directory, name, file } = parseOperands(args);
+    const services = parseServices(values.service ?? []);
     const { datacenter, domain, ca, join: joinEntries } = readSecret(join(directory, clusterFiles.host), 'host');
     requireNewFiles(directory, [file]);
     const agent = client();
     const headers = adminHeaders(directory, io.env, values);
     const gossipKey = await attempt('Error reading the gossip key', readGossipKey(agent, datacenter, headers));
     const nodeName = values.shared ? '' : name;
-    const policies = [initialPolicies.services, values.shared ? initialPolicies.anyNode : initialPolicies.lookup];
-    const body = JSON.stringify({
+    const policy = services.length === 0 ? undefined : invitedServicesPolicy(`${name}-${randomUUID()}`, services);
+    const { anyNode, lookup } = initialPolicies;
+    const policies = [policy ?? initialPolicies.services, lookup, ...(values.shared ? [anyNode] : [])];
+    const token = {
       Description: `Cluster secret ${file}`,
       Policies: policies.map(({ Name }) => ({ Name })),
       NodeIdentities: values.shared ? [] : [{ NodeName: nodeName, Datacenter: datacenter }],
-    });
-    const { AccessorID: accessor, SecretID: secret } = await attempt(
-      'Error creating the token',
-      agent.json<ACLToken>('PUT', '/v1/acl/token', { headers, body }),
-    );
-    const fields = { datacenter, domain, gossipKey, ca, join: joinEntries, token: { accessor, secret }, nodeName };
+    };
+    const create = <T>(kind: string, record: object): Promise<T> =>
+      attempt(
+        `Error creating the ${kind}`,
+        agent.json<T>('PUT', `/v1/acl/${kind}`, { headers, body: JSON.stringify(record) }),
+      );
+    const createdPaths: string[] = [];
     try {
+      if (policy !== undefined) createdPaths.push(`/v1/acl/policy/${(await create<ACLPolicy>('policy', policy)).ID}`);
+      const { AccessorID: accessor, SecretID: secret } = await create<ACLToken>('token', token);
+      createdPaths.push(`/v1/acl/token/${accessor}`);
+      const fields = { datacenter, domain, gossipKey, ca, join: joinEntries, token: { accessor, secret }, nodeName };
       saveSecret(directory, file, { kind: 'host', ...fields });
     } catch (error) {
-      await agent.ok('DELETE', `/v1/acl/token/${accessor}`, { headers }).catch(() => undefined);
+      for (const path of createdPaths) await agent.ok('DELETE', path, { headers }).catch(() => undefined);
       throw error;
     }
     out(`Created ${join(directory, file)}. Copy it to ${values.shared ? 'the hosts' : 'the host'}, and run there:`);
@@ -71,7 +93,7 @@ const revoke = command({
   operands: 'DIRECTORY NAME',
   summary: 'Revoke a host secret',
   description: [
-    'Deletes the token of DIRECTORY/NAME.secret. Hosts that use the secret can no longer change the catalog or obtain a certificate. They still know the gossip key, so rotate it with "portolan keyring" after you have disconnected them.',
+    'Deletes the token of DIRECTORY/NAME.secret, and the policy that -service created for it. Hosts that use the secret can no longer change the catalog or obtain a certificate. They still know the gossip key, so rotate it with "portolan keyring" after you have disconnected them.',
     usesAdminToken,
   ],
   flags: clientFlags,
@@ -79,7 +101,15 @@ const revoke = command({
     const { directory, file } = parseOperands(args);
     const { token } = readSecret(join(directory, file), 'host');
     const headers = adminHeaders(directory, io.env, values);
-    await attempt('Error deleting the token', client().ok('DELETE', `/v1/acl/token/${token.accessor}`, { headers }));
+    const agent = client();
+    const path = `/v1/acl/token/${token.accessor}`;
+    // A failed read is ignored, because the token may have been deleted already. The deletion reports other errors.
+    const record = await agent.json<ACLToken>('GET', path, { headers }).catch(() => undefined);
+    await attempt('Error deleting the token', agent.ok('DELETE', path, { headers }));
+    for (const { ID, Name } of record?.Policies ?? []) {
+      if (!isInvitedServicesPolicy(Name)) continue;
+      await attempt(`Error deleting the policy ${Name}`, agent.ok('DELETE', `/v1/acl/policy/${ID}`, { headers }));
+    }
     out(`Revoked ${file}. The hosts that used it still know the gossip key: disconnect them, and rotate the key.`);
     return 0;
   },
@@ -132,6 +162,16 @@ function parseOperands(args: readonly string[]): Readonly<Record<'directory' | '
     throw new CliError(`The name cannot be ${JSON.stringify(given)}. Use up to 63 of a-z, 0-9, - and _, as in web-1.`);
   }
   return { directory, name, file: `${name}.secret` };
+}
+
+/** Validates the values of -service, which become part of a policy. @throws CliError */
+function parseServices(values: readonly string[]): readonly string[] {
+  const services = [...new Set(values)];
+  const invalid = services.find((name) => !/^[\w.-]+\*?$/.test(name) || name.toLowerCase() === 'consul');
+  if (invalid === undefined) return services;
+  throw new CliError(
+    `-service cannot be ${JSON.stringify(invalid)}. Give one name other than consul, or a prefix such as "web-*".`,
+  );
 }
 
 function saveSecret(directory: string, file: string, secret: ClusterSecret): void {

@@ -6,6 +6,8 @@ import {
   CallError,
   type DeregisterRequest,
   type HealthCheck,
+  initialPolicies,
+  isInvitedServicesPolicy,
   type Node,
   type NodeService,
   type RegisterRequest,
@@ -14,16 +16,13 @@ import {
 } from '../../../model/index.ts';
 import type { StateStore } from '../../../state/index.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
-import {
-  authorizeRegistration,
-  missingPermission,
-  type RegistrationChange,
-  type RegistrationView,
-} from './registration-authorization.ts';
+import { authorizeRegistration, type RegistrationChange, type RegistrationView } from './registration-authorization.ts';
 
 interface CatalogCaller {
   readonly authorizer: Authorizer;
   readonly store: StateStore;
+  /** The secret of the caller's token. */
+  readonly token: string;
 }
 
 function catalogView(store: StateStore): RegistrationView {
@@ -36,8 +35,30 @@ function catalogView(store: StateStore): RegistrationView {
   };
 }
 
-function allows({ authorizer, store }: CatalogCaller, changes: Iterable<RegistrationChange>): boolean {
-  return missingPermission(authorizer, catalogView(store), changes) === undefined;
+function allows(caller: CatalogCaller, changes: Iterable<RegistrationChange>): boolean {
+  for (const isAllowed of authorizeEach(caller, changes)) if (!isAllowed) return false;
+  return true;
+}
+
+function* authorizeEach(caller: CatalogCaller, changes: Iterable<RegistrationChange>): Generator<boolean, void> {
+  const { authorizer, store } = caller;
+  const needsNodeWrite = isInvitedHost(caller);
+  for (const missing of authorizeRegistration(authorizer, catalogView(store), changes, { needsNodeWrite })) {
+    yield missing === undefined;
+  }
+}
+
+/**
+ * Returns whether the token has the form that `cluster invite` creates: a node identity, and one of its policies for
+ * services. Such a token may change services only on nodes that it may write. As in Consul, all other tokens need no
+ * node permission for a service.
+ */
+function isInvitedHost({ store, token }: CatalogCaller): boolean {
+  const record = store.acl.tokenRecord(token);
+  if (!record?.NodeIdentities?.length) return false;
+  return (store.acl.policyLinks(record) ?? []).some(
+    ({ Name }) => Name === initialPolicies.services.Name || isInvitedServicesPolicy(Name),
+  );
 }
 
 /**
@@ -117,14 +138,14 @@ export function mayDeregister(caller: CatalogCaller, { Node: node, ServiceID, Ch
 }
 
 /** The indexes of the node, service and check operations that the token may not perform. */
-export function deniedCatalogOps({ authorizer, store }: CatalogCaller, ops: readonly TxnOp[]): ReadonlySet<number> {
+export function deniedCatalogOps(caller: CatalogCaller, ops: readonly TxnOp[]): ReadonlySet<number> {
   const writes = ops.flatMap((op, index) => {
-    const change = txnChange(store, op);
+    const change = txnChange(caller.store, op);
     return change === undefined ? [] : [{ index, change }];
   });
   const changes = writes.map(({ change }) => change);
-  const missing = [...authorizeRegistration(authorizer, catalogView(store), changes)];
-  return new Set(writes.filter((_, at) => missing[at] !== undefined).map(({ index }) => index));
+  const isAllowed = [...authorizeEach(caller, changes)];
+  return new Set(writes.filter((_, at) => !isAllowed[at]).map(({ index }) => index));
 }
 
 /**

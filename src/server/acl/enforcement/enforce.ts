@@ -36,6 +36,7 @@ function guarded<M extends CallName>(
     authorizer: resolver.resolve(tokenOf(request)) as Authorizer,
     store,
     resolver,
+    token: tokenOf(request),
   });
   return async (request, signal) => {
     if (guard.isPublic?.(request) === true) return await handler(request, signal);

@@ -52,11 +52,13 @@ export interface RequiredPermission {
 /**
  * Authorizes the changes of one request. For each change, it yields the first missing permission, or undefined if the
  * change is allowed. The order matters, because a check can belong to a service that an earlier change creates.
+ * @param options.needsNodeWrite makes every change also require write access to its node.
  */
 export function* authorizeRegistration(
   authorizer: Authorizer,
   view: RegistrationView,
   changes: Iterable<RegistrationChange>,
+  options: { readonly needsNodeWrite?: boolean } = {},
 ): Generator<RequiredPermission | undefined, void> {
   const created = new Map<string, readonly string[]>();
   const keyOf = (node: string, serviceId: string): string => JSON.stringify([node, serviceId]).toLowerCase();
@@ -65,7 +67,8 @@ export function* authorizeRegistration(
     serviceNames: (node, id) => created.get(keyOf(node, id)) ?? view.serviceNames(node, id),
   });
   for (const change of changes) {
-    const missing = requirements.of(change).find(({ right, name }) => !authorizer.may(right, name));
+    const ofNode = options.needsNodeWrite === true ? [writeNode(change.node)] : [];
+    const missing = [...requirements.of(change), ...ofNode].find(({ right, name }) => !authorizer.may(right, name));
     if (missing === undefined && change.kind === 'set-service') {
       created.set(keyOf(change.node, change.service.ID), [change.service.Service]);
     }

@@ -58,6 +58,8 @@ export interface Caller {
   readonly authorizer: Authorizer;
   readonly store: StateStore;
   readonly resolver: AclResolver;
+  /** The secret of the caller's token. */
+  readonly token: string;
 }
 
 export interface Guard<M extends CallName> {
