@@ -7,8 +7,18 @@ import type { ExposeConfig, MeshGatewayConfig } from './catalog.ts';
 import type { CARoot, CASignRequest, IssuedCert } from './connect-ca.ts';
 import type { DCRequest, DCSpecificRequest, QueryMeta } from './query-options.ts';
 
-/** The state of a server's Raft log. The leader polls it every 2 s. */
-export interface ServerStats {
+/** What a Portolan server states about itself over RPC, where, unlike in gossip, no other agent can forge it. */
+export interface ServerIdentity {
+  /** The node ID. */
+  readonly ID: string;
+  /** The advertised RPC address as `ip:port`. */
+  readonly Address: string;
+  /** Whether the server has begun to leave the cluster. */
+  readonly Leaving: boolean;
+}
+
+/** The state of a server's Raft log. The leader polls it every 2 s. A Consul server omits the identity. */
+export interface ServerStats extends Partial<ServerIdentity> {
   /** The Go duration since the last contact with the leader, `0` on the leader itself, or `never`. */
   readonly LastContact: string;
   readonly LastTerm: number;

@@ -79,7 +79,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
 
   return {
     // oxlint-disable-next-line require-await -- the interface requires a promise
-    'Status.RaftStats': async () => raftStats(log),
+    'Status.RaftStats': async () => ({ ...raftStats(log), ...endpoint.identity() }),
     'Catalog.ServiceList': async (request, signal) => {
       requireDatacenter(endpoint, request);
       await resolver.prefetch(request.Token ?? '');

@@ -6,10 +6,15 @@ import { type ConsulServer, parseConsulServer } from '../gossip/index.ts';
 import { hostPort } from '../lib/index.ts';
 import { type Member, memberStatus } from '../model/index.ts';
 
+/** The first Raft protocol version with server IDs. Servers with a lower version use their address as their ID. */
+const raftVersionWithIds = 3;
+
 export class LanServers {
   readonly #datacenter: string;
   readonly #byName = new Map<string, ConsulServer>();
   readonly #byAddress = new Map<string, ConsulServer>();
+  /** The Raft ID and address of each server that has stated them over RPC. */
+  readonly #identified = new Set<string>();
 
   constructor(datacenter: string) {
     this.#datacenter = datacenter;
@@ -23,6 +28,16 @@ export class LanServers {
   /** @param address the server's RPC address as `ip:port`. */
   at(address: string): ConsulServer | undefined {
     return this.#byAddress.get(address);
+  }
+
+  named(name: string): ConsulServer | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Records whether a server has proved that it runs at this address, which takes precedence over gossip. */
+  setIdentified({ id, address }: { readonly id: string; readonly address: string }, isIdentified: boolean): void {
+    if (isIdentified) this.#identified.add(`${address} ${id}`);
+    else this.#identified.delete(`${address} ${id}`);
   }
 
   withId(id: string): ConsulServer | undefined {
@@ -48,6 +63,7 @@ export class LanServers {
    * meant for another ID.
    */
   currentAddress({ id, address }: { readonly id: string; readonly address: string }): string | undefined {
+    if (this.#identified.has(`${address} ${id}`)) return address;
     const server = this.ofEntry(id, address);
     if (server !== undefined && isAlive(server)) {
       return id !== address && this.#sharesAddressWithConsul(server) ? undefined : raftAddress(server);
@@ -105,6 +121,11 @@ export class LanServers {
 /** Returns a server's Raft address, which is always its advertised `ip:port`. */
 export function raftAddress({ address, port }: { readonly address: string; readonly port: number }): string {
   return hostPort(address, port);
+}
+
+/** Returns the ID that a server has in the Raft configuration. */
+export function raftId(server: ConsulServer): string {
+  return server.raftVersion < raftVersionWithIds ? raftAddress(server) : server.id;
 }
 
 export function isAlive({ status }: ConsulServer): boolean {

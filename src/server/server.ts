@@ -10,6 +10,7 @@ import {
   methodNotFound,
   type NamedCaller,
   noClusterLeader,
+  type ServerIdentity,
 } from '../model/index.ts';
 import { type CallServer, type InsecureCallName, rpcHoldTimeoutMs } from '../rpc/index.ts';
 import type { StateStore } from '../state/index.ts';
@@ -31,6 +32,7 @@ import { Bootstrapper } from './leader/bootstrapper.ts';
 import { BackgroundTasks } from './leader/background-tasks.ts';
 import { Leadership } from './leader/leadership.ts';
 import { clusterCheckTimeoutMs, ForeignServerDetection } from './leader/foreign-server-detection.ts';
+import { ServerVerifier } from './leader/server-verifier.ts';
 import { LockDelays } from './lock-delays.ts';
 import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary/routing.ts';
 import { describePrimaryFailure } from './primary/errors.ts';
@@ -113,7 +115,13 @@ export function createServer(options: ServerOptions): Server {
       : cluster.callServer(to, method, request, callOptions);
   // `start` fills this table of servers, because the gossip pool may be created after this server.
   const lan = options.lan ?? new LanServers(datacenter);
+  const identity = (): ServerIdentity => {
+    // The address is taken from this server's own member, because the others know it in that notation.
+    const member = lan.named(options.nodeName);
+    return { ID: nodeId, Address: member === undefined ? self.address : raftAddress(member), Leaving: isLeaving };
+  };
 
+  let isLeaving = false;
   let stopped: CallError | undefined;
   const dispatch: Dispatch = (method, original, signal) => {
     if (stopped !== undefined) return Promise.reject(stopped);
@@ -150,6 +158,7 @@ export function createServer(options: ServerOptions): Server {
     resolver,
     random,
     lan,
+    identity,
     http: options.http ?? noHttp,
     files: options.files,
     logger,
@@ -172,15 +181,32 @@ export function createServer(options: ServerOptions): Server {
     serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const replication = createReplication(options, endpoint);
+  const reconcile = (names: readonly string[]): void => {
+    if (!log.isLeader || names.length === 0) return;
+    const wanted = new Set(names);
+    for (const member of members()) if (wanted.has(member.Name)) leadership.enqueue({ member, isReaped: false });
+  };
+  const verifier = new ServerVerifier({
+    datacenter,
+    identity,
+    log,
+    lan,
+    callServer,
+    clock,
+    logger,
+    onChange: (names) => {
+      void bootstrapper.attempt();
+      reconcile(names);
+    },
+  });
+  const { statusOf } = verifier;
   const foreignServers: ForeignServerDetection = new ForeignServerDetection({
     log,
     lan,
     clock,
     problems: options.problems,
-    onAddable: ({ name }) => {
-      const member = log.isLeader ? members().find(({ Name }) => Name === name) : undefined;
-      if (member !== undefined) leadership.enqueue({ member, isReaped: false });
-    },
+    statusOf,
+    onAddable: ({ name }) => reconcile([name]),
     leaderOf: (server) =>
       callServer(server, 'Status.Leader', { Datacenter: datacenter }, { timeoutMs: clusterCheckTimeoutMs }),
     peersOf: (server) =>
@@ -194,6 +220,7 @@ export function createServer(options: ServerOptions): Server {
     connectCa,
     replication,
     foreignServers,
+    statusOf,
   });
   const leadership = new Leadership({ log, clock, logger, metrics, duties });
   const bootstrapper = new Bootstrapper({
@@ -201,6 +228,7 @@ export function createServer(options: ServerOptions): Server {
     self,
     log,
     lan,
+    statusOf,
     peersOf: (server) =>
       server.id === nodeId
         ? Promise.resolve(log.peers)
@@ -250,6 +278,7 @@ export function createServer(options: ServerOptions): Server {
     if (stopped !== undefined) return;
     stopped = reason;
     bootstrapper.stop();
+    verifier.stop();
     foreignServers.stop();
     leadership.stop();
     forwarding.stop();
@@ -294,17 +323,24 @@ export function createServer(options: ServerOptions): Server {
     }),
     async start() {
       lan.replace(members());
-      if (cluster !== undefined) foreignServers.start();
+      if (cluster !== undefined) {
+        verifier.start();
+        foreignServers.start();
+      }
       void bootstrapper.attempt();
       await leadership.start();
     },
     memberChanged(member, kind = 'changed') {
       const isReaped = kind === 'reaped';
+      if (lan.named(member.Name) !== undefined || lan.serverOf(member) !== undefined) verifier.serversChanged();
       if (isReaped) lan.remove(member.Name);
       else if (lan.update(member) && member.Status === memberStatus.alive) void bootstrapper.attempt();
       leadership.enqueue({ member, isReaped });
     },
-    prepareLeave: () => leave.prepare(),
+    prepareLeave() {
+      isLeaving = true;
+      return leave.prepare();
+    },
     finishLeave: (drainMs) => leave.finish(drainMs),
     stop: () => stop(new CallError(`${noClusterLeader}: this server has stopped`)),
   };

@@ -1,5 +1,5 @@
 /** The msgpack wire shapes of the operator and server status RPCs. */
-import { converted, goZeroTime, opt, record, shapes, text } from '../../codec/index.ts';
+import { converted, goZeroTime, opt, optOmitEmpty, record, shapes, text } from '../../codec/index.ts';
 import { memberStatus } from '../member.ts';
 import type {
   AutopilotConfig,
@@ -15,7 +15,14 @@ import { queryOptionsFields, raftIndexFields, writeFields } from './common-field
 
 const { bool, durationNs, fullList, index, int, localTime, map, str } = shapes;
 
-export const serverStats = record<ServerStats>({ LastContact: str, LastTerm: index, LastIndex: index });
+export const serverStats = record<ServerStats>({
+  LastContact: str,
+  LastTerm: index,
+  LastIndex: index,
+  ID: optOmitEmpty(str),
+  Address: optOmitEmpty(str),
+  Leaving: optOmitEmpty(bool),
+});
 
 export const autopilotConfig = record<AutopilotConfig>({
   CleanupDeadServers: bool,

@@ -1,6 +1,6 @@
 /** The dependencies of the ACL endpoints. */
 import type { FileStore, HttpClient, Logger, Random } from '../../interfaces/index.ts';
-import { aclDisabled, type ACLReplicationStatus, CallError } from '../../model/index.ts';
+import { aclDisabled, type ACLReplicationStatus, CallError, type ServerIdentity } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
 import type { LanServers } from '../lan-servers.ts';
 import type { Primary } from '../primary/routing.ts';
@@ -10,6 +10,7 @@ export interface AclEndpoint extends Endpoint {
   readonly resolver: AclResolver;
   readonly random: Random;
   readonly lan: LanServers;
+  readonly identity: () => ServerIdentity;
   /** The client for requests to identity providers during a login. */
   readonly http: HttpClient;
   /**

@@ -18,6 +18,7 @@ import { type Server as RaftServer, suffrage } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
+import type { ServerStatusOf } from './server-verifier.ts';
 
 /**
  * The default interval between health polls, in ms. A shorter configured interval doubles after each poll until it
@@ -40,6 +41,7 @@ export interface AutopilotDeps {
   readonly store: StateStore;
   readonly log: Consensus;
   readonly lan: LanServers;
+  readonly statusOf: ServerStatusOf;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -197,8 +199,8 @@ export class Autopilot {
   }
 
   /**
-   * Removes servers that have failed or are not in the gossip pool. It removes no voter if too few would remain for a
-   * quorum.
+   * Removes servers that have failed or are not in the gossip pool, and that do not respond over RPC either. It removes
+   * no voter if too few would remain for a quorum.
    */
   async removeDeadServers(): Promise<void> {
     if (!this.#isRunning || this.#isRemoving || !this.#settings.CleanupDeadServers) return;
@@ -213,10 +215,11 @@ export class Autopilot {
   }
 
   async #removeDead(): Promise<void> {
-    const { log, lan, logger, forceLeave } = this.#deps;
+    const { log, lan, logger, forceLeave, statusOf } = this.#deps;
     const { Servers } = log.configuration;
     const voters = Servers.filter(({ Suffrage }) => Suffrage === suffrage.voter);
-    const stale = Servers.filter(({ ID, Address }) => lan.ofEntry(ID, Address) === undefined);
+    const isAbsent = ({ ID, Address }: RaftServer): boolean => statusOf(ID, Address) === 'absent';
+    const stale = Servers.filter((entry) => lan.ofEntry(entry.ID, entry.Address) === undefined && isAbsent(entry));
     const failed: ConsulServer[] = [];
     for (const server of lan.all.filter(({ status }) => status === memberStatus.failed)) {
       const configured = Servers.find(({ ID }) => ID === server.id || ID === raftAddress(server));
@@ -224,7 +227,8 @@ export class Autopilot {
       if (lan.ofEntry(configured.ID, configured.Address)?.status === memberStatus.alive) {
         logger.info('removing the old member entry of a renamed server', { server: server.name });
         await forceLeave(server.name);
-      } else if (configured.Suffrage !== suffrage.voter) {
+      } else if (!isAbsent(configured)) continue;
+      else if (configured.Suffrage !== suffrage.voter) {
         logger.info('removing a failed non-voting server', { server: server.name });
         await forceLeave(server.name);
       } else failed.push(server);

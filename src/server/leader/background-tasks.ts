@@ -14,6 +14,7 @@ import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.
 import type { Duties } from './leadership.ts';
 import { type MemberChange, MemberReconciler } from './member-reconciler.ts';
 import type { ForeignServerDetection } from './foreign-server-detection.ts';
+import type { ServerStatusOf } from './server-verifier.ts';
 import { SessionTimers } from './session-timers.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
 
@@ -26,6 +27,7 @@ interface BackgroundTasksDeps {
   /** Returns the current members of the LAN pool. */
   readonly members: () => readonly Member[];
   readonly callServer: CallServer;
+  readonly statusOf: ServerStatusOf;
   readonly connectCa: ConnectCa;
   readonly replication: Replication;
   readonly foreignServers: ForeignServerDetection;
@@ -64,6 +66,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
       nodeName,
       nodeId,
       lan,
+      statusOf: deps.statusOf,
       mayAdd: (server) => deps.foreignServers.mayAdd(server),
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
@@ -137,7 +140,10 @@ export class BackgroundTasks implements Duties<MemberChange> {
   }
 }
 
-function createAutopilot(options: ServerOptions, { endpoint, lan, callServer }: BackgroundTasksDeps): Autopilot {
+function createAutopilot(
+  options: ServerOptions,
+  { endpoint, lan, callServer, statusOf }: BackgroundTasksDeps,
+): Autopilot {
   const { nodeId, store, log, clock, metrics, cluster } = options;
   return new Autopilot({
     store,
@@ -146,6 +152,7 @@ function createAutopilot(options: ServerOptions, { endpoint, lan, callServer }: 
     clock,
     logger: endpoint.logger,
     metrics,
+    statusOf,
     statsOf: (server) =>
       server.id === nodeId
         ? Promise.resolve(raftStats(log))

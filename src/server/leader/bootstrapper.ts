@@ -5,15 +5,14 @@
 import type { ConsulServer } from '../../gossip/index.ts';
 import { backoffMs, type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 import { suffrage } from '../../raft/index.ts';
-import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
+import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
+import type { ServerStatus, ServerStatusOf } from './server-verifier.ts';
 
 /** The maximum number of attempts to fetch a server's peers. */
 const peerRequestAttemptsMax = 6;
 /** The delay after the first failed attempt, in ms. It doubles with each further failure. */
 const retryDelayMs = 1_000;
-/** The first Raft protocol version with server IDs. Servers with a lower version use their address as their ID. */
-const raftVersionWithIds = 3;
 
 export class Bootstrapper {
   readonly #expect: number;
@@ -21,6 +20,7 @@ export class Bootstrapper {
   readonly #log: Consensus;
   readonly #lan: LanServers;
   readonly #peersOf: (server: ConsulServer) => Promise<readonly string[]>;
+  readonly #statusOf: ServerStatusOf;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #stopped = new AbortController();
@@ -40,6 +40,7 @@ export class Bootstrapper {
     readonly lan: LanServers;
     /** Fetches the peers in a server's Raft configuration. */
     readonly peersOf: (server: ConsulServer) => Promise<readonly string[]>;
+    readonly statusOf: ServerStatusOf;
     readonly clock: Clock;
     readonly logger: Logger;
   }) {
@@ -48,12 +49,13 @@ export class Bootstrapper {
     this.#log = deps.log;
     this.#lan = deps.lan;
     this.#peersOf = deps.peersOf;
+    this.#statusOf = deps.statusOf;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#isDone = deps.expect <= 0;
   }
 
-  /** Bootstraps the cluster if possible. Call it at startup and whenever a server joins. */
+  /** Bootstraps the cluster if possible. Call it at startup, and whenever a server joins or its status changes. */
   async attempt(): Promise<void> {
     this.#needsRetry = this.#isAttempting;
     if (this.#isDone || this.#isAttempting) return;
@@ -98,7 +100,7 @@ export class Bootstrapper {
     if (this.#log.lastIndex > 0) return;
     const Servers = servers.map((server) => ({
       Suffrage: server.nonVoter ? suffrage.nonvoter : suffrage.voter,
-      ID: server.raftVersion >= raftVersionWithIds ? server.id : raftAddress(server),
+      ID: raftId(server),
       Address: raftAddress(server),
     }));
     this.#logger.info('found the expected number of servers, bootstrapping', {
@@ -109,7 +111,11 @@ export class Bootstrapper {
 
   /** Returns the initial servers, or undefined if too few have joined or their bootstrap settings conflict. */
   #candidates(): readonly ConsulServer[] | undefined {
-    const servers = this.#lan.all.filter(isAlive);
+    const statusOf = (server: ConsulServer): ServerStatus => this.#statusOf(raftId(server), raftAddress(server));
+    const members = this.#lan.all.filter(isAlive);
+    // All members are verified first, so that every server chooses the same configuration.
+    if (members.some((server) => statusOf(server) === 'unknown')) return undefined;
+    const servers = members.filter((server) => statusOf(server) === 'running');
     for (const { name, expect, bootstrap } of servers) {
       if (expect !== 0 && expect !== this.#expect) {
         this.#logger.error('bootstrap_expect differs between servers; set the same value on all of them', {

@@ -4,9 +4,9 @@
  */
 import type { ConsulServer } from '../../gossip/index.ts';
 import type { Clock, ProblemReporter, Timer } from '../../interfaces/index.ts';
-import { RpcError } from '../../rpc/index.ts';
-import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
+import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
 import type { CommandLog } from '../log/command-log.ts';
+import type { ServerStatusOf } from './server-verifier.ts';
 
 /** The interval between checks of the servers that are in the gossip pool but not in the Raft configuration, in ms. */
 const checkIntervalMs = 5_000;
@@ -24,6 +24,7 @@ export const separateClustersRemedy =
 interface OtherClustersDeps {
   readonly log: CommandLog;
   readonly lan: LanServers;
+  readonly statusOf: ServerStatusOf;
   readonly clock: Clock;
   readonly problems: ProblemReporter | undefined;
   /** Called when a server that `mayAdd` rejected earlier can now be added. */
@@ -59,9 +60,7 @@ export class ForeignServerDetection {
     this.#timer?.cancel();
   }
 
-  /**
-   * Returns false if the server belongs to another cluster, or if the request that determines its cluster times out.
-   */
+  /** Returns false if the server belongs to another cluster, or if the request that determines its cluster fails. */
   async mayAdd(server: ConsulServer): Promise<boolean> {
     const mayAdd = await this.#check(server);
     if (!mayAdd) this.#deferred.add(server.name);
@@ -92,9 +91,9 @@ export class ForeignServerDetection {
         const peers = await peersOf(server);
         if (peers.length === 0 || peers.includes(log.leaderAddress)) this.#forget(server.name);
       }
-    } catch (error) {
-      // After a timeout the server is not added, and the next periodic check tries again.
-      if (error instanceof RpcError && error.kind === 'timeout') return false;
+    } catch {
+      // The next periodic check tries again.
+      return false;
     }
     return !this.#foreign.has(server.name);
   }
@@ -122,6 +121,7 @@ export class ForeignServerDetection {
     if (this.#deps.log.leaderAddress === '') return;
     await Promise.all(
       unconfigured.map(async (server) => {
+        if (this.#deps.statusOf(raftId(server), raftAddress(server)) !== 'running') return;
         if ((await this.mayAdd(server)) && this.#deferred.delete(server.name)) this.#deps.onAddable(server);
       }),
     );

@@ -1,12 +1,16 @@
-/** Reconciles gossip members with the catalog and, for servers, with the Raft configuration. It runs on the leader. */
+/**
+ * Reconciles gossip members with the catalog and, for servers, with the Raft configuration. It runs on the leader. Any
+ * agent can forge gossip, so a server is added only if it is verified to run, and removed only if it is verified not to.
+ */
 import { type ConsulServer, clientRole } from '../../gossip/index.ts';
 import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../interfaces/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
 import type { Server as RaftServer } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
+import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 import { reconciledMember, reconcileMember, type ReconciledMember } from './member-to-catalog.ts';
+import type { ServerStatusOf } from './server-verifier.ts';
 
 /** A gossip event about a member. */
 export interface MemberChange {
@@ -14,12 +18,6 @@ export interface MemberChange {
   /** Whether gossip has removed the member from its list, so that no further events will follow. */
   readonly isReaped: boolean;
 }
-
-/**
- * The first Raft protocol version with autopilot promotion. If any server is older, new servers are added directly as
- * voters.
- */
-const autopilotRaftVersion = 3;
 
 export class MemberReconciler {
   readonly #datacenter: string;
@@ -30,6 +28,7 @@ export class MemberReconciler {
   readonly #lan: LanServers;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #statusOf: ServerStatusOf;
   readonly #mayAdd: (server: ConsulServer) => Promise<boolean>;
   readonly #onServerAdded: () => void;
 
@@ -42,6 +41,7 @@ export class MemberReconciler {
     readonly lan: LanServers;
     readonly clock: Clock;
     readonly logger: Logger;
+    readonly statusOf: ServerStatusOf;
     /** Returns false for a server that may belong to another cluster. */
     readonly mayAdd: (server: ConsulServer) => Promise<boolean>;
     /** Called when a server is added, because it may replace a dead server. */
@@ -50,6 +50,7 @@ export class MemberReconciler {
     this.#datacenter = deps.datacenter;
     this.#nodeName = deps.nodeName;
     this.#nodeId = deps.nodeId;
+    this.#statusOf = deps.statusOf;
     this.#mayAdd = deps.mayAdd;
     this.#store = deps.store;
     this.#log = deps.log;
@@ -110,12 +111,29 @@ export class MemberReconciler {
       // The leader does not deregister itself when it leaves. The next leader does that.
       if (member.Name === this.#nodeName) return;
       if (server !== undefined) await this.#removeFromRaft(server.id);
-      await this.#write({ name: member.Name, address: member.Addr, id: '', status: 'left' });
+      await this.#deregister(member.Name, member.Addr);
       return;
     }
     if (Status !== memberStatus.alive && Status !== memberStatus.failed) return;
-    if (server !== undefined && Status === memberStatus.alive) await this.#joinRaft(server);
-    await this.#write(reconciledMember(member, server));
+    if (server !== undefined && Status === memberStatus.alive) {
+      if (this.#entryOf(raftId(server))?.Address !== raftAddress(server) && !this.#isRunning(server)) return;
+      await this.#joinRaft(server);
+    }
+    if (!this.#impersonatesServer(member, server)) await this.#write(reconciledMember(member, server));
+  }
+
+  /** Returns whether a member has the name or the ID of a running server, but is not that server. */
+  #impersonatesServer({ Name, Tags }: Member, server: ConsulServer | undefined): boolean {
+    return [this.#store.node(Name)?.ID, Tags['id']].some((id) => {
+      const entry = this.#presentEntryOf(id);
+      return entry !== undefined && (server === undefined || server.id !== id || raftAddress(server) !== entry.Address);
+    });
+  }
+
+  /** Removes a node from the catalog, unless it is a running server. */
+  async #deregister(name: string, address: string): Promise<void> {
+    if (this.#presentEntryOf(this.#store.node(name)?.ID) !== undefined) return;
+    await this.#write({ name, address, id: '', status: 'left' });
   }
 
   async #write(member: ReconciledMember): Promise<void> {
@@ -134,7 +152,7 @@ export class MemberReconciler {
       const configured = this.#log.configuration.Servers.find(({ Address }) => Address === at);
       if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);
     }
-    await this.#write({ name, address, id: '', status: 'left' });
+    await this.#deregister(name, address);
   }
 
   /**
@@ -143,12 +161,13 @@ export class MemberReconciler {
    */
   async #removeFromRaft(id: string): Promise<void> {
     if (id === this.#nodeId || this.#aliveWithId(id) !== undefined || this.#entryOf(id) === undefined) return;
+    if (this.#presentEntryOf(id) !== undefined) return;
     this.#logger.info('removing a server that has left the cluster', { id });
     await this.#log.removeServer(id);
   }
 
   async #joinRaft(server: ConsulServer): Promise<void> {
-    const id = server.raftVersion < autopilotRaftVersion ? raftAddress(server) : server.id;
+    const id = raftId(server);
     if (this.#entryOf(id) === undefined && server.name !== this.#nodeName) await this.#add(server, id);
   }
 
@@ -162,17 +181,19 @@ export class MemberReconciler {
     const server = this.#lan.ofEntry(id, from);
     if (server === undefined || !isAlive(server) || raftAddress(server) === from) return;
     const to = raftAddress(server);
-    const holder = this.#entryAt(to);
-    // The update is skipped if the new address is the leader's own. After a restart, gossip can still list another
-    // server at an old address that the leader now has.
-    if (holder?.ID === this.#nodeId && this.#log.leaderAddress === to) return;
+    // The entry that has the new address would get the old one, so its server must be absent too.
+    const isBlocked = [id, this.#entryAt(to)?.ID].some((each) => this.#presentEntryOf(each) !== undefined);
+    if (isBlocked || !this.#isRunning(server)) return;
     this.#logger.info('updating the address of a server', { server: server.name, id, from, to });
     await this.#log.moveServer(id, to);
   }
 
   async #add(server: ConsulServer, id: string): Promise<void> {
     const others = this.#lan.all.filter((other) => isAlive(other) && other.name !== server.name);
-    if (server.bootstrap && others.some(({ bootstrap }) => bootstrap)) {
+    if (
+      server.bootstrap &&
+      others.some((other) => other.bootstrap && this.#statusOf(raftId(other), raftAddress(other)) !== 'absent')
+    ) {
       this.#logger.error('not adding a server in bootstrap mode, because only one server may use -bootstrap', {
         server: server.name,
       });
@@ -185,20 +206,29 @@ export class MemberReconciler {
     // If another Raft entry still has the new server's address, that entry is outdated and is removed. The server that
     // it refers to has lost its data or has not restarted yet.
     const replaced = this.#entryAt(address);
-    if (replaced?.ID === this.#nodeId) return;
+    if (replaced?.ID === this.#nodeId || this.#presentEntryOf(replaced?.ID) !== undefined) return;
     if (replaced !== undefined) {
       this.#logger.info('removing a server whose address belongs to a new server', { id: replaced.ID, address });
       await this.#log.removeServer(replaced.ID);
     }
     this.#logger.info('adding a server', { server: server.name, id, address });
-    const hasOldServers = [server, ...others].some(({ raftVersion }) => raftVersion < autopilotRaftVersion);
-    if (hasOldServers) await this.#log.addVoter(id, address);
-    else await this.#log.addNonvoter(id, address);
+    // Autopilot promotes the server once it has caught up.
+    await this.#log.addNonvoter(id, address);
     this.#onServerAdded();
   }
 
   #entryOf(id: string): RaftServer | undefined {
     return this.#log.configuration.Servers.find(({ ID }) => ID === id);
+  }
+
+  /** Returns the entry with this ID, unless its server is known to be absent from the configured address. */
+  #presentEntryOf(id: string | undefined): RaftServer | undefined {
+    const entry = id === undefined ? undefined : this.#entryOf(id);
+    return entry !== undefined && this.#statusOf(entry.ID, entry.Address) !== 'absent' ? entry : undefined;
+  }
+
+  #isRunning(server: ConsulServer): boolean {
+    return this.#statusOf(raftId(server), raftAddress(server)) === 'running';
   }
 
   #entryAt(address: string): RaftServer | undefined {

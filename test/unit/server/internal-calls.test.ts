@@ -33,6 +33,9 @@ describe('a standalone server', () => {
       LastContact: '0',
       LastTerm: 2,
       LastIndex: single.store.lastIndex,
+      ID: single.store.nodes().result[0]!.ID,
+      Address: await single.call('Status.Leader', {}),
+      Leaving: false,
     });
   });
 

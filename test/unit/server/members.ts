@@ -1,6 +1,8 @@
 // Builds LAN pool members for tests.
 import { consulClientTags, consulServerTags, type ServerTagOptions } from '../../../src/gossip/index.ts';
 import { consulMemberProtocol, type Member, memberStatus } from '../../../src/model/index.ts';
+import { isAlive, type LanServers, raftAddress, raftId } from '../../../src/server/lan-servers.ts';
+import type { ServerStatusOf } from '../../../src/server/leader/server-verifier.ts';
 
 type MemberOverrides = Partial<ServerTagOptions> & {
   readonly Status?: Member['Status'];
@@ -32,6 +34,14 @@ export function serverMember(
   } as const;
   const Tags = { ...consulServerTags(given, 'lan'), ...tags };
   return { Name: `s${number}`, Addr: Addr ?? `10.0.0.${number}`, Port: 8301, Status, Tags, ...consulMemberProtocol };
+}
+
+/** Returns the result that the verification of servers has if all gossip is true. */
+export function statusFromGossip(lan: LanServers): ServerStatusOf {
+  return (id, address) =>
+    lan.all.some((server) => isAlive(server) && raftId(server) === id && raftAddress(server) === address)
+      ? 'running'
+      : 'absent';
 }
 
 /** Returns the gossip member of the client agent `c<number>`, at 10.0.1.<number>. */

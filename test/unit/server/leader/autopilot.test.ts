@@ -7,7 +7,7 @@ import { Autopilot } from '../../../../src/server/leader/autopilot.ts';
 import { StateStore } from '../../../../src/state/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { idOf, serverMember } from '../members.ts';
+import { idOf, serverMember, statusFromGossip } from '../members.ts';
 
 const healthIntervalMs = 2000;
 let clock: VirtualClock;
@@ -17,6 +17,8 @@ let servers: { Suffrage: 0 | 1; ID: string; Address: string }[];
 let stats: Map<string, ServerStats | Error>;
 /** Returns a server's Raft statistics. */
 let fetchStats: (name: string) => Promise<ServerStats>;
+/** The IDs of the servers that respond over RPC regardless of gossip. */
+let responding: Set<string>;
 let actions: string[];
 let autopilot: Autopilot;
 let createAutopilot: (healthIntervalMs: number) => Autopilot;
@@ -30,6 +32,7 @@ beforeEach(() => {
   servers = [];
   stats = new Map();
   actions = [];
+  responding = new Set();
   fetchStats = async (name) => {
     const result = stats.get(name)!;
     if (result instanceof Error) throw result;
@@ -61,6 +64,7 @@ beforeEach(() => {
       logger: silentLogger,
       metrics: { count() {}, gauge() {}, sample() {} },
       healthIntervalMs,
+      statusOf: (id, address) => (responding.has(id) ? 'running' : statusFromGossip(lan)(id, address)),
       statsOf: ({ name }) => fetchStats(name),
       forceLeave: async (name) => void actions.push(`force-leave ${name}`),
     });
@@ -240,6 +244,12 @@ describe('dead servers', () => {
   test('dead servers are removed from Raft if they are not in the gossip pool', async () => {
     lan.remove('s2');
     expect(await runCleanup()).toEqual([`remove ${idOf(2)}`]);
+  });
+
+  test.each([() => fail(2), () => lan.remove('s2')])('a server that responds over RPC is not dead', async (forge) => {
+    responding.add(idOf(2));
+    forge();
+    expect(await runCleanup()).toEqual([]);
   });
 
   test('dead servers are kept if too many are dead', async () => {

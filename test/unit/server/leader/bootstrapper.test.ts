@@ -4,13 +4,16 @@ import { type Configuration, suffrage } from '../../../../src/raft/index.ts';
 import type { Consensus } from '../../../../src/server/index.ts';
 import { LanServers } from '../../../../src/server/lan-servers.ts';
 import { Bootstrapper } from '../../../../src/server/leader/bootstrapper.ts';
+import type { ServerStatus } from '../../../../src/server/leader/server-verifier.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { idOf, serverMember } from '../members.ts';
+import { idOf, serverMember, statusFromGossip } from '../members.ts';
 
 let clock: VirtualClock;
 let lan: LanServers;
 let log: { lastIndex: number; peers: string[] };
+/** The results of the verification that differ from gossip, by server ID. */
+let statuses: Map<string, ServerStatus>;
 let configured: Configuration[];
 let peersOf: (server: string) => Promise<readonly string[]>;
 
@@ -19,6 +22,7 @@ beforeEach(() => {
   lan = new LanServers('dc1');
   log = { lastIndex: 0, peers: [] };
   configured = [];
+  statuses = new Map();
   peersOf = async () => [];
 });
 
@@ -33,6 +37,7 @@ function bootstrapper(expect = 3): Bootstrapper {
       bootstrap: async (configuration: Configuration) => void configured.push(configuration),
     }) as unknown as Consensus,
     lan,
+    statusOf: (id, address) => statuses.get(id) ?? statusFromGossip(lan)(id, address),
     peersOf: (server) => peersOf(server.name),
     clock,
     logger: silentLogger,
@@ -59,6 +64,20 @@ test('a server without bootstrap_expect waits to be added', async () => {
 });
 
 describe('three expected servers', () => {
+  test('members that do not respond as servers neither count towards bootstrap_expect nor prevent it', async () => {
+    const on = bootstrapper();
+    for (const number of [1, 2, 8]) lan.update(member(number));
+    lan.update(member(9, { bootstrap: true }));
+    statuses.set(idOf(8), 'absent').set(idOf(9), 'unknown');
+    await attempt(on);
+    lan.update(member(3));
+    await attempt(on);
+    expect(configured).toEqual([]);
+    statuses.set(idOf(9), 'absent');
+    await attempt(on);
+    expect(configured).toEqual([{ Servers: [voter(1), voter(2), voter(3)] }]);
+  });
+
   test('a server that expects three servers bootstraps once, when all have joined', async () => {
     const on = bootstrapper();
     for (const number of [1, 2]) lan.update(member(number));

@@ -4,7 +4,7 @@ import type { CommandLog } from '../../../../src/server/index.ts';
 import { LanServers } from '../../../../src/server/lan-servers.ts';
 import { ForeignServerDetection } from '../../../../src/server/leader/foreign-server-detection.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { idOf, serverMember } from '../members.ts';
+import { idOf, serverMember, statusFromGossip } from '../members.ts';
 
 const [own, follower, outsider] = [1, 2, 9].map((number) => `10.0.0.${number}:8300`) as [string, string, string];
 let clock: VirtualClock;
@@ -28,6 +28,7 @@ beforeEach(() => {
     lan,
     clock,
     problems: { raise: ({ subject }) => events.push(`raise ${subject}`), clear: () => events.push('clear') },
+    statusOf: statusFromGossip(lan),
     onAddable: ({ name }) => events.push(`add ${name}`),
     leaderOf: () =>
       reported.leader instanceof Error ? Promise.reject(reported.leader) : Promise.resolve(reported.leader),
@@ -45,6 +46,7 @@ test.each(['', own, follower])(
   'a server is added to Raft only after it answers the request for its leader (answer: "%s")',
   async (leader) => {
     expect(await check(new RpcError('timeout', 'i/o deadline reached'))).toEqual([]);
+    expect(await check(new RpcError('connect', 'connection refused'))).toEqual([]);
     expect(await check(leader)).toEqual(['add s9']);
     expect(await check(leader)).toEqual([]);
   },

@@ -7,7 +7,7 @@ import { MemberReconciler } from '../../../../src/server/leader/member-reconcile
 import { StateStore } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
-import { clientMember, idOf, serverMember } from '../members.ts';
+import { clientMember, idOf, serverMember, statusFromGossip } from '../members.ts';
 
 const never = new AbortController().signal;
 let store: StateStore;
@@ -41,6 +41,7 @@ beforeEach(() => {
     datacenter: 'dc1',
     nodeName: 's1',
     nodeId: idOf(1),
+    statusOf: statusFromGossip(lan),
     mayAdd: async ({ name }) => name !== 's8',
     store,
     log,
@@ -170,16 +171,16 @@ describe('the Raft configuration', () => {
     expect(added).toBe(1);
   });
 
-  test('the Raft configuration adds a new server as a voter while any server uses an old Raft version', async () => {
+  test('the Raft configuration adds a new server as a non-voter even if another server uses an old Raft version', async () => {
     await reconcile(serverMember(2, { tags: { raft_vsn: '2' } }));
     actions = [];
     await reconcile(serverMember(4));
-    expect(actions).toEqual([`voter ${idOf(4)} 10.0.0.4:8300`]);
+    expect(actions).toEqual([`nonvoter ${idOf(4)} 10.0.0.4:8300`]);
   });
 
   test('the Raft configuration uses the address as the ID of a server with an old Raft version', async () => {
     await reconcile(serverMember(4, { tags: { raft_vsn: '2' } }));
-    expect(actions).toEqual(['voter 10.0.0.4:8300 10.0.0.4:8300']);
+    expect(actions).toEqual(['nonvoter 10.0.0.4:8300 10.0.0.4:8300']);
   });
 
   test.each([
