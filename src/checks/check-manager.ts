@@ -22,6 +22,7 @@ import { tcpRunner } from './runners/tcp.ts';
 import type { CheckTls } from './runners/tls-options.ts';
 import { udpRunner } from './runners/udp.ts';
 import { effectiveIntervalMs, intervalMsMin, Schedule } from './schedule.ts';
+import { type Report, SharedCommands, type StoppableCheck } from './shared-commands.ts';
 import { StatusLog } from './status-log.ts';
 import { Thresholds } from './thresholds.ts';
 import { TtlCheck } from './ttl.ts';
@@ -119,7 +120,7 @@ export class CheckTypeError extends Error {
 type RunningCheck =
   | { readonly kind: 'ttl'; readonly check: TtlCheck }
   | { readonly kind: 'alias'; readonly check: AliasCheck }
-  | { readonly kind: 'interval'; readonly check: IntervalCheck }
+  | { readonly kind: 'interval'; readonly check: StoppableCheck }
   | { readonly kind: 'none' };
 
 export function createChecks(deps: ChecksDeps): Checks {
@@ -135,6 +136,7 @@ class CheckManager implements Checks {
   readonly #limiters = new Map<string, ConcurrencyLimiter>();
   /** The slots of containers, by pool. */
   readonly #containerSlots = new Map<string, ContainerSlots>();
+  readonly #sharedCommands = new SharedCommands();
   readonly #tls: CheckTls;
   /** The unfinished runs of removed checks. */
   readonly #ending = new Set<Promise<void>>();
@@ -252,11 +254,17 @@ class CheckManager implements Checks {
     const runLimited = <T>(isSlow: boolean, task: () => Promise<T>): Promise<T> =>
       this.#runLimited(isSlow ? `slow ${type}` : type, container, task);
     const deps = { checkId, type, schedule, runner, timeoutMs, thresholds, runLimited, clock, logger, metrics };
-    const check = new IntervalCheck({
-      ...deps,
-      restoredStatus,
-      onStatus: (status, output) => report(status, output, schedule.isEager),
-    });
+    const start = (onResult: Report): IntervalCheck =>
+      new IntervalCheck({
+        ...deps,
+        restoredStatus,
+        onStatus: (status, output) => onResult(status, output, schedule.isEager),
+      });
+    if (container === undefined || definition.scriptArgs === undefined)
+      return { kind: 'interval', check: start(report) };
+    const { id: _id, serviceId: _serviceId, ...command } = runtimeFieldsOf(definition);
+    const key = JSON.stringify([container, Object.entries(command).sort(([a], [b]) => (a < b ? -1 : 1))]);
+    const check = this.#sharedCommands.join(key, report, start);
     return { kind: 'interval', check };
   }
 

@@ -329,7 +329,8 @@ describe('the schedule', () => {
     const definition = { scriptArgs: ['x'], intervalMs: 10_000 };
     const initial = { ...critical, runsEagerly: true };
     programs.plan = () => ({ durationMs: 60_000 });
-    for (let i = 0; i < 1000; i++) checks.add(`c${i}`, definition, { ...initial, container: 'a' });
+    for (let i = 0; i < 1000; i++)
+      checks.add(`c${i}`, { ...definition, scriptArgs: [`x${i}`] }, { ...initial, container: 'a' });
     await clock.advance(1000);
     programs.plan = () => ({});
     checks.add('other', definition, { ...initial, container: 'b' });
@@ -343,11 +344,13 @@ describe('the schedule', () => {
     const definition = { scriptArgs: ['x'], intervalMs: 10_000 };
     const initial = { ...critical, runsEagerly: true };
     programs.plan = () => ({ durationMs: 60_000 });
-    for (let i = 0; i < count * 64; i++) checks.add(`c${i}`, definition, { ...initial, container: `a${i % count}` });
+    for (let i = 0; i < count * 64; i++)
+      checks.add(`c${i}`, { ...definition, scriptArgs: [`x${i}`] }, { ...initial, container: `a${i % count}` });
     await clock.advance(1000);
     programs.plan = () => ({});
     checks.add('api', definition, initial);
-    for (const id of ['first', 'second']) checks.add(id, definition, { ...initial, container: 'b' });
+    for (const id of ['first', 'second'])
+      checks.add(id, { ...definition, scriptArgs: [id] }, { ...initial, container: 'b' });
     await clock.advance(0);
     expect(statuses.toSorted()).toEqual(['api passing: ', 'first passing: ', 'second passing: ']);
   });
@@ -356,7 +359,8 @@ describe('the schedule', () => {
     programs.plan = () => ({ durationMs: 5000 });
     for (const container of ['a', 'b']) {
       const initial = { ...critical, runsEagerly: true, container };
-      for (let i = 0; i < 100; i++) checks.add(container + i, { scriptArgs: [container], intervalMs: 60_000 }, initial);
+      for (let i = 0; i < 100; i++)
+        checks.add(container + i, { scriptArgs: [container, String(i)], intervalMs: 60_000 }, initial);
     }
     await clock.advance(6000);
     const secondRound = programs.starts.filter((start) => start.atMs === 5000).map(({ argv }) => argv[0]);
@@ -575,4 +579,44 @@ test.each([
   await clock.advance(1500);
   expect(programs.starts[0]?.argv).toEqual(['systemctl', 'is-active', '--', 'nginx']);
   expect(statuses[0]).toBe(`os ${expected}`);
+});
+
+describe('identical commands of one container', () => {
+  const add = (id: string, container = 'web', argument = 'ping'): void =>
+    checks.add(
+      id,
+      { id, serviceId: id, scriptArgs: [argument], intervalMs: 10_000 },
+      { ...critical, runsEagerly: true, container },
+    );
+  const reported = (): string[] => statuses.splice(0).map((line) => line.split(' ', 1)[0]!);
+
+  test('run once, and every check gets the result until it is removed', async () => {
+    for (const id of ['a', 'b', 'c']) add(id);
+    await clock.advance(1);
+    expect([programs.starts.length, reported()]).toEqual([1, ['a', 'b', 'c']]);
+    checks.remove('a');
+    await clock.advance(10_000);
+    expect([programs.starts.length, reported()]).toEqual([2, ['b', 'c']]);
+    for (const id of ['b', 'c']) checks.remove(id);
+    await clock.advance(60_000);
+    expect(programs.starts).toHaveLength(2);
+  });
+
+  test('are not shared with another container or another command', async () => {
+    add('a');
+    add('b', 'db');
+    add('c', 'web', 'other');
+    await clock.advance(1);
+    expect(programs.starts).toHaveLength(3);
+  });
+
+  test('run again for a check that is added later, which never gets the earlier result', async () => {
+    add('a');
+    await clock.advance(1);
+    statuses.length = 0;
+    programs.plan = () => ({ exitCode: 2 });
+    add('b');
+    await clock.advance(1);
+    expect(statuses).toEqual(['a critical: ', 'b critical: ']);
+  });
 });
