@@ -29,9 +29,15 @@ export interface KvBackend extends RegistrationBackend {
   /**
    * Deletes this host's keys that belong to no registered service. A key belongs to this host if its `Flags` field
    * matches the hash of `engineId`, or if the field is 0 and `isLeftover` returns true for the key's service ID.
+   * @param isOfOtherHost Protects keys whose `Flags` field matches, because cloned hosts have the same engine ID.
    * @returns The deleted keys.
    */
-  removeStaleKeys(engineId: string, isLeftover: (serviceId: string) => boolean, signal: AbortSignal): Promise<string[]>;
+  removeStaleKeys(
+    engineId: string,
+    isLeftover: (serviceId: string) => boolean,
+    isOfOtherHost: (serviceId: string, address: string) => boolean,
+    signal: AbortSignal,
+  ): Promise<string[]>;
 }
 
 /** @param prefix The key prefix, without leading and trailing slashes. */
@@ -147,12 +153,16 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
     // This method does nothing, because the key-value store has no health status.
     async setCheckStatus() {},
 
-    async removeStaleKeys(engineId, isLeftover, signal) {
+    async removeStaleKeys(engineId, isLeftover, isOfOtherHost, signal) {
       const flags = flagsOf(engineId);
       const removed: string[] = [];
-      for (const { Key: key, Flags, ModifyIndex } of await readAll(signal)) {
+      for (const { Key: key, Value, Flags, ModifyIndex } of await readAll(signal)) {
         const serviceId = key.slice(key.indexOf('/', prefix.length + 1) + 1);
         if (Flags !== flags && !(Flags === 0 && isLeftover(serviceId))) continue;
+        const address = Buffer.from(Value ?? '', 'base64')
+          .toString()
+          .replaceAll(/^\[|\]?:\d+$/g, '');
+        if (isOfOtherHost(serviceId, address)) continue;
         if (writing.has(key) || [...services.values()].some((service) => keyOf(service) === key)) continue;
         if (await write('DELETE', `/v1/kv/${key}`, { query: { cas: ModifyIndex }, signal })) removed.push(key);
       }

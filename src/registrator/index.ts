@@ -18,7 +18,7 @@ export {
   stopReactions,
 } from './options.ts';
 export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
-export { leftoverContainer, ownershipOf } from './reconcile/ownership-metadata.ts';
+export { leftoverContainer, ownershipOf, parseDefaultId } from './reconcile/ownership-metadata.ts';
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
 export { createRegistrator } from './reconcile/reconciler.ts';
 export type { Registrator, RegistratorStatus } from './registrator.ts';

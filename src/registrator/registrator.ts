@@ -15,6 +15,8 @@ export interface RegistratorDeps {
   readonly metrics: Metrics;
   /** The host's ECS agent. It gets requests only while the engine runs containers of ECS tasks. */
   readonly ecsAgent?: EcsAgent;
+  /** The registrators of the agent's engines that precede this one in the configuration. */
+  readonly earlierRegistrators?: readonly Registrator[];
   /** Called for each engine event as it arrives. */
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */

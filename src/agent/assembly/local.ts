@@ -163,13 +163,14 @@ function createRegistrators(
     files: context.files,
     hostAddress: () => hostAddress.current.ipv4,
   });
-  const registrators = engines.map((engine, index) => {
+  const registrators: Registrator[] = [];
+  for (const [index, engine] of engines.entries()) {
     const problem = new DockerConnectionProblem(
       context.problems,
       engine.endpoint,
       settings.config.registrator.enabled === true,
     );
-    return createRegistrator({
+    const registrator = createRegistrator({
       engine,
       backend,
       options: {
@@ -186,14 +187,18 @@ function createRegistrators(
       onEngineUp: () => {
         problem.connected();
         hostAddress.onEngineConnected();
+        // A later engine may turn out to have the same ID as this one.
+        for (const later of registrators.slice(index + 1)) later.reconcile();
       },
       onEngineDown: (error) => problem.failed(error),
       onServiceTakenOver: () => {
         for (const additional of registrators.slice(1)) additional.reconcile();
       },
       ecsAgent,
+      earlierRegistrators: [...registrators],
     });
-  });
+    registrators.push(registrator);
+  }
   return registrators;
 }
 

@@ -11,6 +11,7 @@ import { SystemClock } from '../../platform/system-clock.ts';
 import {
   createRegistrator,
   leftoverContainer,
+  parseDefaultId,
   type Registrator,
   type RegistratorOptions,
 } from '../../registrator/index.ts';
@@ -197,7 +198,7 @@ function forKvBackend(options: RegistratorOptions): RegistratorOptions {
 async function removeStaleKeys(
   kv: KvBackend,
   service: Registrator,
-  { deregister, cleanup, hostname, resyncMs }: RegistratorOptions,
+  { deregister, cleanup, hostname, resyncMs, ip, hostAddress }: RegistratorOptions,
   clock: SystemClock,
   logger: Logger,
   signal: AbortSignal,
@@ -206,11 +207,15 @@ async function removeStaleKeys(
   // keys are removed only if `-cleanup` is set.
   if (deregister.kind !== 'always' && !cleanup) return;
   const isLeftover = (id: string): boolean => cleanup && leftoverContainer(id, hostname) !== undefined;
+  const isOfOtherHost = (id: string, address: string): boolean => {
+    const { ipv4, ipv6 } = hostAddress();
+    return (parseDefaultId(id)?.host ?? hostname) !== hostname && ![ip, ipv4, ipv6].includes(address);
+  };
   while (!signal.aborted) {
     const { reconciledMs, engineId } = service.status();
     try {
       if (reconciledMs !== undefined) {
-        for (const key of await kv.removeStaleKeys(engineId, isLeftover, signal))
+        for (const key of await kv.removeStaleKeys(engineId, isLeftover, isOfOtherHost, signal))
           logger.info('removed a stale key', { key });
         return;
       }

@@ -13,6 +13,7 @@ import { Backoff, type Clock, EngineError, type EngineEvent, type Logger, type T
 import { ChangeIndex, ConcurrencyLimiter } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
+import type { EngineIdentity } from '../engine/identity.ts';
 import { EngineInspector } from '../engine/inspector.ts';
 import { explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
 import type { RegistratorOptions } from '../options.ts';
@@ -23,6 +24,7 @@ import { backendMessages, engineMessages, ConnectionTracker, taskMetadataMessage
 import { type ContainerRecord, createRecord, isEnding } from './container-record.ts';
 import { ContainerServices } from './container-services.ts';
 import { ContainerReconciler, type EngineSettings, type StepResult } from './container-reconciler.ts';
+import { EngineIds } from './engine-ids.ts';
 import { removeLeftovers } from './gliderlabs-cleanup.ts';
 import { NetworkOwners } from './network-owners.ts';
 import { ownershipOf } from './ownership-metadata.ts';
@@ -71,7 +73,7 @@ class Reconciler implements Registrator {
   readonly #networkOwners = new NetworkOwners();
   /** The containers to inspect as soon as the engine and the backend are both reachable again. */
   readonly #pending = new Set<string>();
-  readonly #engineIds = new Set<string>();
+  readonly #engineIds: EngineIds;
   readonly #stopping = new AbortController();
   readonly #backendBackoff: Backoff;
   #settings: EngineSettings | undefined;
@@ -100,6 +102,12 @@ class Reconciler implements Registrator {
       this.#changes.increment(),
     );
     this.#inspector = new EngineInspector(deps, this.#stopping.signal);
+    this.#engineIds = new EngineIds({
+      ...deps,
+      endpoint: deps.engine.endpoint,
+      earlier: deps.earlierRegistrators ?? [],
+      stopping: this.#stopping.signal,
+    });
     this.#writer = new BackendWriter({
       ...deps,
       stopping: this.#stopping.signal,
@@ -108,7 +116,7 @@ class Reconciler implements Registrator {
     this.#services = new ContainerServices({
       ...deps,
       writer: this.#writer,
-      engineIds: this.#engineIds,
+      engineIds: this.#engineIds.own,
       enqueue: (id, urgent) => this.#enqueue(id, urgent),
       nameOf: (id) => this.#records.get(id)?.name,
     });
@@ -159,7 +167,7 @@ class Reconciler implements Registrator {
     await this.#eventLoop;
     await this.#fullRun;
     await Promise.all([...this.#records.values()].map(async (record) => record.worker));
-    if (mode === 'deregister-all') await this.#writer.deregisterAll(this.#engineIds);
+    if (mode === 'deregister-all') await this.#writer.deregisterAll(this.#engineIds.own);
   }
 
   reconcile(): void {
@@ -167,7 +175,8 @@ class Reconciler implements Registrator {
   }
 
   status(): RegistratorStatus {
-    const problems: { container: string; text: string }[] = [];
+    const { problem } = this.#engineIds;
+    const problems = problem === undefined ? [] : [{ container: '', text: problem }];
     for (const record of this.#records.values()) {
       for (const text of record.problems.notes)
         if (problems.length < problemsMax) problems.push({ container: record.name, text });
@@ -179,7 +188,7 @@ class Reconciler implements Registrator {
       containers: this.#records.size,
       services: [...this.#writer.cache.all()].flatMap((service) => {
         const owner = ownershipOf(service);
-        if (owner === undefined || !this.#engineIds.has(owner.engine)) return [];
+        if (owner === undefined || !this.#engineIds.own.has(owner.engine)) return [];
         return [{ id: service.id, name: service.name, container: owner.container }];
       }),
       problems,
@@ -237,13 +246,15 @@ class Reconciler implements Registrator {
   }
 
   async #identifyEngine(signal?: AbortSignal): Promise<Settings> {
-    const engine = await this.#inspector.identify(signal);
-    this.#engineIds.add(engine.id);
+    const identity = await this.#inspector.identify(signal);
+    this.#engineIds.identify(identity);
+    return this.#updateSettings(identity);
+  }
+
+  #updateSettings(identity: EngineIdentity): Settings {
+    const engine = { ...identity, id: this.#engineIds.current };
     const old = this.#settings?.plain;
     if (old !== undefined && isDeepStrictEqual(old.engine, engine)) return old;
-    if (old !== undefined && old.engine.id !== engine.id) {
-      this.#logger.warn('the ID of the Docker daemon has changed', { before: old.engine.id, after: engine.id });
-    }
     const plain = settingsOf(this.#options, engine);
     const qualified = this.#options.isAdditionalEngine ? withQualifiedIds(plain, this.#inspector.endpoint) : undefined;
     this.#settings = { plain, qualified };
@@ -355,20 +366,23 @@ class Reconciler implements Registrator {
     }
     this.#backendRetryTimer?.cancel();
     this.#backendBackoff.reset();
-    this.#backendConnection.up();
     const running = new Set(listed.value.map(({ Id }) => Id));
-    this.#adoptEngineIds(running);
-    const settings = this.#settings!.plain;
+    await this.#engineIds.review(this.#writer.cache.all(), running);
+    const settings = this.#updateSettings(this.#settings!.plain.engine);
+    this.#backendConnection.up();
+    const unknown = this.#writer.cache
+      .owners(this.#engineIds.own)
+      .filter((id) => !running.has(id) && !this.#records.has(id));
     if (settings.engine.podman && this.#reconciledMs === undefined) {
       const deps = { inspector: this.#inspector, writer: this.#writer, settings, logger: this.#logger };
-      await recoverPodmanServices(deps, this.#engineIds);
+      await recoverPodmanServices(deps, this.#engineIds.own);
     }
     this.#adoptClaims(running);
     const { deregister } = this.#options;
     // Containers that own services are reconciled too. With `-deregister=never`, this applies only to containers that
     // are already tracked, because the services of the other containers must stay registered.
     const owners = this.#writer.cache
-      .owners(this.#engineIds)
+      .owners(this.#engineIds.own)
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
     const ids = new Set([...running, ...owners, ...this.#records.keys(), ...this.#pending]);
     this.#pending.clear();
@@ -377,11 +391,14 @@ class Reconciler implements Registrator {
       await this.#records.get(id)?.worker;
     });
     await Promise.all(work);
+    this.#engineIds.recordRemoved(
+      unknown.filter((id) => this.#writer.cache.ownedBy(id, this.#engineIds.own).length === 0),
+    );
     if (this.#options.cleanup && this.#backendConnection.isUp && this.#areClaimsComplete(running)) {
       await removeLeftovers({
         writer: this.#writer,
         hostname: this.#options.hostname,
-        engineIds: this.#engineIds,
+        engineIds: this.#engineIds.own,
         logger: this.#logger,
         isClaimed: (id) => this.#services.isClaimed(id),
       });
@@ -407,26 +424,14 @@ class Reconciler implements Registrator {
   }
 
   /**
-   * Adds the earlier IDs of this engine to `#engineIds`, so that services registered under those IDs can still be
-   * deregistered. An engine's ID can change, and each service records the ID that its engine had at registration. If a
-   * service's container is running on this engine, the recorded ID must be one of this engine's IDs, because container
-   * IDs are globally unique.
-   */
-  #adoptEngineIds(running: ReadonlySet<string>): void {
-    for (const service of this.#writer.cache.all()) {
-      const owner = ownershipOf(service);
-      if (owner !== undefined && running.has(owner.container)) this.#engineIds.add(owner.engine);
-    }
-  }
-
-  /**
    * Reserves the ID of each registered service for the container that owns the service, so that no other container can
    * take the ID.
    */
   #adoptClaims(running: ReadonlySet<string>): void {
     for (const service of this.#writer.cache.all()) {
       const owner = ownershipOf(service);
-      if (owner === undefined || !this.#engineIds.has(owner.engine) || this.#services.isClaimed(service.id)) continue;
+      if (owner === undefined || !this.#engineIds.own.has(owner.engine) || this.#services.isClaimed(service.id))
+        continue;
       const weak = !running.has(owner.container);
       if (weak && this.#options.deregister.kind === 'never') continue;
       this.#services.claim(this.#recordOf(owner.container), service.id, weak);

@@ -88,7 +88,7 @@ interface Subscriber {
 export type FakeRequest = 'version' | 'info' | 'list' | 'inspect' | 'image' | 'network' | 'service' | 'events' | 'exec';
 
 export class FakeEngine implements DockerEngine {
-  readonly endpoint = 'unix:///sim/docker.sock';
+  endpoint = 'unix:///sim/docker.sock';
   readonly #clock: Clock;
   readonly #random: Random | undefined;
   readonly #containers = new Map<string, FakeContainer>();
