@@ -4,12 +4,14 @@ import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import type { HttpListener, HttpOptions } from '../http/index.ts';
 import type { LogLevel } from '../interfaces/index.ts';
 import { portolanVersion } from '../lib/index.ts';
-import { type HostAddress, type RegistratorOptions, registratorOptions, splitSelector } from '../registrator/index.ts';
+import {
+  type HostAddress,
+  optionsOfSettings,
+  type RegistratorOptions,
+  registratorOptions,
+} from '../registrator/index.ts';
 import type { LocalStateOptions } from './local/local-state.ts';
 import { readTlsFiles } from './security/tls-files.ts';
-
-/** The sources that a default service name may come from if the `nameFrom` setting is `orchestrator`. */
-const orchestrators = ['compose', 'swarm', 'ecs', 'image'] as const;
 
 export function dnsOptions(config: Config): DnsOptions {
   const { dns } = config;
@@ -113,42 +115,12 @@ export function registratorOptionsOf(
     readonly ownContainerIds: readonly string[];
   },
 ): RegistratorOptions {
-  const { registrator } = config;
   return registratorOptions({
-    hostname: registrator.hostname || host.hostname,
-    hostAddress: host.hostAddress,
-    ownContainerIds: host.ownContainerIds,
-    ip: registrator.ip,
-    internal: registrator.internal,
-    cleanup: registrator.cleanup,
-    explicit: registrator.explicit,
-    useIpFromLabel: registrator.useIpFromLabel,
-    tags: registrator.tags,
-    tagsFromLabels: registrator.tagsFromLabels,
-    meta: registrator.meta,
-    deregister:
-      registrator.keepCriticalMs > 0
-        ? { kind: 'keep-critical', keepMs: registrator.keepCriticalMs }
-        : { kind: registrator.deregister },
-    resyncMs: registrator.resyncMs,
-    networks: registrator.networks,
-    naming: registrator.naming,
-    nameFrom: registrator.nameFrom === 'orchestrator' ? orchestrators : [registrator.nameFrom],
-    namespace: registrator.labelNamespace,
-    include: registrator.include,
-    exclude: registrator.exclude,
-    labelSelector: splitSelector(registrator.labelSelector),
-    loopback: registrator.loopback,
-    checkTarget: registrator.checkTarget,
-    defaultCheck: registrator.defaultCheck,
-    healthStarting: registrator.healthStarting,
-    delayUntilHealthy: registrator.delayUntilHealthy,
-    onStop: registrator.deregisterOnStop ? 'deregister' : registrator.drainOnStop ? 'critical' : 'none',
-    autoMeta: registrator.autoMeta,
+    ...optionsOfSettings(config.registrator),
+    ...host,
+    hostname: config.registrator.hostname || host.hostname,
     scriptChecks: config.enableRemoteScriptChecks,
     tokens: config.acl.tokens.containers,
-    flapsMax: registrator.flapCount,
-    flapWindowMs: registrator.flapWindowMs,
   });
 }
 
@@ -157,44 +129,6 @@ export function logLevelOf(name: string): LogLevel {
   const lower = name.toLowerCase();
   if (lower === 'err') return 'error';
   return lower as LogLevel;
-}
-
-/** Returns the start-up configuration with the reloadable settings taken from `next`. */
-export function effectiveConfig(first: Config, next: Config): Config {
-  const { httpMaxConnsPerClient, httpsHandshakeTimeoutMs, kvMaxValueBytes, txnMaxBytes, rpcRate, rpcMaxBurst } =
-    next.limits;
-  const { rememberAnswers, serviceView } = next.performance;
-  const { caFile, caPath, certFile, keyFile } = next.tls;
-  const { master, containers, containerDefault } = first.acl.tokens;
-  return {
-    ...first,
-    services: next.services,
-    checks: next.checks,
-    watches: next.watches,
-    nodeMeta: next.nodeMeta,
-    join: { ...first.join, retry: next.join.retry, retryWan: next.join.retryWan },
-    checkUpdateIntervalMs: next.checkUpdateIntervalMs,
-    discardCheckOutput: next.discardCheckOutput,
-    addresses: { ...first.addresses, translateWan: next.addresses.translateWan },
-    dns: { ...next.dns, domain: first.dns.domain, altDomain: first.dns.altDomain },
-    http: next.http,
-    enableDebug: next.enableDebug,
-    discoveryMaxStaleMs: next.discoveryMaxStaleMs,
-    cache: next.cache,
-    performance: { ...first.performance, rememberAnswers, serviceView },
-    limits: {
-      ...first.limits,
-      httpMaxConnsPerClient,
-      httpsHandshakeTimeoutMs,
-      kvMaxValueBytes,
-      txnMaxBytes,
-      rpcRate,
-      rpcMaxBurst,
-    },
-    tls: { ...first.tls, caFile, caPath, certFile, keyFile },
-    acl: { ...first.acl, tokens: { ...next.acl.tokens, master, containers, containerDefault } },
-    log: { ...first.log, level: next.log.level },
-  };
 }
 
 export function localStateOptions(config: Config): LocalStateOptions {

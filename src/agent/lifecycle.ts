@@ -4,7 +4,7 @@
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Config } from '../config/index.ts';
+import { type Config, effectiveConfig } from '../config/index.ts';
 import type { createDnsServer } from '../dns/index.ts';
 import type { HttpOptions, HttpServer } from '../http/index.ts';
 import type { Clock, Logger, LogLevel } from '../interfaces/index.ts';
@@ -16,14 +16,7 @@ import type { Membership } from './cluster/membership.ts';
 import type { RemoteExec } from './cluster/remote-exec.ts';
 import type { RetryJoin } from './cluster/retry-join.ts';
 import type { ClusterRole } from './cluster/role.ts';
-import {
-  dnsAddresses,
-  dnsOptions,
-  effectiveConfig,
-  httpListeners,
-  localStateOptions,
-  logLevelOf,
-} from './component-options.ts';
+import { dnsAddresses, dnsOptions, httpListeners, localStateOptions, logLevelOf } from './component-options.ts';
 import type { CurrentConfig } from './current-config.ts';
 import type { AntiEntropy } from './local/anti-entropy.ts';
 import { fileRulesOf } from './local/file-definition-validation.ts';

@@ -1,28 +1,20 @@
-/** Resolves address settings and templates to the addresses that the agent binds, advertises and joins. */
+/** Resolves address settings and templates to the addresses that the agent binds and advertises. */
 import { ipFamily } from '../model/index.ts';
 import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
-import type { Config } from './config.ts';
+import type { ComputedFields } from './config.ts';
 import type { Conversions } from './conversions.ts';
-import type { FilledConfig } from './schema/defaults.ts';
+import type { Settings } from './keys/table.ts';
 import { ConfigError, type Warn } from './schema/types-and-merging.ts';
 
-type AdvertiseKey =
-  | 'advertise_addr'
-  | 'advertise_addr_ipv4'
-  | 'advertise_addr_ipv6'
-  | 'advertise_addr_wan'
-  | 'advertise_addr_wan_ipv4'
-  | 'advertise_addr_wan_ipv6';
-
 export function buildAddresses(
-  c: FilledConfig,
+  settings: Settings,
   problems: Conversions,
   host: TemplateHost,
   warn: Warn,
-): Config['addresses'] {
+): ComputedFields['addresses'] {
   // Returns null with a warning if the setting's template fails, so that the agent falls back to the bind address.
-  const advertised = (key: AdvertiseKey): string | null => {
-    const text = c[key];
+  const advertised = (key: Extract<keyof Settings, `advertise_addr${string}`>): string | null => {
+    const text = settings[key];
     if (text === undefined) return null;
     try {
       return problems.oneAddress(key, expandTemplate(text, host));
@@ -32,15 +24,15 @@ export function buildAddresses(
       return null;
     }
   };
-  const bind = bindAddress(c.bind_addr, host);
-  const client = problems.addresses('client_addr', c.client_addr).filter((address) => {
+  const bind = bindAddress(settings.bind_addr ?? '', host);
+  const client = problems.addresses('client_addr', settings.client_addr ?? '').filter((address) => {
     if (!address.startsWith('unix://')) return true;
     problems.add('client_addr cannot be a unix socket', { key: 'client_addr' });
     return false;
   });
   const listeners = (key: 'dns' | 'http' | 'https' | 'grpc'): readonly string[] => {
-    const text = c.addresses?.[key];
-    return text === undefined ? client : problems.addresses(`addresses.${key}`, text);
+    const own = problems.addresses(`addresses.${key}`, settings[`addresses.${key}`] ?? '');
+    return own.length === 0 ? client : own;
   };
   return {
     bind,
@@ -55,12 +47,8 @@ export function buildAddresses(
     http: listeners('http'),
     https: listeners('https'),
     grpc: listeners('grpc'),
-    serfLan: problems.oneAddress('serf_lan', c.serf_lan) ?? bind,
-    serfWan: problems.oneAddress('serf_wan', c.serf_wan) ?? bind,
-    serfLanAllowedCidrs: problems.cidrs('serf_lan_allowed_cidrs', c.serf_lan_allowed_cidrs ?? []),
-    serfWanAllowedCidrs: problems.cidrs('serf_wan_allowed_cidrs', c.serf_wan_allowed_cidrs ?? []),
-    tagged: c.tagged_addresses ?? {},
-    translateWan: c.translate_wan_addrs,
+    serfLan: problems.oneAddress('serf_lan', settings.serf_lan) ?? bind,
+    serfWan: problems.oneAddress('serf_wan', settings.serf_wan) ?? bind,
   };
 }
 
@@ -95,8 +83,4 @@ function bindAddress(text: string, host: TemplateHost): string {
   }
   if (ipFamily(word) === 0) throw empty(`${JSON.stringify(word)} is not an IP address`);
   return word;
-}
-
-export function joinAddresses(texts: readonly string[] | undefined, key: string, problems: Conversions): string[] {
-  return (texts ?? []).flatMap((text) => (text.includes('{{') ? problems.words(key, text) : [text]));
 }

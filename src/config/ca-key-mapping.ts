@@ -1,5 +1,6 @@
 /** Translates `connect.ca_config`, the settings of the mesh CA, to the names that the HTTP API uses. */
-import type { FilledConfig } from './schema/defaults.ts';
+import type { Settings } from './keys/table.ts';
+import type { Warn } from './schema/types-and-merging.ts';
 
 /** The settings that Portolan supports. */
 const names = [
@@ -18,21 +19,17 @@ const names = [
 const nameOf = (key: string): string | undefined =>
   names.find((name) => name.toLowerCase() === key.replaceAll('_', '').toLowerCase());
 
-const usesBuiltinProvider = ({ connect }: FilledConfig): boolean => ['', 'consul'].includes(connect?.ca_provider ?? '');
-
-/** Returns the supported settings under their API names. */
-export function caSettings(c: FilledConfig): Readonly<Record<string, unknown>> {
-  if (!usesBuiltinProvider(c)) return {};
-  const entries = Object.entries(c.connect?.ca_config ?? {});
-  return Object.fromEntries(entries.flatMap(([key, value]) => [[nameOf(key) ?? '', value]]).filter(([key]) => key));
-}
-
 /**
- * Returns the unsupported `ca_config` keys. The list is empty if a CA provider other than the built-in one is
- * configured, because that provider already causes a warning.
+ * Returns the supported settings under their API names, and warns about the others. The settings of a CA provider other
+ * than the built-in one are dropped without a warning, because that provider already causes one.
  */
-export function unsupportedCaSettings(c: FilledConfig): readonly string[] {
-  return usesBuiltinProvider(c)
-    ? Object.keys(c.connect?.ca_config ?? {}).filter((key) => nameOf(key) === undefined)
-    : [];
+export function caSettings(settings: Settings, warn: Warn): Readonly<Record<string, unknown>> {
+  if (!['', 'consul'].includes(settings['connect.ca_provider'])) return {};
+  const entries = Object.entries(settings['connect.ca_config'] ?? {});
+  const unsupported = entries.flatMap(([key]) => (nameOf(key) === undefined ? [key] : []));
+  if (unsupported.length > 0) {
+    const key = 'connect.ca_config';
+    warn(`no effect in this version: ${key}: the built-in CA does not support ${unsupported.join(', ')}`, key);
+  }
+  return Object.fromEntries(entries.flatMap(([key, value]) => [[nameOf(key) ?? '', value]]).filter(([key]) => key));
 }

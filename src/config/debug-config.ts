@@ -6,7 +6,7 @@
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { mapSliced } from '../interfaces/index.ts';
-import { hostPort, isSecretSetting } from '../lib/index.ts';
+import { hostPort, isSecretSetting, nsPerMs } from '../lib/index.ts';
 import type { Config, GossipConfig } from './config.ts';
 import { redacted, sanitized, sanitizedDefinition } from './debug-redaction.ts';
 
@@ -17,8 +17,6 @@ export interface DetectedAddresses {
   readonly advertiseWan: string;
   readonly tagged: Readonly<Record<string, string>>;
 }
-
-const nsPerMs = 1e6;
 
 /**
  * Builds the `DebugConfig` object, yielding after each service or check. Secrets are redacted, except that an empty one

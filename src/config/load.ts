@@ -8,10 +8,12 @@ import { buildConfigSliced } from './build.ts';
 import type { ClusterSecret } from './cluster-secret/format.ts';
 import { agentSettingsOf, requireMatchingSettings } from './cluster-secret/settings.ts';
 import type { Config } from './config.ts';
-import { type RestartSettings, restartSettingsOf } from './restart-settings.ts';
-import { defaults, devDefaults } from './schema/defaults.ts';
-import { agentKeys, type RawConfig } from './schema/keys.ts';
-import { ConfigError, merge } from './schema/types-and-merging.ts';
+import { Conversions } from './conversions.ts';
+import type { RawConfig } from './keys/table.ts';
+import { type RestartSettings, restartSettingsOf } from './reload.ts';
+import { withTlsBlock } from './schema/newer-keys.ts';
+import { ConfigError, type Warn } from './schema/types-and-merging.ts';
+import { deleteEmptySettings, mergeLayers, resolveSettings } from './settings.ts';
 import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
 import { ecsTaskDefaults, type EcsTaskNode } from './sources/ecs-task-defaults.ts';
 import { type ConfigFile, type ConfigFormat, parseConfigFileSliced } from './sources/file-parser.ts';
@@ -75,33 +77,23 @@ export function* loadConfigSliced({
     fromEnvironment.push(yield* parseConfigFileSliced({ ...fragment, isSecret: true }, 'hcl', origins, warn));
   }
   const redact = (message: string): string => redactValues(message, fromEnvironment);
-  const fromSecret = secret === undefined ? [] : agentSettingsOf(secret);
-  const layers = [...fromSecret, lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment];
-  const given = merge(agentKeys, layers, origins);
+  const fromUser = mergeLayers([lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment], origins);
+  const given = mergeLayers([...(secret ? agentSettingsOf(secret) : []), deleteEmptySettings(fromUser)], origins);
   yield;
-  const presets = [defaults, ...(devMode ? [devDefaults] : [])];
-  const merged = merge(
-    agentKeys,
-    [...presets, ...(ecsTask ? [ecsTaskDefaults(ecsTask, given.server ?? devMode, given)] : []), given],
-    origins,
-  );
+  const merged = ecsTask ? mergeLayers([ecsTaskDefaults(ecsTask, given.server ?? devMode, given), given]) : given;
   const locationOf = (key: string): string => origins.at(given, key);
+  const warnAt: Warn = (text, key) => {
+    const location = key === undefined ? '' : locationOf(key);
+    const isSecret = environmentFragments.some(({ path }) => location.startsWith(path));
+    warn(location === '' ? redact(text) : `${isSecret ? redact(text) : text} (${location})`);
+  };
   try {
     if (secret !== undefined) requireMatchingSettings(secret, given, devMode);
-    const config = yield* buildConfigSliced({
-      given,
-      merged,
-      devMode,
-      secret,
-      host,
-      origins,
-      warn: (text, key) => {
-        const location = key === undefined ? '' : locationOf(key);
-        const isSecret = environmentFragments.some(({ path }) => location.startsWith(path));
-        warn(location === '' ? redact(text) : `${isSecret ? redact(text) : text} (${location})`);
-      },
-    });
-    return { config, warnings, restartSettings: restartSettingsOf(merged), locationOf, redact };
+    const settings = resolveSettings(merged, devMode, warnAt);
+    const conversions = new Conversions(host, given, origins);
+    const input = { settings: withTlsBlock(settings), devMode, secret, host, conversions, warn: warnAt };
+    const config = yield* buildConfigSliced(input);
+    return { config, warnings, restartSettings: restartSettingsOf(settings), locationOf, redact };
   } catch (error) {
     throw error instanceof ConfigError ? withLocation(error, { locationOf, redact }) : error;
   }

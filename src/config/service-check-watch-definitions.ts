@@ -12,14 +12,16 @@ import {
   weightsProblem,
 } from '../model/index.ts';
 import type { Conversions } from './conversions.ts';
-import type { RawCheck, RawProxy, RawService, RawSidecar, RawWatch } from './schema/keys.ts';
+import type { RawCheck, RawProxy, RawService, RawSidecar, RawWatch } from './keys/definitions.ts';
+import { timeoutMax } from './keys/key-types.ts';
+import { resolveSpecialValue } from './keys/special-values.ts';
 import { ConfigError, type Warn } from './schema/types-and-merging.ts';
 
 /** The service kinds that Consul supports. Any other value means an ordinary service that is not a proxy or gateway. */
 const serviceKinds = new Set(['connect-proxy', 'mesh-gateway', 'terminating-gateway', 'ingress-gateway']);
 const watchTypes = ['key', 'keyprefix', 'services', 'nodes', 'service', 'checks', 'event'] as const;
 type WatchType = (typeof watchTypes)[number];
-const watchHttpTimeoutDefault = '10s';
+const watchHttpTimeout = { default: '10s', zero: 'ignored', negative: 'ignored', max: timeoutMax } as const;
 /** The value of the missing weight if a service sets only one of `weights.passing` and `weights.warning`. */
 const weightDefault = 1;
 
@@ -62,7 +64,7 @@ export function checkDefinition(raw: RawCheck, problems: Conversions): CheckDefi
   const ms = (key: keyof RawCheck, text: string | undefined): number | undefined =>
     text === undefined
       ? undefined
-      : problems.durationMs(`check[${raw.id ?? raw.name ?? ''}].${key}`, text, { container: raw, key });
+      : problems.durationMs(`check[${raw.id || raw.name || ''}].${key}`, text, { container: raw, key });
   return compact<CheckDefinition>({
     id: raw.id,
     name: raw.name,
@@ -189,7 +191,7 @@ function proxyDefinition(raw: RawProxy): ConnectProxyConfig {
     Config: raw.config,
     Upstreams: raw.upstreams?.map((upstream) =>
       compact<Upstream>({
-        DestinationType: upstream.destination_type ?? 'service',
+        DestinationType: upstream.destination_type || 'service',
         DestinationNamespace: upstream.destination_namespace,
         DestinationName: upstream.destination_name ?? '',
         Datacenter: upstream.datacenter ?? '',
@@ -249,20 +251,23 @@ function* requireUniqueIdsSliced(kind: 'service' | 'check', ids: Iterable<string
 }
 
 function* idsOf(services: readonly ServiceDefinition[]): Generator<string> {
-  for (const { id, name } of services) yield id ?? name;
+  for (const { id, name } of services) yield id || name;
 }
 
 function* idsOfChecks(services: readonly ServiceDefinition[], checks: readonly CheckDefinition[]): Generator<string> {
-  for (const { id, name } of checks) yield id ?? name ?? '';
+  for (const { id, name } of checks) yield id || name || '';
   for (const { id, name, checks: serviceChecks = [] } of services) {
     for (const [index, check] of serviceChecks.entries()) {
-      yield check.id ?? `service:${id ?? name}${serviceChecks.length > 1 ? `:${index + 1}` : ''}`;
+      yield check.id || `service:${id || name}${serviceChecks.length > 1 ? `:${index + 1}` : ''}`;
     }
   }
 }
 
-/** @throws ConfigError for an unknown type or a missing handler. */
-export function watchDefinition(raw: RawWatch, problems: Conversions): WatchDefinition {
+/**
+ * @param path the watch's position, such as `watches[0]`.
+ * @throws ConfigError for an unknown type or a missing handler.
+ */
+export function watchDefinition(raw: RawWatch, path: string, problems: Conversions, warn: Warn): WatchDefinition {
   const type = watchTypes.find((known) => known === raw.type);
   if (type === undefined) {
     if (raw.type === undefined) throw new ConfigError('watches: "type" is missing');
@@ -281,21 +286,22 @@ export function watchDefinition(raw: RawWatch, problems: Conversions): WatchDefi
     state: raw.state ?? '',
     name: raw.name ?? '',
     stale: raw.stale ?? false,
-    handler: watchHandler(raw, problems),
+    handler: watchHandler(raw, path, problems, warn),
   };
 }
 
-function watchHandler(raw: RawWatch, problems: Conversions): WatchHandler {
+function watchHandler(raw: RawWatch, path: string, problems: Conversions, warn: Warn): WatchHandler {
   const http = raw.http_handler_config;
-  const kind = raw.handler_type ?? 'script';
+  const kind = raw.handler_type || 'script';
   if (kind === 'http') {
     if (http?.path === undefined)
       throw new ConfigError("Requires 'path' to be set: watches[].http_handler_config.path");
+    const timeout = resolveSpecialValue(`${path}.http_handler_config.timeout`, http.timeout, watchHttpTimeout, warn);
     return {
       kind: 'http',
       url: http.path,
-      method: http.method ?? 'POST',
-      timeoutMs: problems.durationMs('watches.http_handler_config.timeout', http.timeout ?? watchHttpTimeoutDefault, {
+      method: http.method || 'POST',
+      timeoutMs: problems.durationMs('watches.http_handler_config.timeout', timeout || watchHttpTimeout.default, {
         container: http,
         key: 'timeout',
       }),
@@ -304,9 +310,9 @@ function watchHandler(raw: RawWatch, problems: Conversions): WatchHandler {
     };
   }
   if (kind !== 'script') throw new ConfigError(`Handler type '${kind}' not recognized. Use script or http`);
-  if (raw.args !== undefined && raw.handler !== undefined) throw new ConfigError('Only one watch handler allowed');
+  if (raw.args !== undefined && raw.handler) throw new ConfigError('Only one watch handler allowed');
   if (raw.args !== undefined && raw.args.length > 0) return { kind: 'script', args: raw.args };
-  if (raw.handler !== undefined && raw.handler !== '') return { kind: 'shell', command: raw.handler };
+  if (raw.handler) return { kind: 'shell', command: raw.handler };
   throw new ConfigError(
     'Must define a watch handler: set "args", or "handler_type": "http" with "http_handler_config"',
   );

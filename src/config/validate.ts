@@ -1,10 +1,11 @@
 /** Validates the configuration as a whole, and warns about settings that are allowed but risky. */
-import { hostPort } from '../lib/index.ts';
-import { ipFamily, isAnyAddress, nodeNameDnsProblem } from '../model/index.ts';
+import { decodeGoBase64 } from '../codec/index.ts';
+import { hostPort, messageOf, portMax } from '../lib/index.ts';
+import { ipFamily, isAnyAddress, metaProblem, nodeNameDnsProblem } from '../model/index.ts';
 import type { TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
 import type { Conversions } from './conversions.ts';
-import type { FilledConfig } from './schema/defaults.ts';
+import type { ConvertedFields, Settings } from './keys/table.ts';
 import { ConfigError, type Warn } from './schema/types-and-merging.ts';
 
 /** The facts about the host that the configuration depends on. */
@@ -32,11 +33,41 @@ const cipherSuites = new Set(
   ].flatMap((line) => line.split(' ')),
 );
 
-export function validateLimits(c: FilledConfig, devMode: boolean, host: ConfigHost): void {
-  const { server } = c;
+/** The part of the configuration that is validated before the services and checks are converted. */
+type NodeConfig = ConvertedFields & Pick<Config, 'devMode' | 'dataDir' | 'addresses'>;
+
+/** Checks the rules that no single row of the key table can express. @throws ConfigError */
+export function validateSettings(settings: Settings, config: NodeConfig, host: ConfigHost): void {
+  const { datacenter, dataDir, devMode } = config;
+  if (datacenter === '') throw new ConfigError('datacenter cannot be empty', 'datacenter');
+  if (!/^[a-z0-9_-]+$/.test(datacenter)) {
+    throw new ConfigError(
+      `datacenter cannot be ${JSON.stringify(datacenter)}. Please use only [a-z0-9-_]`,
+      'datacenter',
+    );
+  }
+  if (dataDir === null && !devMode) throw new ConfigError('data_dir cannot be empty', 'data_dir');
+  if (dataDir !== null && host.isOtherThanDirectory?.(dataDir) === true) {
+    throw new ConfigError(`data_dir ${JSON.stringify(dataDir)} is not a directory`, 'data_dir');
+  }
+  validateLimits(settings, devMode, host);
+  if (config.nodeName === '') throw new ConfigError('node_name cannot be empty', 'node_name');
+  validateAddresses(config);
+  validateNames(settings, datacenter);
+  validateTelemetry(settings);
+  const metaText = metaProblem(config.nodeMeta);
+  if (metaText !== null) throw new ConfigError(`node_meta invalid: ${metaText}`, 'node_meta');
+  requireBase64(config.gossip.encrypt);
+  if (config.autoEncrypt.tls && config.server.enabled) {
+    throw new ConfigError('auto_encrypt.tls can only be used on a client.', 'auto_encrypt.tls');
+  }
+}
+
+function validateLimits(settings: Settings, devMode: boolean, host: ConfigHost): void {
+  const { server } = settings;
   // `bootstrap_expect = 1` is equivalent to `bootstrap = true`.
-  const bootstrap = c.bootstrap || c.bootstrap_expect === 1;
-  const expect = c.bootstrap_expect === 1 ? 0 : c.bootstrap_expect;
+  const bootstrap = settings.bootstrap || settings.bootstrap_expect === 1;
+  const expect = settings.bootstrap_expect === 1 ? 0 : settings.bootstrap_expect;
   const reject = (text: string, key: string): never => {
     throw new ConfigError(text, key);
   };
@@ -47,31 +78,25 @@ export function validateLimits(c: FilledConfig, devMode: boolean, host: ConfigHo
   if (expect > 0 && devMode) reject("'bootstrap_expect > 0' not allowed in dev mode", 'bootstrap_expect');
   if (expect > 0 && bootstrap)
     reject("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive", 'bootstrap_expect');
-  for (const key of ['udp_answer_limit', 'a_record_limit'] as const) {
-    const value = c.dns_config[key];
-    if (value < 0) {
-      reject(`dns_config.${key} cannot be ${value}. Must be greater than or equal to zero`, `dns_config.${key}`);
-    }
-  }
   for (const key of server ? (['serf_lan', 'server'] as const) : (['serf_lan'] as const)) {
-    const port = c.ports[key];
+    const port = settings[`ports.${key}`];
     if (port <= 0)
       reject(`ports.${key} cannot be ${port}. This port is required and must be between 1 and 65535`, `ports.${key}`);
   }
-  const multiplier = c.performance.raft_multiplier;
+  const multiplier = settings['performance.raft_multiplier'];
   if (multiplier < 1 || multiplier > 10) {
     reject(
       `performance.raft_multiplier cannot be ${multiplier}. Must be between 1 and 10`,
       'performance.raft_multiplier',
     );
   }
-  if (c.check_output_max_size < 1) {
+  if (settings.check_output_max_size < 1) {
     reject(
       'check_output_max_size must be positive, to discard check output use the discard_check_output flag',
       'check_output_max_size',
     );
   }
-  const connections = c.limits.http_max_conns_per_client;
+  const connections = settings['limits.http_max_conns_per_client'];
   const needed = connections + fileDescriptorsReserved;
   if (host.fileDescriptorMax !== undefined && needed > host.fileDescriptorMax) {
     reject(
@@ -82,11 +107,7 @@ export function validateLimits(c: FilledConfig, devMode: boolean, host: ConfigHo
   }
 }
 
-export function validateAddresses(
-  addresses: Config['addresses'],
-  ports: Config['ports'],
-  recursors: readonly string[],
-): void {
+function validateAddresses({ addresses, ports, dns }: NodeConfig): void {
   const { advertise, advertiseWan } = addresses;
   if (advertise !== null && isAnyAddress(advertise)) {
     throw new ConfigError('Advertise address cannot be 0.0.0.0, :: or [::]', 'advertise_addr');
@@ -106,7 +127,7 @@ export function validateAddresses(
   if (addresses.dns.some((address) => address.startsWith('unix://'))) {
     throw new ConfigError('DNS address cannot be a unix socket', 'addresses.dns');
   }
-  for (const recursor of recursors) {
+  for (const recursor of dns.recursors) {
     if (recursor.startsWith('unix://')) {
       throw new ConfigError(`DNS Recursors cannot be unix sockets: ${recursor}`, 'recursors');
     }
@@ -134,36 +155,37 @@ export function validateAddresses(
   claim('gRPC', addresses.grpc, ports.grpc);
 }
 
-export function validateNames(c: FilledConfig, datacenter: string): void {
-  const alt = (c.alt_domain ?? '').toLowerCase();
+function validateNames(settings: Settings, datacenter: string): void {
+  const alt = settings.alt_domain.toLowerCase();
   const reserved = ['service', 'connect', 'node', 'query', 'addr', datacenter];
   if (alt !== '' && reserved.some((label) => alt === label || alt.startsWith(`${label}.`))) {
     throw new ConfigError(`alt_domain cannot start with {${reserved.join(',')}}`, 'alt_domain');
   }
-  const provider = c.connect?.ca_provider ?? '';
+  const provider = settings['connect.ca_provider'];
   if (!caProviders.includes(provider)) {
     throw new ConfigError(`${provider} is not a valid CA provider`, 'connect.ca_provider');
   }
   // A misspelled "deny" must not select the default, which allows every request.
-  if (c.acl.enabled === true && !['', 'allow', 'deny'].includes(c.acl.default_policy)) {
+  const policy = settings['acl.default_policy'];
+  if (settings['acl.enabled'] && policy !== 'allow' && policy !== 'deny') {
     throw new ConfigError(
-      `acl.default_policy cannot be ${JSON.stringify(c.acl.default_policy)}. Use "allow" or "deny"`,
+      `acl.default_policy cannot be ${JSON.stringify(policy)}. Use "allow" or "deny"`,
       'acl.default_policy',
     );
   }
-  if (!tlsVersions.includes(c.tls_min_version)) {
+  if (!tlsVersions.includes(settings.tls_min_version)) {
     throw new ConfigError(
-      `tls_min_version: value ${c.tls_min_version} not supported, please specify one of [${tlsVersions.join(',')}]`,
+      `tls_min_version: value ${settings.tls_min_version} not supported, please specify one of [${tlsVersions.join(',')}]`,
       'tls_min_version',
     );
   }
 }
 
-export function validateTelemetry({ telemetry }: FilledConfig): void {
+function validateTelemetry(settings: Settings): void {
   for (const key of ['statsd_address', 'statsite_address', 'dogstatsd_addr'] as const) {
-    const address = telemetry[key] ?? '';
+    const address = settings[`telemetry.${key}`];
     const port = /:(\d+)$/.exec(address)?.[1];
-    if (port !== undefined && (Number(port) < 1 || Number(port) > 65_535)) {
+    if (port !== undefined && (Number(port) < 1 || Number(port) > portMax)) {
       throw new ConfigError(
         `telemetry.${key} cannot be ${JSON.stringify(address)}. The port must be between 1 and 65535`,
         `telemetry.${key}`,
@@ -172,19 +194,29 @@ export function validateTelemetry({ telemetry }: FilledConfig): void {
   }
 }
 
-/** Validates the gossip key as strict base64, with Go's error message. The key's length is checked when it is used. */
-export function requireBase64(key: string): void {
-  const bad = /[^A-Za-z0-9+/]/.exec(key.replace(/={0,2}$/, ''))?.index ?? (key.length % 4 === 0 ? -1 : key.length);
-  if (bad >= 0) throw new ConfigError(`encrypt has invalid key: illegal base64 data at input byte ${bad}`, 'encrypt');
+/** The key's length is checked when it is used. */
+function requireBase64(key: string): void {
+  try {
+    decodeGoBase64(key);
+  } catch (error) {
+    throw new ConfigError(`encrypt has invalid key: ${messageOf(error)}`, 'encrypt');
+  }
 }
 
-export function warnAboutRisks(c: FilledConfig, nodeName: string, warn: Warn): void {
+export function warnAboutRisks(settings: Settings, config: NodeConfig, warn: Warn): void {
+  const { nodeName } = config;
+  if (config.advertiseReconnectTimeoutMs > 0 && config.server.enabled) {
+    warn(
+      'advertise_reconnect_timeout has no effect on a server. Set it only on client agents',
+      'advertise_reconnect_timeout',
+    );
+  }
   const problem = nodeNameDnsProblem(nodeName);
   if (problem !== undefined) {
     warn(`Node name ${JSON.stringify(nodeName)} will not be discoverable via DNS: ${problem}`, 'node_name');
   }
-  const expect = c.bootstrap_expect;
-  if (c.bootstrap) warn('bootstrap = true: do not enable unless necessary', 'bootstrap');
+  const expect = settings.bootstrap_expect;
+  if (settings.bootstrap) warn('bootstrap = true: do not enable unless necessary', 'bootstrap');
   if (expect === 1) warn('BootstrapExpect is set to 1; this is the same as Bootstrap mode.', 'bootstrap_expect');
   if (expect > 1) warn(`bootstrap_expect > 0: expecting ${expect} servers`, 'bootstrap_expect');
   if (expect > 1 && expect % 2 === 0) {
@@ -195,21 +227,25 @@ export function warnAboutRisks(c: FilledConfig, nodeName: string, warn: Warn): v
       'bootstrap_expect',
     );
   }
-  const guarded = c.acl.enabled === true || (c.http_config.allow_write_http_from ?? []).length > 0;
-  if (c.enable_script_checks && !guarded) {
+  const guarded = config.acl.enabled || config.http.allowWriteFrom.length > 0;
+  if (settings.enable_script_checks && !guarded) {
     warn(
       'using enable-script-checks without ACLs and without allow_write_http_from is DANGEROUS, ' +
         'use enable-local-script-checks instead',
       'enable_script_checks',
     );
   }
-  const { agent_master: recovery = '', default: defaultToken, master } = c.acl.tokens ?? {};
+  const { agentMaster: recovery, default: defaultToken, master } = config.acl.tokens;
   if (recovery !== '' && (recovery === master || recovery === defaultToken)) {
     warn(
       `acl.tokens.agent_master is the same token as acl.tokens.${recovery === master ? 'master' : 'default'}. On this agent the token ` +
         'can only read nodes and manage the agent, and cannot register services. Use a separate token',
       'acl.tokens.agent_master',
     );
+  }
+  for (const prefix of settings['telemetry.prefix_filter'] ?? []) {
+    if (/^[+-]/.test(prefix)) continue;
+    warn(`Filter rule must begin with either '+' or '-': ${JSON.stringify(prefix)}`, 'telemetry.prefix_filter');
   }
 }
 

@@ -8,10 +8,7 @@ export type { ContainerFacts } from './engine/container-facts.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {
   type HostAddress,
-  checkTargets,
-  healthStartingStatuses,
-  nameSources,
-  namingPolicies,
+  optionsOfSettings,
   parseDeregisterMode,
   type RegistratorOptions,
   registratorOptions,

@@ -1,22 +1,15 @@
 /**
- * Defines the registrator's options and their defaults. Both the command line and the agent configuration are converted
- * to these options, and the mapping and the reconciler read no other configuration.
+ * Defines the registrator's options, which are the only configuration that the mapping and the reconciler read. Most of
+ * them are the settings of the `registrator` block, which `config/keys/registrator.ts` describes.
  */
+import { type nameSources, type RegistratorConfig, registratorDefaults } from '../config/index.ts';
+import { splitSelector } from './labels/selector.ts';
 
-export const namingPolicies = ['compatible', 'when-needed', 'never', 'always'] as const;
-/**
- * Controls when a service name gets the suffix `-<port>`.
- * - `compatible` adds it if the container has several ports, as gliderlabs/registrator does. Ports that IGNORE or
- *   `-explicit` excludes also count.
- * - `when-needed` adds it only if several ports are registered.
- */
-export type NamingPolicy = (typeof namingPolicies)[number];
-
-export const nameSources = ['image', 'container', 'compose', 'compose-project', 'swarm', 'ecs', 'ecs-family'] as const;
+export type NamingPolicy = RegistratorConfig['naming'];
 export type NameSource = (typeof nameSources)[number];
 
-export const checkTargets = ['service', 'container', 'loopback'] as const;
-type CheckTarget = (typeof checkTargets)[number];
+/** The sources that a default service name may come from if `name_from` is `orchestrator`. */
+const orchestrators = ['compose', 'swarm', 'ecs', 'image'] as const;
 
 export const healthStartingStatuses = ['passing', 'warning', 'critical'] as const;
 
@@ -47,51 +40,35 @@ export interface HostAddress {
   readonly missing?: { readonly reason: string; readonly hint: string };
 }
 
-export interface RegistratorOptions {
-  /** The first part of every default service ID. It is the host name that gliderlabs/registrator would use. */
-  readonly hostname: string;
+/** The options that derive from the settings. A setting that is not listed here is an option of the same name. */
+interface ConfiguredOptions extends Omit<RegistratorConfig, ConvertedSetting> {
+  readonly deregister: DeregisterMode;
+  /** The sources of the default name. The first source that provides a name is used. */
+  readonly nameFrom: readonly NameSource[];
+  /** Label selector terms (see `labels/selector.ts`). A container must match all of them. */
+  readonly labelSelector: readonly string[];
+  readonly onStop: StopReaction;
+  readonly namespace: string;
+  readonly flapsMax: number;
+}
+type ConvertedSetting =
+  | 'deregister'
+  | 'keepCriticalMs'
+  | 'nameFrom'
+  | 'labelSelector'
+  | 'drainOnStop'
+  | 'deregisterOnStop'
+  | 'labelNamespace'
+  | 'flapCount';
+
+export interface RegistratorOptions extends ConfiguredOptions {
   /**
    * Returns the host's current address. It is called for every mapping, so the next reconciliation applies a changed
    * address to the services.
    */
   readonly hostAddress: () => HostAddress;
-  /** `-ip`: The address of every service, or "" if it is not set. */
-  readonly ip: string;
-  /** `-internal`: Registers the container's address and port instead of the published ones. */
-  readonly internal: boolean;
-  /** `-explicit`: Registers only the ports that a NAME variable applies to. */
-  readonly explicit: boolean;
-  /** `-useIpFromLabel`: The name of the label that contains the address, or "" if it is not set. */
-  readonly useIpFromLabel: string;
-  /** `-tags`: A template for tags that are added to every service, or "" for none. */
-  readonly tags: string;
-  /** Labels whose names start with one of these prefixes become tags of the form `name=value`. */
-  readonly tagsFromLabels: readonly string[];
-  /** Metadata templates for every service, by key. */
-  readonly meta: Readonly<Record<string, string>>;
-  readonly deregister: DeregisterMode;
-  /**
-   * `-cleanup`: Also removes leftover services of gliderlabs/registrator, recognized by their ID format and this host
-   * name.
-   */
-  readonly cleanup: boolean;
-  /** `-resync`: The interval of the full reconciliation, in ms. A jitter of 10% is applied. */
-  readonly resyncMs: number;
-  /** The preferred networks for container addresses, best first. */
-  readonly networks: readonly string[];
-  readonly naming: NamingPolicy;
-  /** The sources of the default name. The first source that provides a name is used. */
-  readonly nameFrom: readonly NameSource[];
-  /** The namespace of dotted labels. With `portolan`, the labels are `portolan.name` and `portolan.80.name`. */
-  readonly namespace: string;
-  /** Glob patterns for the container names to register. An empty list includes all containers. */
-  readonly include: readonly string[];
-  /** Glob patterns for the container names to exclude. */
-  readonly exclude: readonly string[];
   /** Glob patterns for the images to exclude, without tags. */
   readonly excludeImages: readonly string[];
-  /** Label selector terms (see `labels/selector.ts`). A container must match all of them. */
-  readonly labelSelector: readonly string[];
   /**
    * The candidate IDs of the agent's own container, which is never registered. Each ID has at least 12 characters. If
    * the agent shares another container's network, a candidate may be the ID of that other container.
@@ -111,19 +88,8 @@ export interface RegistratorOptions {
   readonly isOnlyEngine: boolean;
   /** Whether the published ports of an engine on another host are registered at that host's address. */
   readonly usesRemoteAddress: boolean;
-  /** Registers ports that are bound to loopback, for use on the same host only. */
-  readonly loopback: boolean;
-  readonly checkTarget: CheckTarget;
-  /** The check that is added to TCP services without any other check. Only the in-process agent can run it. */
-  readonly defaultCheck: 'none' | 'tcp';
   /** Mirrors the container's HEALTHCHECK as a check. */
   readonly healthcheck: boolean;
-  /** The status of the mirrored check until the HEALTHCHECK has a result. */
-  readonly healthStarting: (typeof healthStartingStatuses)[number];
-  /** Delays the registration of a container with a HEALTHCHECK until it has been healthy once. */
-  readonly delayUntilHealthy: boolean;
-  /** Adds the container ID, name, image, image tag and engine host as metadata. */
-  readonly autoMeta: boolean;
   /** Whether the agent runs script checks. */
   readonly scriptChecks: boolean;
   /** Whether the engine allows running commands in containers. */
@@ -136,13 +102,6 @@ export interface RegistratorOptions {
   readonly envAllow: readonly string[];
   /** Host attributes, such as the zone or instance, that templates can read as `.Portolan.Host`. */
   readonly hostMeta: Readonly<Record<string, string>>;
-  readonly onStop: StopReaction;
-  /**
-   * A container that starts `flapsMax` times within `flapWindowMs` is in a restart loop, and its services stay
-   * registered as critical. 0 disables the detection.
-   */
-  readonly flapsMax: number;
-  readonly flapWindowMs: number;
 }
 
 /** The images of orchestration agents and pause containers, as patterns without tags. */
@@ -154,59 +113,39 @@ const excludedImages: readonly string[] = [
   'pause',
 ];
 
-/** The default interval of the full reconciliation, which runs independently of events, in ms. */
-const resyncMsDefault = 60_000;
-/**
- * The default number of starts within five minutes that counts as a restart loop. The engine backs off to one restart
- * per minute for a crashing container, and the loop must still be detected at that rate.
- */
-const flapsMaxDefault = 5;
-const flapWindowMsDefault = 300_000;
+/** Converts the settings of the `registrator` block to options. */
+export function optionsOfSettings(settings: RegistratorConfig): ConfiguredOptions {
+  const { deregister, keepCriticalMs, nameFrom, labelSelector, drainOnStop, deregisterOnStop, ...others } = settings;
+  return {
+    ...others,
+    namespace: settings.labelNamespace,
+    flapsMax: settings.flapCount,
+    deregister: keepCriticalMs > 0 ? { kind: 'keep-critical', keepMs: keepCriticalMs } : { kind: deregister },
+    nameFrom: nameFrom === 'orchestrator' ? orchestrators : [nameFrom],
+    labelSelector: splitSelector(labelSelector),
+    onStop: deregisterOnStop ? 'deregister' : drainOnStop ? 'critical' : 'none',
+  };
+}
 
 /** Applies the defaults. Only the host name and the host address are required. */
 export function registratorOptions(
   given: Pick<RegistratorOptions, 'hostname' | 'hostAddress'> & Partial<RegistratorOptions>,
 ): RegistratorOptions {
   return {
-    ip: '',
-    internal: false,
-    explicit: false,
-    useIpFromLabel: '',
-    tags: '',
-    tagsFromLabels: [],
-    meta: {},
-    deregister: { kind: 'always' },
-    cleanup: false,
-    resyncMs: resyncMsDefault,
-    networks: [],
-    naming: 'compatible',
-    nameFrom: ['image'],
-    namespace: 'portolan',
-    include: [],
-    exclude: [],
+    ...optionsOfSettings(registratorDefaults),
     excludeImages: excludedImages,
-    labelSelector: [],
     ownContainerIds: [],
     ownEnvironment: {},
     isAdditionalEngine: false,
     isOnlyEngine: false,
     usesRemoteAddress: true,
-    loopback: false,
-    checkTarget: 'service',
-    defaultCheck: 'none',
     healthcheck: true,
-    healthStarting: 'critical',
-    delayUntilHealthy: false,
-    autoMeta: false,
     scriptChecks: false,
     execChecks: true,
     engineId: '',
     tokens: {},
     envAllow: [],
     hostMeta: {},
-    onStop: 'critical',
-    flapsMax: flapsMaxDefault,
-    flapWindowMs: flapWindowMsDefault,
     ...given,
   };
 }

@@ -1,11 +1,11 @@
 /** Creates the HTTP and DNS servers, and the configured watches, which are clients of the HTTP API. */
-import { debugConfigSliced } from '../../config/index.ts';
+import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
 import { createDnsServer } from '../../dns/index.ts';
 import { createHttpServer } from '../../http/index.ts';
 import { portolanRevision } from '../../lib/index.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { Agent, type AgentHooks } from '../agent.ts';
-import { dnsOptions, httpListeners, httpOptions, effectiveConfig, taggedAddresses } from '../component-options.ts';
+import { dnsOptions, httpListeners, httpOptions, taggedAddresses } from '../component-options.ts';
 import type { Components } from '../lifecycle.ts';
 import { ContainerLogReader } from '../local/container-logs.ts';
 import { agentAcl } from '../security/acl-settings.ts';

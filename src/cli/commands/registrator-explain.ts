@@ -4,8 +4,7 @@ import {
   createHttpBackend,
   UnexpectedResponseError,
 } from '../../api-client/index.ts';
-import { parseGoDurationMs } from '../../codec/index.ts';
-import { type RegistratorConfig, registratorConfig } from '../../config/index.ts';
+import { type RegistratorConfig, registratorDefaults, registratorSettings } from '../../config/index.ts';
 import type { RegistratorView } from '../../http/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
@@ -96,15 +95,14 @@ async function queryAgent(client: AgentClient, container: string | undefined): P
 
 /** Formats the non-default settings in configuration file syntax: `internal = true, exclude = ["*-x"]`. */
 function changedSettings(settings: RegistratorConfig): string {
-  const defaults = registratorConfig({}, false, (_, text) => parseGoDurationMs(text));
-  return Object.entries(settings)
+  return registratorSettings
     .filter(
-      ([key, value]) =>
-        key !== 'enabled' && JSON.stringify(value) !== JSON.stringify(defaults[key as keyof RegistratorConfig]),
+      ({ field }) =>
+        field in settings && JSON.stringify(settings[field]) !== JSON.stringify(registratorDefaults[field]),
     )
-    .map(([key, value]) => {
-      const name = key.replace(/Ms$/, '').replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-      return `${name} = ${key.endsWith('Ms') ? `"${Number(value) / 1000}s"` : JSON.stringify(value)}`;
+    .map(({ key, field }) => {
+      const value = settings[field];
+      return `${key} = ${field.endsWith('Ms') ? `"${Number(value) / 1000}s"` : JSON.stringify(value)}`;
     })
     .join(', ');
 }

@@ -1,11 +1,12 @@
 /**
- * The flags of the standalone registrator and their conversion to options. The first flags have the same names as in
- * gliderlabs/registrator, so that existing command lines keep working. The rest are specific to Portolan.
+ * The flags of the standalone registrator and their conversion to options. A flag that gliderlabs/registrator also
+ * has keeps its name, so that existing command lines keep working.
  */
 import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import type { AgentClient } from '../../api-client/index.ts';
 import { parseGoDurationMs } from '../../codec/index.ts';
+import { nameSources, type RegistratorConfig, registratorDefaults, registratorSettings } from '../../config/index.ts';
 import {
   collectFacts,
   collectStartupFacts,
@@ -19,10 +20,7 @@ import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
 import {
-  checkTargets,
-  healthStartingStatuses,
-  nameSources,
-  namingPolicies,
+  optionsOfSettings,
   parseDeregisterMode,
   type RegistratorOptions,
   registratorOptions,
@@ -44,35 +42,32 @@ const gossipPort = 8301;
 /** The timeout for reading the agent's settings, in ms. The agent serves them from memory. */
 const agentSettingsTimeoutMs = 10_000;
 
-/** The flags that control what is registered and how. `registrator explain` shares them. */
+/** The settings that have an equivalent flag, each with the flag's name and the placeholder for its value. */
+const flagSettings = registratorSettings.flatMap((setting) => {
+  const [name, value] = setting.flag?.slice(1).split('=') ?? [];
+  return name === undefined ? [] : [{ ...setting, name, value }];
+});
+
+const settingFlags: FlagSpecs = Object.fromEntries(
+  flagSettings.map(({ name, value, spec, help = '', choices, default: preset }) => {
+    const kind = spec === 'strings' ? 'list' : (spec as 'string' | 'bool' | 'int' | 'map');
+    const note = choices ? ` Default: ${preset as string}.` : kind === 'list' ? ' Can be repeated.' : '';
+    return [name, { kind, ...(value && { value }), help: help.replaceAll('`', '') + note }];
+  }),
+);
+
+/**
+ * The flags that control what is registered and how. `registrator explain` shares them. Those that are listed here have
+ * no key in the `registrator` block, or take another form of value than their key.
+ */
 export const mappingFlags = {
-  ip: { kind: 'string', value: 'ADDR', help: 'Address to register for all services.' },
-  internal: { kind: 'bool', help: 'Register container addresses and ports instead of published ones.' },
-  explicit: { kind: 'bool', help: 'Register only ports that have a SERVICE_NAME or SERVICE_<port>_NAME.' },
-  useIpFromLabel: {
-    kind: 'string',
-    value: 'LABEL',
-    help: 'Name of a container label that holds the address to register.',
-  },
-  tags: {
-    kind: 'string',
-    value: 'LIST',
-    help: 'Tags to add to all services, as a comma-separated list or a template.',
-  },
-  'tags-from-labels': {
-    kind: 'list',
-    value: 'PREFIX',
-    help: 'Copy labels with this prefix, such as "traefik.", to tags.',
-  },
-  cleanup: { kind: 'bool', help: 'Also remove stale services that gliderlabs/registrator registered on this host.' },
+  ...settingFlags,
   deregister: {
     kind: 'string',
     value: 'MODE',
     help: 'When to deregister the services of an exited container: always, on-success, never or keep-critical=DURATION. Default: always.',
   },
   resync: { kind: 'int', value: 'SECONDS', help: 'Interval between full resynchronizations, in seconds. Default: 60.' },
-
-  hostname: { kind: 'string', value: 'NAME', help: 'Prefix of all service IDs. Default: the host name.' },
   advertise: {
     kind: 'string',
     value: 'ADDR',
@@ -83,16 +78,6 @@ export const mappingFlags = {
     value: 'URL',
     help: 'Address of the Docker daemon, or ecs-task for the containers of this ECS task. Default: DOCKER_HOST or the standard sockets.',
   },
-  network: {
-    kind: 'list',
-    value: 'NAME',
-    help: 'Docker network to take container addresses from. Can be repeated, in order of preference.',
-  },
-  naming: {
-    kind: 'string',
-    value: 'POLICY',
-    help: `When to append the port to a service name: ${namingPolicies.join(', ')}.`,
-  },
   'name-from': { kind: 'list', value: 'SOURCE', help: `Source of default service names: ${nameSources.join(', ')}.` },
   namespace: {
     kind: 'string',
@@ -100,37 +85,14 @@ export const mappingFlags = {
     value: 'NAME',
     help: 'Prefix of dotted container labels. Default: portolan.',
   },
-  include: {
-    kind: 'list',
-    value: 'PATTERN',
-    help: 'Register only containers whose name matches this pattern. * matches any characters.',
-  },
-  exclude: { kind: 'list', value: 'PATTERN', help: 'Ignore containers whose name matches this pattern.' },
   'label-selector': {
     kind: 'list',
     value: 'TERM',
     help: 'Register only containers whose labels match: key, key=value, key!=value, !key or "key in (a,b)".',
   },
-  meta: { kind: 'map', help: 'Metadata to add to all services. The value is a template.' },
-  'auto-meta': { kind: 'bool', help: 'Add the container, image and Docker daemon to the service metadata.' },
-  loopback: { kind: 'bool', help: 'Also register ports that are published only on a loopback address.' },
-  'check-target': {
-    kind: 'string',
-    value: 'TARGET',
-    help: `Address that health checks connect to: ${checkTargets.join(', ')}.`,
-  },
   'script-checks': {
     kind: 'bool',
     help: "Register script checks. Default: the agent's enable_script_checks setting, if the token may read it.",
-  },
-  'health-starting': {
-    kind: 'string',
-    value: 'STATUS',
-    help: `Check status while a container's HEALTHCHECK is starting: ${healthStartingStatuses.join(', ')}. Default: critical.`,
-  },
-  'delay-until-healthy': {
-    kind: 'bool',
-    help: 'Register a container that has a HEALTHCHECK only after it becomes healthy.',
   },
   'on-stop': {
     kind: 'string',
@@ -185,41 +147,24 @@ export async function createRegistratorContext(
     clock,
     logger,
   });
+  const configured = optionsOfSettings(settingsOfFlags(values));
   const options = orCliError(() =>
     registratorOptions({
-      hostname: values.hostname ?? hostname(),
+      ...configured,
+      hostname: configured.hostname || hostname(),
       hostAddress: () => hostAddress.current,
       ownContainerIds: facts.container.candidates.map(({ id }) => id),
       ownEnvironment: env,
       usesRemoteAddress: !isHostAddressConfigured(decideHostAddress(facts, settings)),
       scriptChecks: values['script-checks'] ?? false,
-      ...(isTask ? { nameFrom: ['ecs-family'], onStop: 'deregister' } : {}),
-      ...optional('ip', values.ip),
-      ...optional('internal', values.internal),
-      ...optional('explicit', values.explicit),
-      ...optional('useIpFromLabel', values.useIpFromLabel),
-      ...optional('tags', values.tags),
-      ...optional('tagsFromLabels', values['tags-from-labels']),
-      ...optional('meta', values.meta),
-      ...optional('cleanup', values.cleanup),
       ...(values.resync && { resyncMs: values.resync * 1000 }),
       ...(values.deregister && { deregister: parseDeregisterMode(values.deregister, parseGoDurationMs) }),
-      ...optional('networks', values.network),
-      ...optional('naming', oneOf('naming', values.naming, namingPolicies)),
-      ...optional(
-        'nameFrom',
-        values['name-from']?.map((text) => oneOf('name-from', text, nameSources)!),
-      ),
-      ...optional('namespace', values.namespace),
-      ...optional('include', values.include),
-      ...optional('exclude', values.exclude),
-      ...optional('labelSelector', values['label-selector']?.flatMap(splitSelectorFlag)),
-      ...optional('autoMeta', values['auto-meta']),
-      ...optional('loopback', values.loopback),
-      ...optional('checkTarget', oneOf('check-target', values['check-target'], checkTargets)),
-      ...optional('healthStarting', oneOf('health-starting', values['health-starting'], healthStartingStatuses)),
-      ...optional('delayUntilHealthy', values['delay-until-healthy']),
-      ...optional('onStop', oneOf('on-stop', values['on-stop'], stopReactions)),
+      nameFrom:
+        values['name-from']?.map((text) => oneOf('name-from', text, nameSources)!) ??
+        (isTask ? ['ecs-family'] : configured.nameFrom),
+      namespace: values.namespace ?? configured.namespace,
+      labelSelector: values['label-selector']?.flatMap(splitSelectorFlag) ?? [],
+      onStop: oneOf('on-stop', values['on-stop'], stopReactions) ?? (isTask ? 'deregister' : configured.onStop),
     }),
   );
   const problems = validateRegistratorOptions(options);
@@ -269,9 +214,10 @@ function engineUrl(env: NodeJS.ProcessEnv): string | undefined {
   return !env.DOCKER_HOST && existsSync(gliderlabsSocketPath) ? `unix://${gliderlabsSocketPath}` : undefined;
 }
 
-function optional<K extends keyof RegistratorOptions>(
-  key: K,
-  value: RegistratorOptions[K] | undefined,
-): Partial<Pick<RegistratorOptions, K>> {
-  return value === undefined ? {} : ({ [key]: value } as Pick<RegistratorOptions, K>);
+/** Returns the default settings, overridden by their flags. @throws CliError for an invalid choice. */
+function settingsOfFlags(values: Readonly<Record<string, unknown>>): RegistratorConfig {
+  const given = flagSettings
+    .filter(({ name }) => values[name] !== undefined)
+    .map(({ name, field, choices }) => [field, choices ? oneOf(name, values[name] as string, choices) : values[name]]);
+  return { ...registratorDefaults, ...(Object.fromEntries(given) as Partial<RegistratorConfig>) };
 }

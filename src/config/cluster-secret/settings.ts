@@ -1,5 +1,5 @@
 /** Converts a cluster secret into ordinary configuration. */
-import type { RawConfig } from '../schema/keys.ts';
+import type { RawConfig } from '../keys/table.ts';
 import { ConfigError } from '../schema/types-and-merging.ts';
 import type { ClusterSecret } from './format.ts';
 

@@ -83,7 +83,7 @@ class Decoder {
   block(schema: Schema, container: Container, key: string | number, path: string): unknown {
     const value = container[key];
     const sources = Array.isArray(value) ? (value as unknown[]) : [value];
-    if (sources.length === 0) return undefined;
+    if (value === null || sources.length === 0) return undefined;
     if (!sources.every(isObject)) {
       return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, container, key);
     }
@@ -140,7 +140,7 @@ class Decoder {
     const value = container[key];
     if (typeof spec === 'object') {
       if ('block' in spec) return this.block(spec.block, container, key, path);
-      return this.#map(container, key, path, (map, name, at) => this.block(spec.mapOf, map, name, at));
+      return this.#map(container, key, path, (map, name, at) => this.block(spec.mapOf, map, name, at) ?? {});
     }
     switch (spec) {
       case 'any':
@@ -152,16 +152,22 @@ class Decoder {
           this.#map(list, index, at, (map, name) => this.#freeform(map[name])),
         );
       case 'strings':
-        return this.#list(container, key, path, (list, index, at) => this.#value('string', list, index, at));
+        return this.#list(container, key, path, (list, index, at) => this.#entry('string', list, index, at));
       case 'map':
-        return this.#map(container, key, path, (map, name, at) => this.#value('string', map, name, at));
+        return this.#map(container, key, path, (map, name, at) => this.#entry('string', map, name, at));
       case 'multimap':
-        return this.#map(container, key, path, (map, name, at) => this.#value('strings', map, name, at));
+        return this.#map(container, key, path, (map, name, at) => this.#entry('strings', map, name, at));
       default:
         return Array.isArray(value) && value.length === 1
           ? this.#scalar(spec, value as unknown as Container, 0, path)
           : this.#scalar(spec, container, key, path);
     }
+  }
+
+  /** Decodes an entry of a map or a list. A null entry, which a template writes for an unset variable, is empty. */
+  #entry(spec: 'string' | 'strings', container: Container, key: string | number, path: string): unknown {
+    if (container[key] === null) return spec === 'string' ? '' : [];
+    return this.#value(spec, container, key, path);
   }
 
   #blocks(

@@ -1,20 +1,8 @@
-/**
- * Maps the keys of newer Consul versions to their older equivalents. A setting that has no equivalent and would be
- * unsafe to ignore is rejected, and the error names the key to use instead.
- */
+/** Maps the keys of newer Consul versions to their older equivalents, and has hints for keys without an equivalent. */
+import { locate } from '../keys/paths.ts';
+import { keyRows, type RawConfig, type Settings } from '../keys/table.ts';
 import type { SourceLocations } from '../sources/source-locations.ts';
-import type { FilledConfig } from './defaults.ts';
-import type { RawConfig, RawTls } from './keys.ts';
 import { ConfigError } from './types-and-merging.ts';
-
-/** Pairs of a key from a newer Consul version and its equivalent in Consul 1.8. */
-const renamedKeys: readonly (readonly [newer: string, older: string])[] = [
-  ['ui_config.enabled', 'ui'],
-  ['ui_config.dir', 'ui_dir'],
-  ['ui_config.content_path', 'ui_content_path'],
-  ['acl.tokens.initial_management', 'acl.tokens.master'],
-  ['acl.tokens.agent_recovery', 'acl.tokens.agent_master'],
-];
 
 /**
  * Moves the values of newer keys to their older equivalents. It runs on each file before the files are merged, so that
@@ -22,86 +10,63 @@ const renamedKeys: readonly (readonly [newer: string, older: string])[] = [
  * that object yet.
  */
 export function applyNewerKeys(raw: RawConfig, origins: SourceLocations): RawConfig {
-  const containerOf = (path: readonly string[]): Record<string, unknown> | undefined =>
-    path
-      .slice(0, -1)
-      .reduce<unknown>((container, key) => (container as Record<string, unknown> | undefined)?.[key], raw) as
-      | Record<string, unknown>
-      | undefined;
-  for (const [newer, older] of renamedKeys.map((pair) => pair.map((path) => path.split('.')))) {
-    const [from, to] = [containerOf(newer!), containerOf(older!)];
-    const [key, oldKey] = [newer!.at(-1)!, older!.at(-1)!];
-    if (from?.[key] === undefined || to === undefined) continue;
-    to[oldKey] = from[key];
-    origins.copyOrigin(from, key, to, oldKey);
-    delete from[key];
+  for (const [key, { newerName }] of keyRows) {
+    if (newerName === undefined) continue;
+    const [from, newer] = locate(raw, newerName);
+    const [to, older] = locate(raw, key);
+    if (from?.[newer] === undefined || to === undefined) continue;
+    to[older] = from[newer];
+    origins.copyOrigin(from, newer, to, older);
+    delete from[newer];
   }
   return raw;
 }
 
 /** The `tls` settings that newer Consul versions allow per listener, but that all listeners must share in Portolan. */
 const sharedTlsKeys = ['ca_file', 'ca_path', 'cert_file', 'key_file', 'tls_min_version', 'tls_cipher_suites'] as const;
+const listeners = ['internal_rpc', 'https', 'grpc'] as const;
 
 /** Maps the `tls` block onto the older top-level keys. @throws ConfigError */
-export function withTlsBlock(c: FilledConfig): FilledConfig {
-  if (c.tls === undefined) return c;
-  const { defaults = {}, internal_rpc: rpc = {}, https = {}, grpc = {} } = c.tls;
-  const of = <K extends keyof RawTls>(listener: RawTls, key: K): RawTls[K] => listener[key] ?? defaults[key];
-  const result: { -readonly [K in keyof FilledConfig]: FilledConfig[K] } = { ...c };
+export function withTlsBlock(settings: Settings): Settings {
+  const result = { ...settings };
   for (const key of sharedTlsKeys) {
-    const given = Object.entries({ internal_rpc: rpc, https, grpc }).filter(
-      ([, listener]) => listener[key] !== undefined,
-    );
-    const value = defaults[key] ?? given[0]?.[1][key];
-    const other = given.find(([, listener]) => listener[key] !== value);
+    const given = listeners.map((name) => `tls.${name}.${key}` as const).filter((path) => settings[path] !== undefined);
+    const value = settings[`tls.defaults.${key}`] ?? (given[0] && settings[given[0]]);
+    const other = given.find((path) => settings[path] !== value);
     if (other !== undefined) {
       throw new ConfigError(
-        `tls.${other[0]}.${key} differs from the value of the other listeners, but all listeners must share one ${key}. ` +
+        `${other} differs from the value of the other listeners, but all listeners must share one ${key}. ` +
           `Set tls.defaults.${key} or the top-level ${key}`,
-        `tls.${other[0]}.${key}`,
+        other,
       );
     }
     if (value === undefined) continue;
     // TLSv1_2 is the newer spelling of tls12.
-    if (key === 'tls_min_version') result[key] = value.replace(/^TLSv(\d)_(\d)$/i, 'tls$1$2');
-    else result[key] = value;
+    result[key] = key === 'tls_min_version' ? value.replace(/^TLSv(\d)_(\d)$/i, 'tls$1$2') : value;
   }
+  const all = settings['tls.defaults.verify_incoming'];
+  const rpc = settings['tls.internal_rpc.verify_incoming'];
+  const https = settings['tls.https.verify_incoming'];
   // The top-level keys still apply to a listener for which the block has no value.
-  const allVerify = defaults.verify_incoming ?? c.verify_incoming ?? false;
-  const rpcVerifies = rpc.verify_incoming ?? (c.verify_incoming_rpc === true || allVerify);
-  const httpsVerifies = https.verify_incoming ?? (c.verify_incoming_https === true || allVerify);
-  if (grpc.verify_incoming === true && !(rpcVerifies && httpsVerifies)) {
+  const allVerify = all ?? settings.verify_incoming;
+  const rpcVerifies = rpc ?? (settings.verify_incoming_rpc || allVerify);
+  const httpsVerifies = https ?? (settings.verify_incoming_https || allVerify);
+  if (settings['tls.grpc.verify_incoming'] === true && !(rpcVerifies && httpsVerifies)) {
     throw new ConfigError(
       'tls.grpc.verify_incoming is not supported, because the gRPC port does not use TLS. Remove it, and set ' +
         'addresses.grpc to an address that only trusted hosts can reach',
       'tls.grpc.verify_incoming',
     );
   }
-  const verifiesAny = [defaults, rpc, https].some((listener) => listener.verify_incoming !== undefined);
-  if (verifiesAny) {
+  if ((all ?? rpc ?? https) !== undefined) {
     result.verify_incoming = rpcVerifies && httpsVerifies;
     result.verify_incoming_rpc = rpcVerifies;
     result.verify_incoming_https = httpsVerifies;
   }
-  const outgoing = of(rpc, 'verify_outgoing');
-  const hostname = of(rpc, 'verify_server_hostname');
-  if (outgoing !== undefined) result.verify_outgoing = outgoing;
-  if (hostname !== undefined) result.verify_server_hostname = hostname;
+  for (const key of ['verify_outgoing', 'verify_server_hostname'] as const) {
+    result[key] = settings[`tls.internal_rpc.${key}`] ?? settings[`tls.defaults.${key}`] ?? settings[key];
+  }
   return result;
-}
-
-/** @throws ConfigError for an unsupported setting that would be unsafe to ignore. */
-export function rejectUnsafeSettings(c: FilledConfig): void {
-  const reject = (key: string, reason: string): never => {
-    throw new ConfigError(`${key} ${reason}`, key);
-  };
-  const intentions = c.default_intention_policy;
-  if (intentions !== undefined && intentions !== '' && intentions !== c.acl.default_policy) {
-    reject('default_intention_policy', 'is not supported: acl.default_policy also applies to intentions');
-  }
-  if (c.partition !== undefined && c.partition !== '' && c.partition !== 'default') {
-    reject('partition', 'is a Consul Enterprise configuration. Remove it, or set it to "default"');
-  }
 }
 
 /**

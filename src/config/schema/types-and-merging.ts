@@ -28,7 +28,7 @@ export type Spec =
 /** Maps each snake_case key to its type. */
 export type Schema = { readonly [key: string]: Spec };
 
-type RawOf<P> = P extends 'string'
+export type RawOf<P> = P extends 'string'
   ? string
   : P extends 'bool'
     ? boolean
@@ -70,14 +70,6 @@ export class ConfigError extends Error {
 /** Reports a warning about a valid setting. `key` is as in {@link ConfigError}. */
 export type Warn = (text: string, key?: string) => void;
 
-/**
- * Merges layers of settings, with the last one taking precedence. Scalars are replaced, lists are appended, and maps
- * are merged by key. Blocks are merged by field, except that a block marked `whole` in the schema is replaced.
- */
-export function merge<const S extends Schema>(schema: S, layers: readonly Raw<S>[], origins?: SourceLocations): Raw<S> {
-  return mergeBlocks(schema, layers, origins) as Raw<S>;
-}
-
 type Fields = Readonly<Record<string, unknown>>;
 
 function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: SourceLocations): Fields {
@@ -96,7 +88,10 @@ function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: Source
   return result;
 }
 
-/** Merges all values of one setting. `values` must not be empty. */
+/**
+ * Merges all values of one setting, with the last one taking precedence. Scalars are replaced, lists are appended, and
+ * maps are merged by key. Blocks are merged by field, except that a block marked `whole` in the schema is replaced.
+ */
 export function mergeValues(spec: Spec, values: readonly unknown[], origins?: SourceLocations): unknown {
   if (values.length === 1) return values[0];
   if (spec === 'strings' || spec === 'freeforms' || (typeof spec === 'object' && 'blocks' in spec)) {

@@ -1,6 +1,6 @@
 /** The flags of `portolan agent` and the config keys that they set. */
-import { agentKeys, type RawConfig } from '../schema/keys.ts';
-import { merge } from '../schema/types-and-merging.ts';
+import { setValueAt } from '../keys/paths.ts';
+import type { RawConfig } from '../keys/table.ts';
 import type { FlagTable, FlagValues } from './flag-parser.ts';
 
 export const agentFlags = {
@@ -121,14 +121,12 @@ const sourceFlags = new Set([
  * takes precedence. As an exception, the list flag `-allow-write-http-from` belongs to `scalars`.
  */
 export function settingsOfFlags(flags: AgentFlags): { readonly lists: RawConfig; readonly scalars: RawConfig } {
-  let lists: RawConfig = {};
-  let scalars: RawConfig = {};
+  const lists: RawConfig = {};
+  const scalars: RawConfig = {};
   for (const [name, value] of Object.entries(flags)) {
     if (sourceFlags.has(name)) continue;
-    const [first = '', second] = (flagKeys[name] ?? name.replaceAll('-', '_')).split('.');
-    const settings = { [first]: second === undefined ? value : { [second]: value } } as RawConfig;
-    if (Array.isArray(value) && name !== 'allow-write-http-from') lists = merge(agentKeys, [lists, settings]);
-    else scalars = merge(agentKeys, [scalars, settings]);
+    const isList = Array.isArray(value) && name !== 'allow-write-http-from';
+    setValueAt(isList ? lists : scalars, flagKeys[name] ?? name.replaceAll('-', '_'), value);
   }
   return { lists, scalars };
 }

@@ -1,7 +1,7 @@
 /** Defines the settings that an agent has by default when it runs as the sidecar of an ECS task. */
 import { ecsTaskEndpoint } from '../../interfaces/index.ts';
 import type { Config } from '../config.ts';
-import type { RawConfig } from '../schema/keys.ts';
+import type { RawConfig } from '../keys/table.ts';
 import { ConfigError } from '../schema/types-and-merging.ts';
 
 /**

@@ -12,10 +12,12 @@ import {
   SourcePositions,
   YamlFileError,
 } from '../../codec/index.ts';
+import { checkAliases, serviceKeys } from '../keys/definitions.ts';
+import { agentKeys, type RawConfig } from '../keys/table.ts';
 import { decodeSliced, type DecodeOptions } from '../schema/decode.ts';
-import { agentKeys, checkAliases, type RawConfig, serviceKeyNames } from '../schema/keys.ts';
 import { applyNewerKeys, hintForUnsupportedKey } from '../schema/newer-keys.ts';
-import { ConfigError, merge } from '../schema/types-and-merging.ts';
+import { ConfigError } from '../schema/types-and-merging.ts';
+import { mergeLayers } from '../settings.ts';
 import { describeUnquotedSecret, hclHint } from './hcl-hints.ts';
 import { describeSyntaxError } from './hcl-env-redaction.ts';
 import type { SourceLocations } from './source-locations.ts';
@@ -74,11 +76,11 @@ export function* parseConfigFileSliced(
   // Several YAML documents are merged like separate files.
   const documents: RawConfig[] = [];
   for (const value of values) documents.push(applyNewerKeys(yield* decodeSliced(agentKeys, value, options), origins));
-  const settings = merge(agentKeys, documents, origins);
+  const settings = mergeLayers(documents, origins);
   const { service = [], check = [] } = settings;
   if (service.length === 0 && check.length === 0) return settings;
   const others = origins.without(settings, 'service', 'check');
-  return merge(agentKeys, [others, { services: service, checks: check }], origins);
+  return mergeLayers([others, { services: service, checks: check }], origins);
 }
 
 function* parseSliced(
@@ -146,7 +148,7 @@ function hintForKey(path: string, isNamed: boolean): string | undefined {
     if (path.toLowerCase() === 'name') {
       return 'this is the format of the HTTP API. In a configuration file, use {"service": {"name": …}} with keys such as enable_tag_override';
     }
-    if (serviceKeyNames.has(path.toLowerCase())) return '';
+    if (Object.hasOwn(serviceKeys, path.toLowerCase())) return '';
   }
   return hintForUnsupportedKey(path);
 }

@@ -1,5 +1,5 @@
 /** Keeps the values of an `-hcl-env` fragment out of errors and warnings, because they may be tokens. */
-import { agentKeys } from '../schema/keys.ts';
+import { agentKeys } from '../keys/table.ts';
 import type { Schema } from '../schema/types-and-merging.ts';
 
 /**

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
-import { isSecondaryServer, effectiveConfig, registratorOptionsOf } from '../../../src/agent/component-options.ts';
+import { isSecondaryServer, registratorOptionsOf } from '../../../src/agent/component-options.ts';
 import {
   changedSettings,
   type Config,
   debugConfigSliced,
+  effectiveConfig,
   loadConfig,
   type LoadedConfig,
 } from '../../../src/config/index.ts';

@@ -1,7 +1,7 @@
 // Tests the standalone registrator, `registrator explain` and `doctor` against a fake Docker engine and a fake agent on
 // loopback. It covers flags, exit codes and the registration of one container.
 import { afterEach, describe, expect, test } from 'vitest';
-import { registratorConfig } from '../../../src/config/index.ts';
+import { registratorDefaults } from '../../../src/config/index.ts';
 import { startFakeEngine } from './fake-engine.ts';
 import { type FakeAgent, fakeAgent, run } from './in-process.ts';
 
@@ -132,7 +132,7 @@ describe('registrator explain', () => {
 });
 
 describe('registrator explain with a running agent', () => {
-  const settings = { ...registratorConfig({}, false, () => 0), internal: true, nameFrom: 'orchestrator' };
+  const settings = { ...registratorDefaults, internal: true, nameFrom: 'orchestrator' };
   const explanation = {
     name: 'web1',
     id: 'c0ffee',

@@ -29,6 +29,102 @@ function load(argv: readonly string[], files: Files = {}, on: Partial<ConfigHost
 const dev = (files: Files = {}, ...argv: string[]): Config => load(['-dev', ...argv], files).config;
 const devJson = (settings: object): Config => dev({ 'c.json': JSON.stringify(settings) });
 
+describe('empty strings', () => {
+  test.each([
+    { node_name: '' },
+    { node_id: '' },
+    { primary_datacenter: '' },
+    { addresses: { dns: '', http: '', https: '', grpc: ' ' } },
+    { acl: { default_policy: '', down_policy: '' } },
+    { acl_default_policy: '', acl_down_policy: '', acl_replication_token: '' },
+    { tls_min_version: '', tls: { defaults: { tls_min_version: '' } } },
+    { ui_content_path: '', ui_config: { content_path: '' } },
+    { log_level: '' },
+    { registrator: { naming: '', name_from: '', deregister: '', check_target: '' } },
+  ])('%j selects the defaults', (settings) => {
+    expect(devJson(settings)).toEqual(dev());
+  });
+
+  test('an empty flag resets a value from a file to the default', () => {
+    expect(dev({ 'c.hcl': 'node_name = "a"' }, '-node=').nodeName).toBe('box');
+  });
+
+  test('an empty key does not hide its old name', () => {
+    const config = devJson({
+      primary_datacenter: '',
+      acl_datacenter: 'A',
+      acl: { default_policy: '' },
+      acl_default_policy: 'deny',
+    });
+    expect(config).toMatchObject({ primaryDatacenter: 'a', acl: { enabled: true, defaultPolicy: 'deny' } });
+  });
+
+  test('an empty ID counts as the name when duplicates are detected', () => {
+    const services = (...names: string[]): object => ({ services: names.map((name) => ({ id: '', name })) });
+    expect(devJson(services('a', 'b')).services).toHaveLength(2);
+    expect(() => devJson(services('a', 'a'))).toThrow('service id "a" is defined more than once');
+  });
+
+  test('empty strings in a watch handler select the defaults', () => {
+    const http = {
+      type: 'nodes',
+      handler_type: 'http',
+      http_handler_config: { path: 'http://a', method: '', timeout: '' },
+    };
+    const script = { type: 'nodes', handler_type: '', handler: '', args: ['a'] };
+    expect(devJson({ watches: [http, script] }).watches).toMatchObject([
+      { handler: { method: 'POST', timeoutMs: 10_000 } },
+      { handler: { kind: 'script' } },
+    ]);
+  });
+});
+
+describe('old ACL keys', () => {
+  const old = {
+    acl_default_policy: 'deny',
+    acl_down_policy: 'allow',
+    acl_ttl: '1h',
+    acl_enable_key_list_policy: true,
+    enable_acl_replication: true,
+  };
+
+  test('a value in the acl block takes precedence even if it is the default', () => {
+    const acl = {
+      default_policy: 'allow',
+      down_policy: 'extend-cache',
+      token_ttl: '30s',
+      enable_key_list_policy: false,
+      enable_token_replication: false,
+    };
+    expect(dev({ 'a.json': JSON.stringify({ acl }), 'b.json': JSON.stringify(old) }).acl).toEqual(dev().acl);
+  });
+
+  test('acl_replication_token enables token replication unless a key disables it', () => {
+    const replicates = (settings: object): boolean =>
+      devJson({ acl_replication_token: 't', ...settings }).acl.enableTokenReplication;
+    expect(replicates({})).toBe(true);
+    expect(replicates({ enable_acl_replication: false })).toBe(false);
+    expect(replicates({ acl: { enable_token_replication: false } })).toBe(false);
+  });
+});
+
+test('a null entry of a map or a list is empty, and a null block in a list is skipped', () => {
+  const check = { http: 'http://a', interval: '1s', header: { a: null } };
+  const service = {
+    name: 'a',
+    tags: [null],
+    meta: { a: null },
+    tagged_addresses: { lan: null },
+    checks: [null, check],
+  };
+  expect(devJson({ node_meta: { a: null }, services: [null, service] })).toMatchObject({
+    nodeMeta: { a: '' },
+    services: [
+      { tags: [''], meta: { a: '' }, taggedAddresses: { lan: { Address: '' } }, checks: [{ header: { a: [] } }] },
+    ],
+  });
+});
+
 const manyServices = Array.from({ length: 3_000 }, (_, index) => ({
   id: `web-${index}`,
   name: 'web',

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 import { ConfigError, loadConfig, type LoadedConfig } from '../../../src/config/index.ts';
-import { agentKeys } from '../../../src/config/schema/keys.ts';
+import { agentKeys } from '../../../src/config/keys/table.ts';
 import type { Schema, Spec } from '../../../src/config/schema/types-and-merging.ts';
 
 const src = resolve(import.meta.dirname, '../../../src');

@@ -1,11 +1,10 @@
 // Records how the loader treats zero, a negative value and a very large value for every numeric and duration setting. A
 // new setting fails the first test until it has a row in the table here. If the loader must replace one of these
-// values, the setting also needs an entry in `numeric-edge-cases.ts`.
+// values, its row in `src/config/keys` also needs `zero`, `negative` or `max`.
 import { expect, test } from 'vitest';
 import { ConfigError, loadConfig, type LoadedConfig } from '../../../src/config/index.ts';
-import { agentKeys } from '../../../src/config/schema/keys.ts';
+import { agentKeys, keyRows } from '../../../src/config/keys/table.ts';
 import type { Schema } from '../../../src/config/schema/types-and-merging.ts';
-import { unsupportedKeys } from '../../../src/config/schema/unsupported.ts';
 
 const hourMs = 3_600_000;
 const timeoutMaxMs = 576 * hourMs;
@@ -132,6 +131,7 @@ const table: Readonly<Record<string, Row>> = {
 const definitions = new Set(['service', 'services', 'check', 'checks']);
 /** Old names of settings that the table lists under their current names. */
 const aliases = new Set(['acl_ttl']);
+const withoutEffect = new Set<string>(keyRows.filter(([, row]) => row.noEffect !== undefined).map(([key]) => key));
 
 function load(key: string, value: unknown): LoadedConfig {
   const settings = key.split('.').reduceRight((inner, name) => ({ [name]: inner }), value) as Record<string, object>;
@@ -158,7 +158,7 @@ function isDuration(key: string): boolean {
 function numericKeys(schema: Schema, prefix = ''): [key: string, kind: keyof typeof samples][] {
   return Object.entries(schema).flatMap(([name, spec]): ReturnType<typeof numericKeys> => {
     const key = prefix + name;
-    if (definitions.has(key) || aliases.has(key) || unsupportedKeys().has(key)) return [];
+    if (definitions.has(key) || aliases.has(key) || withoutEffect.has(key)) return [];
     if (typeof spec === 'object') {
       return numericKeys('block' in spec ? spec.block : 'blocks' in spec ? spec.blocks : spec.mapOf, `${key}.`);
     }

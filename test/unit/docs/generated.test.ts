@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { insertTables, sourceAndManualNames, registratorDefaultsHold, tables } from './tables.ts';
+import { insertTables, sourceAndManualNames, tables } from './tables.ts';
 
 const docs = resolve(import.meta.dirname, '../../../docs');
 const pages = readdirSync(docs, { recursive: true, encoding: 'utf8' })
@@ -15,10 +15,6 @@ test.each(Object.entries(sourceAndManualNames))(
     expect([...new Set(manual)].sort()).toEqual([...new Set(source)].sort());
   },
 );
-
-test('the documented registrator defaults are the actual defaults', () => {
-  expect(registratorDefaultsHold()).toBe(true);
-});
 
 test('every generated table appears in the manual', () => {
   const all = pages.map(({ text }) => text).join('\n');

@@ -1,16 +1,25 @@
 // Generates the manual's reference tables from the source and inserts them into its pages.
-import { agentFlags, loadConfig } from '../../../src/config/index.ts';
-import { defaults } from '../../../src/config/schema/defaults.ts';
+import { agentFlags } from '../../../src/config/index.ts';
+import { dnsKeys, httpKeys, limitKeys } from '../../../src/config/keys/apis.ts';
+import { gossipKeys, joinKeys, serverKeys } from '../../../src/config/keys/cluster.ts';
 import {
-  agentKeyHelp,
   checkKeyHelp,
-  registratorKeyHelp,
+  checkKeys,
   serviceKeyHelp,
+  serviceKeys,
   watchKeyHelp,
-} from '../../../src/config/schema/key-help.ts';
-import { agentKeys } from '../../../src/config/schema/keys.ts';
+  watchKeys,
+} from '../../../src/config/keys/definitions.ts';
+import type { Key } from '../../../src/config/keys/key-types.ts';
+import { loggingKeys } from '../../../src/config/keys/logging.ts';
+import { identityKeys, portKeys } from '../../../src/config/keys/node.ts';
+import { inBlock, valueAt } from '../../../src/config/keys/paths.ts';
+import { registratorKeys } from '../../../src/config/keys/registrator.ts';
+import { aclKeys, encryptionKeys, tlsListenerKeys } from '../../../src/config/keys/security.ts';
+import { serviceAndCheckKeys } from '../../../src/config/keys/services.ts';
+import { agentKeys, keyRows } from '../../../src/config/keys/table.ts';
+import { enterpriseKeys, unsafeKeys } from '../../../src/config/keys/unsupported.ts';
 import type { Schema, Spec } from '../../../src/config/schema/types-and-merging.ts';
-import { unsupportedKeys } from '../../../src/config/schema/unsupported.ts';
 import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
@@ -39,11 +48,45 @@ function leavesOf(schema: Schema, prefix = ''): [string, Spec][] {
  */
 const common = (path: string): string => path.replace(/^tls\.\w+/, 'tls.LISTENER');
 
-const blocks = (spec: Spec): Schema => {
-  if (typeof spec === 'object' && 'blocks' in spec) return spec.blocks;
-  if (typeof spec === 'object' && 'block' in spec) return spec.block;
-  throw new Error('no block');
+type Rows = Readonly<Record<string, Key>>;
+
+const alternativeNames: Rows = Object.fromEntries(
+  keyRows.flatMap(([key, { spec, oldName, newerName }]) => [
+    ...(newerName ? [[newerName, { spec, help: `The newer name of \`${key}\`.` }] as const] : []),
+    ...(oldName ? [[oldName, { spec, help: `The old name of \`${key}\`.` }] as const] : []),
+  ]),
+);
+
+const registratorBlock: Key = {
+  spec: agentKeys['registrator']!,
+  help: 'Configures container registration. See [Keys of the registrator](#keys-of-the-registrator).',
 };
+
+/** The keys of the agent, by their heading in the manual. */
+const sections: Readonly<Record<string, Rows>> = {
+  'Identity and addresses': identityKeys,
+  Ports: portKeys,
+  'Join and leave': joinKeys,
+  Servers: serverKeys,
+  'HTTP and the web UI': httpKeys,
+  Limits: limitKeys,
+  DNS: dnsKeys,
+  'Gossip encryption and TLS': { ...encryptionKeys, ...inBlock('tls.LISTENER', tlsListenerKeys) },
+  'Gossip tuning': gossipKeys,
+  ACLs: aclKeys,
+  'Services, checks and the service mesh': { ...serviceAndCheckKeys, registrator: registratorBlock },
+  'Logging, metrics and process': loggingKeys,
+  'Alternative and deprecated names': alternativeNames,
+  'Consul Enterprise and unsupported features': { ...enterpriseKeys, ...unsafeKeys },
+};
+
+/** Combines the schema of a service, check or watch with the descriptions of its keys. */
+function rowsOf(schema: Schema, help: Readonly<Record<string, string>>): Rows {
+  const specs = new Map(leavesOf(schema));
+  return Object.fromEntries(Object.entries(help).map(([path, text]) => [path, { spec: specs.get(path)!, help: text }]));
+}
+
+const describedKeys = (rows: Rows): string[] => Object.keys(rows).filter((key) => rows[key]!.help !== undefined);
 
 const typeNames: Readonly<Record<string, string>> = {
   bool: 'boolean',
@@ -61,36 +104,27 @@ const typeOf = (spec: Spec): string => {
   return typeNames[spec] ?? '';
 };
 
-const at = (holder: unknown, path: string): unknown =>
-  path
-    .split('.')
-    .reduce<unknown>(
-      (inner, key) => (typeof inner === 'object' && inner !== null ? Reflect.get(inner, key) : undefined),
-      holder,
-    );
-
 /** Maps each configuration key path to the flag that sets it. */
 const flagOfKey = new Map(
   Object.entries(agentFlags).flatMap(([flag, kind]): [string, string][] => {
     const value = { list: ['x'], 'colon-map': { x: 'x' }, bool: true, int: 1, string: 'x' }[kind];
     const { lists, scalars } = settingsOfFlags({ [flag]: value });
-    return leavesOf(agentKeys)
-      .concat(leavesOf(blocks(agentKeys.registrator), 'registrator.'))
-      .filter(([path]) => path !== 'registrator' && (at(lists, path) ?? at(scalars, path)) !== undefined)
+    return keyRows
+      .filter(([path]) => (valueAt(lists, path) ?? valueAt(scalars, path)) !== undefined)
       .map(([path]) => [path, flag]);
   }),
 );
 
 const cell = (text: string): string => text.replaceAll('|', '\\|');
 
-function keyTable(schema: Schema, help: Readonly<Record<string, string>>, presets: unknown, prefix = ''): string {
-  const specs = new Map(leavesOf(schema).map(([path, spec]) => [common(path), spec]));
-  const rows = Object.entries(help).map(([path, text]) => {
-    const spec = specs.get(path);
-    if (spec === undefined) throw new Error(`the manual documents ${path}, which is not a configuration key`);
+function keyTable(keys: Rows, prefix = ''): string {
+  const rows = describedKeys(keys).map((path) => {
+    const { spec, help, default: preset = '', dev, reloadable } = keys[path]!;
     const flag = flagOfKey.get(prefix + path);
-    const preset = at(presets, path);
-    const value = preset === undefined || preset === Infinity ? typeOf(spec) : `\`${JSON.stringify(preset)}\``;
+    const showsType = preset === '' || preset === Infinity || typeof preset === 'object';
+    const value = showsType ? typeOf(spec) : `\`${JSON.stringify(preset)}\``;
+    const devNote = dev === undefined ? '' : ` With \`-dev\`, the default is \`${JSON.stringify(dev)}\`.`;
+    const text = `${help}${devNote}${reloadable ? ' Reloadable.' : ''}`;
     return `| \`${path}\`${flag === undefined ? '' : `<br>\`-${flag}\``} | ${value} | ${cell(text)} |`;
   });
   return ['| Key and flag | Default or type | Description |', '| --- | --- | --- |', ...rows].join('\n');
@@ -114,42 +148,12 @@ function labelKeys(help: Readonly<Record<string, string>>): string[] {
     .filter((key) => !/^(?:template_|check_header_|region$)/.test(key));
 }
 
-const serviceKeys = blocks(agentKeys.services);
-const registratorKeys = blocks(agentKeys.registrator);
-const registratorDefaults = {
-  ...Object.fromEntries(
-    Object.entries(registratorKeys).flatMap(([key, spec]) => (spec === 'bool' ? [[key, false]] : [])),
-  ),
-  enabled: undefined,
-  deregister: 'always',
-  drain_on_stop: true,
-  keep_critical: '0s',
-  resync: '60s',
-  naming: 'compatible',
-  name_from: 'image',
-  default_check: 'none',
-  label_namespace: 'portolan',
-  check_target: 'service',
-  health_starting: 'critical',
-  flap_count: 5,
-  flap_window: '5m',
-};
-
-/** Returns whether the defaults listed here match the actual defaults. */
-export function registratorDefaultsHold(): boolean {
-  const load = (registrator: object): string => {
-    const file = { path: 'c.json', text: JSON.stringify({ data_dir: '/d', registrator }), format: 'json' } as const;
-    return JSON.stringify(loadConfig({ flags: {}, files: [file], host: { hostname: 'box', interfaces: [] } }).config);
-  };
-  return load({}) === load(registratorDefaults);
-}
-
-const documented = new Set(Object.values(agentKeyHelp).flatMap((help) => Object.keys(help)));
+const documented = new Set(Object.values(sections).flatMap(describedKeys));
 /** The keys and blocks that have no effect, except those that other tables document. */
 const ineffective = new Map(
-  [...unsupportedKeys()]
-    .map(([path, reason]) => [common(path), reason] as const)
-    .filter(([path]) => !documented.has(path)),
+  keyRows.flatMap(([path, { noEffect }]) =>
+    noEffect === undefined || documented.has(common(path)) ? [] : [[common(path), noEffect] as const],
+  ),
 );
 const isIneffective = (path: string): boolean =>
   [...ineffective.keys()].some((key) => path === key || path.startsWith(`${key}.`));
@@ -163,13 +167,13 @@ const ineffectiveTable = (): string =>
 
 /** The generated tables, by the name of their marker in the manual. */
 export const tables: Readonly<Record<string, string>> = {
-  'agent keys': Object.entries(agentKeyHelp)
-    .map(([title, help]) => `### ${title}\n\n${keyTable(agentKeys, help, defaults)}`)
+  'agent keys': Object.entries(sections)
+    .map(([title, rows]) => `### ${title}\n\n${keyTable(rows)}`)
     .join('\n\n'),
-  'registrator keys': keyTable(registratorKeys, registratorKeyHelp, registratorDefaults, 'registrator.'),
-  'service keys': keyTable(serviceKeys, serviceKeyHelp, {}),
-  'check keys': keyTable(blocks(agentKeys.checks), checkKeyHelp, {}),
-  'watch keys': keyTable(blocks(agentKeys.watches), watchKeyHelp, {}),
+  'registrator keys': keyTable(registratorKeys, 'registrator.'),
+  'service keys': keyTable(rowsOf(serviceKeys, serviceKeyHelp)),
+  'check keys': keyTable(rowsOf(checkKeys, checkKeyHelp)),
+  'watch keys': keyTable(rowsOf(watchKeys, watchKeyHelp)),
   'keys without effect': ineffectiveTable(),
   labels: labelTable(labelHelp),
   'check labels': labelTable(checkLabelHelp),
@@ -191,10 +195,10 @@ export const sourceAndManualNames: Readonly<
       .filter((path) => documented.has(path) || !isIneffective(path)),
     [...documented],
   ],
-  'registrator keys': [Object.keys(registratorKeys), Object.keys(registratorKeyHelp)],
+  'registrator keys': [Object.keys(registratorKeys), describedKeys(registratorKeys)],
   'service keys': [leavesOf(serviceKeys).map(([path]) => path), Object.keys(serviceKeyHelp)],
-  'check keys': [Object.keys(blocks(agentKeys.checks)), Object.keys(checkKeyHelp)],
-  'watch keys': [leavesOf(blocks(agentKeys.watches)).map(([path]) => path), Object.keys(watchKeyHelp)],
+  'check keys': [Object.keys(checkKeys), Object.keys(checkKeyHelp)],
+  'watch keys': [leavesOf(watchKeys).map(([path]) => path), Object.keys(watchKeyHelp)],
   'metrics (src/platform/metrics/metric-help.ts)': metricNames,
   'environment variables (src/config/schema/environment-help.ts)': environmentNames,
   'HTTP routes (src/http/routes/route-table.ts)': routeNames,
@@ -225,7 +229,7 @@ export const keyNames: ReadonlySet<string> = new Set(
   [
     ...Object.keys(agentKeys),
     ...Object.values(sourceAndManualNames).flatMap(([source]) => source),
-    ...leavesOf(registratorKeys, 'registrator.').map(([path]) => path),
+    ...Object.keys(inBlock('registrator', registratorKeys)),
     ...ineffective.keys(),
   ].flatMap((path) => path.split('.').map((_, from, parts) => parts.slice(from).join('.'))),
 );

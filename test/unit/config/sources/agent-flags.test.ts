@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { FlagKind } from '../../../../src/config/index.ts';
-import { agentKeys } from '../../../../src/config/schema/keys.ts';
-import type { Schema, Spec } from '../../../../src/config/schema/types-and-merging.ts';
+import { agentKeys } from '../../../../src/config/keys/table.ts';
+import type { Spec } from '../../../../src/config/schema/types-and-merging.ts';
 import { agentFlags, settingsOfFlags } from '../../../../src/config/sources/agent-flags.ts';
 
 const samples = { bool: true, string: 'x', int: 1, list: ['x'], 'colon-map': { a: 'x' } } as const;
@@ -20,7 +20,7 @@ describe('settingsOfFlags', () => {
     (name, kind: FlagKind) => {
       const { lists, scalars } = settingsOfFlags({ [name]: samples[kind as keyof typeof samples] });
       const [[key, value] = ['', undefined]] = Object.entries({ ...lists, ...scalars });
-      let spec = (agentKeys as Schema)[key];
+      let spec = agentKeys[key];
       if (typeof spec === 'object' && 'block' in spec) spec = spec.block[Object.keys(value as object)[0]!];
       expect(spec).toBe(specs[kind]);
     },

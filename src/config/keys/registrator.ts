@@ -1,0 +1,145 @@
+/** The keys of the `registrator` block, which is specific to Portolan. */
+import { bool, choice, computed, duration, int, list, map, text } from './key-types.ts';
+
+const deregisterModes = ['always', 'on-success', 'never'] as const;
+const namingPolicies = ['compatible', 'when-needed', 'never', 'always'] as const;
+export const nameSources = ['image', 'container', 'compose', 'compose-project', 'swarm', 'ecs', 'ecs-family'] as const;
+
+export const registratorKeys = {
+  enabled: computed('registrator.enabled', 'bool', {
+    help: 'Watches containers and registers them as services. With `-dev`, it is enabled if a Docker engine is reachable.',
+  }),
+  docker_hosts: list('registrator.dockerHosts', {
+    help: 'The Docker engines to watch. Default: `DOCKER_HOST`, or else the standard socket paths. `ecs-task` selects the containers of the agent’s own ECS task.',
+  }),
+  ip: text('registrator.ip', {
+    flag: '-ip=ADDR',
+    help: 'The address to register for every service. Default: the detected address of this host.',
+  }),
+  internal: bool('registrator.internal', {
+    flag: '-internal',
+    help: "Registers the container's own address and port instead of the published ones.",
+  }),
+  explicit: bool('registrator.explicit', {
+    flag: '-explicit',
+    help: 'Registers only ports that a label such as `SERVICE_NAME` or `SERVICE_80_NAME` applies to.',
+  }),
+  use_ip_from_label: text('registrator.useIpFromLabel', {
+    flag: '-useIpFromLabel=LABEL',
+    help: 'The name of a container label that contains the address to register.',
+  }),
+  tags: text('registrator.tags', {
+    flag: '-tags=LIST',
+    help: 'Tags for every service, as a comma-separated list or a template.',
+  }),
+  tags_from_labels: list('registrator.tagsFromLabels', {
+    flag: '-tags-from-labels=PREFIX',
+    help: 'Copies the labels whose names start with one of these prefixes, such as `traefik.`, to tags of the form `name=value`.',
+  }),
+  meta: map('registrator.meta', { flag: '-meta', help: 'Metadata for every service. The values are templates.' }),
+  deregister: choice('registrator.deregister', deregisterModes, {
+    default: 'always',
+    help: 'When the services of an exited container are deregistered: `always`, `on-success` (exit code 0) or `never`.',
+  }),
+  keep_critical: duration('registrator.keepCriticalMs', {
+    default: '0s',
+    help: 'How long the services of an exited container stay registered as critical before they are deregistered.',
+  }),
+  resync: duration('registrator.resyncMs', {
+    default: '60s',
+    zero: 'ignored',
+    negative: 'ignored',
+    help: 'The time between full synchronizations with the Docker engine.',
+  }),
+  cleanup: bool('registrator.cleanup', {
+    flag: '-cleanup',
+    help: 'Removes leftover services that gliderlabs/registrator registered on this host.',
+  }),
+  networks: list('registrator.networks', {
+    flag: '-network=NAME',
+    help: 'The preferred networks, in order, for containers that are attached to several.',
+  }),
+  naming: choice('registrator.naming', namingPolicies, {
+    default: 'compatible',
+    flag: '-naming=POLICY',
+    help: 'When a service name gets the suffix `-PORT`: `compatible` (if the container has several ports), `when-needed` (if several ports are registered), `never` or `always`.',
+  }),
+  name_from: choice('registrator.nameFrom', [...nameSources, 'orchestrator'], {
+    default: 'image',
+    help: 'The source of default service names: `image`, `container` (its name), `compose` (the service), `compose-project` (`PROJECT-SERVICE`), `swarm`, `ecs` (the container in the task definition), `ecs-family` (the family of the task definition), or `orchestrator` for whichever orchestrator manages the container.',
+  }),
+  label_namespace: text('registrator.labelNamespace', {
+    default: 'portolan',
+    help: 'The prefix of dotted labels, such as `portolan.80.name`.',
+  }),
+  include: list('registrator.include', {
+    flag: '-include=PATTERN',
+    help: 'Registers only containers whose name matches one of these patterns. `*` matches any text.',
+  }),
+  exclude: list('registrator.exclude', {
+    flag: '-exclude=PATTERN',
+    help: 'Ignores containers whose name matches one of these patterns.',
+  }),
+  label_selector: text('registrator.labelSelector', {
+    help: 'Registers only containers whose labels match all of these terms: `key`, `key=value`, `key!=value`, `!key`, `key in (a,b)`.',
+  }),
+  loopback: bool('registrator.loopback', {
+    flag: '-loopback',
+    help: 'Also registers ports that are published on 127.0.0.1.',
+  }),
+  check_target: choice('registrator.checkTarget', ['service', 'container', 'loopback'], {
+    default: 'service',
+    flag: '-check-target=TARGET',
+    help: 'The address that checks connect to: `service` (the registered address), `container` or `loopback`.',
+  }),
+  default_check: choice('registrator.defaultCheck', ['none', 'tcp'], {
+    default: 'none',
+    help: '`tcp` adds a TCP check to every TCP service that has no other check. `none` adds no check.',
+  }),
+  health_starting: choice('registrator.healthStarting', ['passing', 'warning', 'critical'], {
+    default: 'critical',
+    flag: '-health-starting=STATUS',
+    help: 'The check status until a `HEALTHCHECK` has a result: `critical`, `warning` or `passing`.',
+  }),
+  delay_until_healthy: bool('registrator.delayUntilHealthy', {
+    flag: '-delay-until-healthy',
+    help: 'Delays the registration of a container with a `HEALTHCHECK` until it is healthy.',
+  }),
+  drain_on_stop: bool('registrator.drainOnStop', {
+    default: true,
+    help: 'Marks services as critical when their container receives its stop signal, so that clients stop using them.',
+  }),
+  deregister_on_stop: bool('registrator.deregisterOnStop', {
+    help: 'Deregisters services when their container receives its stop signal instead of when it exits. It takes precedence over `drain_on_stop`.',
+  }),
+  auto_meta: bool('registrator.autoMeta', {
+    flag: '-auto-meta',
+    help: 'Adds the container, image and Docker engine to the metadata of each service.',
+  }),
+  expose_logs: bool('registrator.exposeLogs', {
+    help: 'Serves the last [log lines of containers](../guides/web-ui.md#container-logs) to the web UI and to API clients with `agent:write`.',
+  }),
+  leave_services: bool('registrator.leaveServices', {
+    help: 'Keeps the services in the catalog when the agent leaves the cluster.',
+  }),
+  // The engine backs off to one restart per minute, and the defaults must still detect a loop at that rate.
+  flap_count: int('registrator.flapCount', {
+    default: 5,
+    negative: 'ignored',
+    help: 'The number of starts within `flap_window` that counts as a restart loop. 0 disables the detection.',
+  }),
+  flap_window: duration('registrator.flapWindowMs', {
+    default: '5m',
+    help: 'The period in which starts are counted for `flap_count`.',
+  }),
+  hostname: text('registrator.hostname', {
+    empty: 'unset',
+    flag: '-hostname=NAME',
+    help: 'The first part of every service ID. Default: the host name.',
+  }),
+  // The tokens are not stored with the other settings, because the HTTP API exposes those.
+  tokens: map('acl.tokens.containers', { help: 'ACL tokens by name. A container selects one with `SERVICE_TOKEN`.' }),
+  default_token: text('acl.tokens.containerDefault', {
+    help: 'The ACL token for containers that select none. Default: `acl.tokens.default`.',
+  }),
+};
