@@ -1,38 +1,13 @@
 // The rules that decide which instances a DNS response lists, and with which address, port and weight.
 import { describe, expect, test } from 'vitest';
-import { defaultDnsOptions, type DnsOptions } from '../../../../src/dns/index.ts';
-import { RecursorClient } from '../../../../src/dns/recursion/recursor-client.ts';
-import { Responder } from '../../../../src/dns/responder.ts';
-import { writeMessage } from '../../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../../src/dns/wire/message.ts';
-import { parseName } from '../../../../src/dns/wire/name.ts';
 import type { CheckStatus, NodeService } from '../../../../src/model/index.ts';
-import { recordingLogger } from '../../../helpers/logger.ts';
-import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { type DecodedReply, decodeReply } from '../dns-client.ts';
+import type { DecodedReply } from '../dns-client.ts';
 import { FakeCatalog } from '../fake-catalog.ts';
-import { silentMetrics } from '../silent-metrics.ts';
+import { clientOf } from '../responder-client.ts';
 
 const { A, AAAA, ANY, NS, SRV } = recordType;
 const nxdomain = { code: 3, answer: [] };
-
-/** Returns a function that queries an agent in `dc1` over TCP. */
-function clientOf(catalog: FakeCatalog, options: Partial<DnsOptions> = {}) {
-  const { logger } = recordingLogger();
-  const clock = new VirtualClock();
-  const recursorClient = new RecursorClient(clock, logger);
-  const deps = { caller: catalog, clock, random: new SeededRandom(1), logger, metrics: silentMetrics, recursorClient };
-  const responder = new Responder(deps, { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', ...options }, []);
-  return async (name: string, type: number = A): Promise<DecodedReply> => {
-    const sections = { answer: [], authority: [], additional: [] };
-    const query = writeMessage(1, 0, { name: parseName(name), type, class: 1 }, sections, {
-      compress: true,
-      opt: null,
-    });
-    return decodeReply((await responder.respond(query, 'tcp', '127.0.0.1:1'))!);
-  };
-}
 
 const dataOf = ({ answer }: DecodedReply): unknown[] => answer.map(({ data }) => data);
 
