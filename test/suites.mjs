@@ -17,6 +17,8 @@ const inProcess = {
   name: 'unit/ and simulation/',
   command: ['vitest', 'run', 'test/unit/', 'test/simulation/', '--maxWorkers=100%'],
 };
+/** The recordings mostly wait for timers of the agent, so several files run at once. They use free ports. */
+const golden = { name: 'golden/', command: ['vitest', 'run', 'test/golden/', '--maxWorkers=3'] };
 const smokeFiles = ['smoke', 'lazy-loading', 'containers/registration'].map((name) => `test/e2e/${name}.test.ts`);
 const smoke = { name: 'e2e smoke', command: ['vitest', 'run', ...smokeFiles, '--no-file-parallelism'] };
 const manual = { name: 'manual', command: [process.execPath, 'test/manual/run.mjs'] };
@@ -54,8 +56,8 @@ function soakSteps() {
 /** The concurrency of each tier is sized for two cores. Long steps come first. */
 const tiers = {
   fast: {
-    concurrency: 4,
-    steps: () => [inProcess, ...shards('golden/', 3), smoke, ...checks],
+    concurrency: 3,
+    steps: () => [inProcess, golden, smoke, ...checks],
   },
   system: {
     // Three steps run at once: two CPU-bound steps and the interop suite, which mostly waits for timers. If there are

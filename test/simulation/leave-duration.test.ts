@@ -23,14 +23,20 @@ async function gossipLeaveMs(members: number, { areOthersDown = false } = {}): P
   return await durationMs(cluster.clock, leaver!.serf.leave());
 }
 
-test.each([false, true])('a client leaves within the stop timeout (the other members are down: %s)', async (areOthersDown) => {
-  expect(await gossipLeaveMs(3, { areOthersDown })).toBeLessThan(leaveMsMax);
-});
+test.each([false, true])(
+  'a client leaves within the stop timeout (the other members are down: %s)',
+  async (areOthersDown) => {
+    expect(await gossipLeaveMs(3, { areOthersDown })).toBeLessThan(leaveMsMax);
+  },
+);
 
 test('the only server of two clients leaves within the stop timeout', async () => {
   const { server, clock } = singleServer();
   await server.start();
-  const raftMs = await durationMs(clock, server.prepareLeave().then(() => server.finishLeave()));
+  const raftMs = await durationMs(
+    clock,
+    server.prepareLeave().then(() => server.finishLeave()),
+  );
   const [wanMs, lanMs] = [await gossipLeaveMs(1), await gossipLeaveMs(3)];
   expect(wanMs + lanMs + raftMs).toBeLessThan(leaveMsMax);
 });

@@ -20,7 +20,10 @@ export function clientOf(caller: NamedCaller, options: Partial<DnsOptions> = {})
   const responder = new Responder(deps, { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', ...options }, []);
   return async (name: string, type: number = recordType.A): Promise<DecodedReply> => {
     const sections = { answer: [], authority: [], additional: [] };
-    const query = writeMessage(1, 0, { name: parseName(name), type, class: 1 }, sections, { compress: true, opt: null });
+    const query = writeMessage(1, 0, { name: parseName(name), type, class: 1 }, sections, {
+      compress: true,
+      opt: null,
+    });
     return decodeReply((await responder.respond(query, 'tcp', '127.0.0.1:1'))!);
   };
 }

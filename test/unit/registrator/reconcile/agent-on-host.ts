@@ -60,7 +60,10 @@ export async function agentOnHost(options: Partial<RegistratorOptions> = {}) {
     persistence: undefined,
     options: { nodeName: node.Node, scripts: { fromApi: false, fromFiles: false }, sidecarPorts: { min: 0, max: 0 } },
   });
-  const backend = { ...createLocalBackend(state, registry), instancesOf: createInstanceLookup(caller, 'dc1', () => ['']) };
+  const backend = {
+    ...createLocalBackend(state, registry),
+    instancesOf: createInstanceLookup(caller, 'dc1', () => ['']),
+  };
   const startRegistrator = (): Registrator => {
     const registrator = createRegistrator({ ...common, engine, backend, options: optionsOf(options) });
     registrator.start();

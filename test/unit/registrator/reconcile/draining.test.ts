@@ -58,12 +58,15 @@ describe('a signal', () => {
   test.each([
     ['critical', 2],
     ['deregister', 1],
-  ] as const)('with -on-stop=%s and SERVICE_DRAIN_ON_STOP=true leaves %i services registered', async (onStop, count) => {
-    const { host, id } = await twoInstances({ onStop }, { labels: { SERVICE_DRAIN_ON_STOP: 'true' } });
-    host.engine.kill(id, signals.SIGTERM);
-    await host.portsAfter();
-    expect(host.state.services.size).toBe(count);
-  });
+  ] as const)(
+    'with -on-stop=%s and SERVICE_DRAIN_ON_STOP=true leaves %i services registered',
+    async (onStop, count) => {
+      const { host, id } = await twoInstances({ onStop }, { labels: { SERVICE_DRAIN_ON_STOP: 'true' } });
+      host.engine.kill(id, signals.SIGTERM);
+      await host.portsAfter();
+      expect(host.state.services.size).toBe(count);
+    },
+  );
 
   test('still drains the container after a later signal and after a restart of the registrator', async () => {
     const { host, id } = await twoInstances();
