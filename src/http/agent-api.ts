@@ -138,6 +138,7 @@ export interface LocalRecords<T> extends Iterable<readonly [id: string, record: 
 
 /** The client that requests a change to a service or check. */
 export interface Requester {
+  readonly origin: 'api';
   /**
    * The token that the request carried. If it is "", the agent syncs the change to the catalog with the default token
    * that is current at each sync.
@@ -147,10 +148,48 @@ export interface Requester {
   readonly authorizer: Authorizer | null;
 }
 
+/** Changes the local services and checks. Every method throws AgentRequestError for errors that the user can fix. */
+interface RegistryApi {
+  /** Registers a service. The definition fully replaces an existing one with the same ID. */
+  registerService(
+    definition: ServiceDefinition,
+    options: Requester & { readonly replaceExistingChecks: boolean },
+  ): Promise<void>;
+  /** Removes the service, its checks and its sidecar, and returns whether it existed. */
+  deregisterService(id: string, origin: 'api', authorizer: Authorizer | null): Promise<boolean>;
+  registerCheck(definition: CheckDefinition, requester: Requester): Promise<void>;
+  deregisterCheck(id: string, authorizer: Authorizer | null): Promise<boolean>;
+  updateTtlCheck(
+    id: string,
+    status: CheckStatus,
+    output: string,
+    origin: 'api',
+    authorizer: Authorizer | null,
+  ): Promise<void>;
+  setServiceMaintenance(
+    id: string,
+    enable: boolean,
+    reason: string,
+    token: string,
+    authorizer: Authorizer | null,
+  ): Promise<void>;
+  setNodeMaintenance(enable: boolean, reason: string, token: string, authorizer: Authorizer | null): Promise<void>;
+}
+
+interface MetricsApi {
+  snapshot(): MetricsSnapshot;
+  /** Calls `callback` with the metrics of each completed interval. Returns a function that unsubscribes. */
+  onInterval(callback: (interval: MetricsSnapshot) => void): () => void;
+  /** Returns the metrics in Prometheus text format 0.0.4, or null if the retention time is not positive. */
+  prometheus(): string | null;
+}
+
 export interface AgentApi {
   readonly nodeName: string;
   readonly datacenter: string;
   readonly events: EventApi;
+  readonly registry: RegistryApi;
+  readonly metrics: MetricsApi;
   /** Undefined means that ACLs are disabled. */
   readonly acl?: AgentAcl | undefined;
   readonly registrator?: RegistratorApi | undefined;
@@ -167,23 +206,6 @@ export interface AgentApi {
   checksOf(serviceId: string): readonly HealthCheck[];
   /** Calls `callback` after each change to a local service or check. Returns a function that unsubscribes. */
   onLocalChange(callback: () => void): () => void;
-  /**
-   * Registers a service. The definition fully replaces an existing one with the same ID.
-   * @throws AgentRequestError for errors that the user can fix.
-   */
-  registerService(
-    definition: ServiceDefinition,
-    options: Requester & { readonly replaceExistingChecks: boolean },
-  ): Promise<void>;
-  /** Removes the service, its checks and its sidecar; an unknown ID succeeds. */
-  deregisterService(id: string, requester: Requester): Promise<void>;
-  registerCheck(definition: CheckDefinition, requester: Requester): Promise<void>;
-  deregisterCheck(id: string, requester: Requester): Promise<void>;
-  /** @throws AgentRequestError (500) `CheckID "x" does not have associated TTL`. */
-  updateTtlCheck(id: string, status: CheckStatus, output: string, requester: Requester): Promise<void>;
-  /** @throws AgentRequestError (404) `No service registered with ID "x"`. */
-  setServiceMaintenance(id: string, enable: boolean, reason: string, requester: Requester): Promise<void>;
-  setNodeMaintenance(enable: boolean, reason: string, requester: Requester): Promise<void>;
   join(address: string, wan: boolean): Promise<void>;
   /** With `wan`, only the WAN pool is changed, and `node` may be a server of another datacenter. */
   forceLeave(node: string, options: { readonly prune: boolean; readonly wan: boolean }): Promise<void>;
@@ -194,11 +216,6 @@ export interface AgentApi {
    * @returns the keys of the changed settings that take effect only after a restart.
    */
   reload(): Promise<readonly string[]>;
-  metrics(): MetricsSnapshot;
-  /** Calls `callback` with the metrics of each completed interval. Returns a function that unsubscribes. */
-  onMetrics(callback: (interval: MetricsSnapshot) => void): () => void;
-  /** Returns the metrics in Prometheus text format 0.0.4, or null if the retention time is not positive. */
-  prometheusMetrics(): string | null;
   /** Streams log lines (text or JSON, without line feed) at `level` and above until the returned function is called. */
   monitor(options: { readonly level: LogLevel; readonly json: boolean }, onLine: (line: string) => void): () => void;
 }

@@ -8,9 +8,6 @@ export {
   agentTokenNames,
   type ContainerLogsApi,
   type EventApi,
-  type LocalRecords,
-  type MetricsSnapshot,
-  type Requester,
   type RegistratorApi,
   type TimelineApi,
 } from './agent-api.ts';

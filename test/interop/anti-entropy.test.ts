@@ -114,13 +114,7 @@ function openAgent(routing: TestRouter, identity: NodeIdentity, settings: Settin
     services: () => state.serviceRecords,
     checks: () => state.checkRecords,
     onLocalChange: (callback: () => void) => state.onChange(callback),
-    registerService: (definition, options) => registry.registerService(definition, { ...options, origin: 'api' }),
-    deregisterService: async (id: string) => void (await registry.deregisterService(id)),
-    registerCheck: (definition, options) => registry.registerCheck(definition, { ...options, origin: 'api' }),
-    deregisterCheck: async (id: string) => void (await registry.deregisterCheck(id)),
-    updateTtlCheck: (id, status, output) => registry.updateTtlCheck(id, status, output),
-    setServiceMaintenance: (id, enable, reason, { token }) => registry.setServiceMaintenance(id, enable, reason, token),
-    setNodeMaintenance: (enable, reason, { token }) => registry.setNodeMaintenance(enable, reason, token),
+    registry,
   } as Partial<AgentApi> as AgentApi;
   const http = createHttpServer({
     caller,

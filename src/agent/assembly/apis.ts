@@ -1,74 +1,28 @@
 /** Creates the HTTP and DNS servers, and the configured watches, which are clients of the HTTP API. */
-import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
 import { createDnsServer } from '../../dns/index.ts';
-import { createHttpServer } from '../../http/index.ts';
-import { portolanRevision } from '../../lib/index.ts';
+import { type AgentApi, createHttpServer } from '../../http/index.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
-import { Agent, type AgentHooks } from '../agent.ts';
-import { dnsOptions, httpListeners, httpOptions, taggedAddresses } from '../component-options.ts';
+import { dnsOptions, httpListeners, httpOptions } from '../component-options.ts';
 import type { Components } from '../lifecycle.ts';
-import { ContainerLogReader } from '../local/container-logs.ts';
-import { agentAcl } from '../security/acl-settings.ts';
 import { watchEndpoint, Watches } from '../watches.ts';
+import { assembleAgentApi } from './agent-api.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 import type { LocalComponents } from './local.ts';
 
 export function assembleApis(
   context: AgentContext,
-  { nodeMeta, cacheGeneration, tokens, role, membership, cache }: ClusterComponents,
-  { timeline, state, events, registry, registrators }: LocalComponents,
-  actions: Pick<AgentHooks, 'reload' | 'leave'>,
+  cluster: ClusterComponents,
+  local: LocalComponents,
+  actions: Pick<AgentApi, 'reload' | 'leave'>,
 ): Pick<Components, 'http' | 'dns' | 'watches'> {
-  const { config, settings, clock, random, log, logger, telemetry, metrics, nodeId, addresses, shell } = context;
-  const agent = new Agent(
-    {
-      nodeName: config.nodeName,
-      nodeId,
-      datacenter: config.datacenter,
-      isServer: config.server.enabled,
-      revision: portolanRevision,
-      grpcEnabled: config.ports.grpc > 0,
-    },
-    { state, registry, events, membership, clock },
-    {
-      acl: agentAcl({
-        enabled: config.acl.enabled,
-        defaultAllows: config.acl.defaultPolicy !== 'deny',
-        nodeName: config.nodeName,
-        tokens,
-        server: role,
-      }),
-      registrator: {
-        settings: config.registrator,
-        hostAddress: () => addresses.hostAddress.current,
-        engines: registrators,
-        logs: config.registrator.exposeLogs ? new ContainerLogReader(clock, registrators, context.engines) : undefined,
-      },
-      timeline,
-      problems: () => context.problems.current,
-      debugConfig: () =>
-        debugConfigSliced(effectiveConfig(config, settings.config), {
-          nodeId,
-          advertise: addresses.nodeAddress,
-          advertiseWan: config.addresses.advertiseWan ?? addresses.nodeAddress,
-          tagged: taggedAddresses(config, addresses.nodeAddress),
-        }),
-      nodeMeta: () => nodeMeta.current,
-      clusterStats: () => role.stats(),
-      metrics: telemetry.system.snapshot,
-      onMetrics: telemetry.system.onInterval,
-      prometheusMetrics: telemetry.system.prometheus,
-      subscribeLog: log.subscribe,
-      reload: actions.reload,
-      leave: actions.leave,
-    },
-  );
+  const { config, settings, clock, random, logger, metrics, shell } = context;
+  const { cacheGeneration, tokens, role, cache } = cluster;
   const http = createHttpServer({
     caller: role.caller,
     snapshots: role.snapshots,
     cache,
-    agent,
+    agent: assembleAgentApi(context, cluster, local, actions),
     options: httpOptions(config, uiDirectory),
     cacheGeneration,
     clock,

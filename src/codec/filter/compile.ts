@@ -62,7 +62,7 @@ export function compileFilter(expression: string, fields: FilterFields): Filter 
       return predicate(record);
     } catch (error) {
       if (!(error instanceof GoRegexpBudgetError)) throw error;
-      throw new FilterError('the regular expressions are too expensive for these records: simplify them', 'field');
+      throw new FilterError('the regular expressions are too expensive for these records: simplify them');
     } finally {
       filterSteps -= recordSteps - budget.steps;
     }
@@ -129,7 +129,7 @@ function compileQuantifier(quantifier: Quantifier, scope: Scope): Predicate {
   const { field, read } = resolveCollection(quantifier, scope);
   const element = elementOf(field);
   if (element === undefined) {
-    throw new FilterError(`Selector ${selectorText(quantifier)} is not a list or a map`, 'field');
+    throw new FilterError(`Selector ${selectorText(quantifier)} is not a list or a map`, 'invalid-selector');
   }
   const overMap = isMap(field);
   const key: Variable = { field: overMap ? 'string' : 'int', value: undefined };
@@ -142,7 +142,7 @@ function compileQuantifier(quantifier: Quantifier, scope: Scope): Predicate {
   const charge = (steps: number): void => {
     scope.budget.steps -= steps;
     if (scope.budget.steps < 0) {
-      throw new FilterError(`"${op}" is too expensive for these records: simplify the expression`, 'field');
+      throw new FilterError(`"${op}" is too expensive for these records: simplify the expression`);
     }
   };
   const predicate = compileTree(body, { ...scope, variables, charge });
@@ -355,7 +355,6 @@ function regexp(pattern: string, budget: GoRegexpBudget): (text: string) => bool
   } catch (error) {
     throw new FilterError(
       `Failed to compile regular expression ${JSON.stringify(pattern)}: ${(error as Error).message}`,
-      'field',
     );
   }
 }
@@ -368,18 +367,17 @@ const asMap = (value: unknown): Readonly<Record<string, unknown>> =>
 const selectorText = ({ selector }: Match | Quantifier): string => JSON.stringify(selector.join('.'));
 
 function invalidSelector(match: Match | Quantifier): FilterError {
-  return new FilterError(`Selector ${selectorText(match)} is not valid`, 'field');
+  return new FilterError(`Selector ${selectorText(match)} is not valid`, 'invalid-selector');
 }
 
 function invalidOperator(match: Match): FilterError {
-  return new FilterError(`Invalid match operator "${match.operator}" for selector ${selectorText(match)}`, 'field');
+  return new FilterError(`Invalid match operator "${match.operator}" for selector ${selectorText(match)}`);
 }
 
 function invalidValue(match: Match, parser: 'ParseBool' | 'ParseInt', reason: string): FilterError {
   const value = JSON.stringify(match.value);
   return new FilterError(
     `Failed to coerce value ${value} for selector ${selectorText(match)}: strconv.${parser}: parsing ${value}: ${reason}`,
-    'field',
   );
 }
 

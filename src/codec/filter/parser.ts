@@ -16,13 +16,13 @@ const depthMax = 250;
  * boolean expression evaluator: `.
  */
 export class FilterError extends Error {
-  /** `syntax` means that parsing failed. `field` means that the expression does not fit the record's fields. */
-  readonly phase: 'syntax' | 'field';
+  /** `invalid-selector` means that a selector does not fit the record's fields. */
+  readonly code: 'invalid-selector' | undefined;
 
-  constructor(message: string, phase: 'syntax' | 'field') {
+  constructor(message: string, code?: 'invalid-selector') {
     super(message);
     this.name = 'FilterError';
-    this.phase = phase;
+    this.code = code;
   }
 }
 
@@ -61,7 +61,7 @@ export interface Quantifier {
 /** @throws FilterError in the form `LINE:COL (OFFSET): …`. */
 export function parseFilter(expression: string): FilterTree {
   if (expression.length > expressionMax) {
-    throw new FilterError(`1:1 (0): expression is longer than ${expressionMax} characters, shorten it`, 'syntax');
+    throw new FilterError(`1:1 (0): expression is longer than ${expressionMax} characters, shorten it`);
   }
   return new Parser(expression).parse();
 }
@@ -319,7 +319,7 @@ class Parser {
     const before = this.#text.slice(0, at);
     const line = before.split('\n').length;
     const column = Array.from(before.slice(before.lastIndexOf('\n') + 1)).length + 1;
-    return new FilterError(`${line}:${column} (${Buffer.byteLength(before)}): ${message}`, 'syntax');
+    return new FilterError(`${line}:${column} (${Buffer.byteLength(before)}): ${message}`);
   }
 }
 

@@ -64,7 +64,13 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
   });
   const ttl = (pattern: RouteWith<'PUT'>, status: CheckStatus): Endpoint =>
     put(pattern, async (request) =>
-      agent.updateTtlCheck(request.name, status, request.query.get('note'), await requesterOf(api, request)),
+      agent.registry.updateTtlCheck(
+        request.name,
+        status,
+        request.query.get('note'),
+        'api',
+        await authorize(api, request),
+      ),
     );
   return [
     get('/v1/agent/self', async (request) => jsonBody(await agentSelfBody(await agent.self(), request))),
@@ -79,30 +85,28 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
       agent.forceLeave(request.name, { prune: request.query.has('prune'), wan: isFlagSet(request, 'wan') }),
     ),
     { pattern: '/v1/agent/reload', methods: { PUT: () => reload(api) } },
-    put('/v1/agent/maintenance', async (request) =>
-      agent.setNodeMaintenance(parseEnable(request), request.query.get('reason'), await requesterOf(api, request)),
-    ),
+    put('/v1/agent/maintenance', async (request) => {
+      const enable = parseEnable(request);
+      const { token, authorizer } = await requesterOf(api, request);
+      await agent.registry.setNodeMaintenance(enable, request.query.get('reason'), token, authorizer);
+    }),
     { pattern: '/v1/agent/token/', methods: { PUT: (request) => setAgentToken(api, request) } },
     get('/v1/agent/service/', (request) => readService(api, request)),
     put('/v1/agent/service/register', (request) => registerService(api, request)),
     put('/v1/agent/service/deregister/', async (request) => {
       if (request.name === '') throw new HttpError(500, 'ServiceID missing');
-      await agent.deregisterService(request.name, await requesterOf(api, request));
+      await agent.registry.deregisterService(request.name, 'api', await authorize(api, request));
     }),
     put('/v1/agent/service/maintenance/', async (request) => {
       if (request.name === '') throw new HttpError(400, 'Missing service ID');
       const enable = parseEnable(request);
-      await agent.setServiceMaintenance(
-        request.name,
-        enable,
-        request.query.get('reason'),
-        await requesterOf(api, request),
-      );
+      const { token, authorizer } = await requesterOf(api, request);
+      await agent.registry.setServiceMaintenance(request.name, enable, request.query.get('reason'), token, authorizer);
     }),
     put('/v1/agent/check/register', (request) => registerCheck(api, request)),
     put('/v1/agent/check/deregister/', async (request) => {
       if (request.name === '') throw new HttpError(500, 'CheckID missing');
-      await agent.deregisterCheck(request.name, await requesterOf(api, request));
+      await agent.registry.deregisterCheck(request.name, await authorize(api, request));
     }),
     ttl('/v1/agent/check/pass/', 'passing'),
     ttl('/v1/agent/check/warn/', 'warning'),
@@ -150,9 +154,9 @@ async function listMembers(api: EndpointContext, request: ApiRequest): Promise<H
 
 function metrics(api: EndpointContext, request: ApiRequest): HttpResponse {
   if (request.query.get('format') !== 'prometheus' && !acceptsPrometheus(request.header('accept'))) {
-    return json(request, api.agent.metrics());
+    return json(request, api.agent.metrics.snapshot());
   }
-  const lines = api.agent.prometheusMetrics();
+  const lines = api.agent.metrics.prometheus();
   if (lines === null) return text(415, 'Prometheus is not enabled since its retention time is not positive');
   return {
     status: 200,
@@ -175,7 +179,7 @@ const isNewerClient: NonNullable<Endpoint['matchesHeaders']> = (headers) =>
 function metricsStream(api: EndpointContext): HttpResponse {
   return {
     ...empty(),
-    stream: (sink) => api.agent.onMetrics((interval) => void sink.write(`${encodeGoJson(interval)}\n`)),
+    stream: (sink) => api.agent.metrics.onInterval((interval) => void sink.write(`${encodeGoJson(interval)}\n`)),
   };
 }
 
@@ -260,7 +264,7 @@ function listChecks(
   } catch (error) {
     // As in Consul, an invalid selector in the filter causes an error only when there is a check to evaluate. Other
     // filter errors are reported immediately.
-    if (!(error instanceof FilterError) || !error.message.startsWith('Selector '))
+    if (!(error instanceof FilterError) || error.code !== 'invalid-selector')
       return withFilterErrors(() => raise(error));
     passes = () => raise(new HttpError(500, error.message));
   }
@@ -354,7 +358,7 @@ async function waitForLocalChange(api: EndpointContext, request: ApiRequest, cha
 }
 
 async function requesterOf(api: EndpointContext, request: ApiRequest): Promise<Requester> {
-  return { token: request.ownToken, authorizer: await authorize(api, request) };
+  return { origin: 'api', token: request.ownToken, authorizer: await authorize(api, request) };
 }
 
 async function registerService(api: EndpointContext, request: ApiRequest): Promise<void> {
@@ -363,14 +367,17 @@ async function registerService(api: EndpointContext, request: ApiRequest): Promi
   const problem = serviceDefinitionProblem(definition);
   if (problem !== null) throw new HttpError(400, problem);
   const replace = isFlagSet(request, 'replace-existing-checks');
-  await api.agent.registerService(definition, { ...(await requesterOf(api, request)), replaceExistingChecks: replace });
+  await api.agent.registry.registerService(definition, {
+    ...(await requesterOf(api, request)),
+    replaceExistingChecks: replace,
+  });
 }
 
 async function registerCheck(api: EndpointContext, request: ApiRequest): Promise<void> {
   const definition = decodeBody<CheckDefinition>(await request.body(), checkDefinitionBody);
   const problem = checkDefinitionProblem(definition);
   if (problem !== null) throw new HttpError(400, problem);
-  await api.agent.registerCheck(definition, await requesterOf(api, request));
+  await api.agent.registry.registerCheck(definition, await requesterOf(api, request));
 }
 
 interface CheckUpdate {
@@ -385,7 +392,7 @@ async function updateCheck(api: EndpointContext, request: ApiRequest): Promise<v
   // The ACL check runs again, because the token's permissions or the service that owns the check may have changed while
   // the request body was being received.
   await guardOf(api, { pattern: '/v1/agent/check/update/', methods: {} })?.(request);
-  await api.agent.updateTtlCheck(request.name, Status, Output, await requesterOf(api, request));
+  await api.agent.registry.updateTtlCheck(request.name, Status, Output, 'api', await authorize(api, request));
 }
 
 /** Returns whether the parameter is present with any value other than false. */

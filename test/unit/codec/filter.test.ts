@@ -215,7 +215,8 @@ describe('compileFilter', () => {
     [nodeServiceFilterFields, 'ServiceName == x', 'Selector "ServiceName" is not valid'],
     [intentionFilterFields, 'Nope == x', 'Selector "Nope" is not valid'],
   ])('case %#: the filter %s is rejected with: %s', (fields, expression, message) => {
-    expect(() => compileFilter(expression, fields)).toThrow(new FilterError(message, 'field'));
+    const code = message.startsWith('Selector ') ? 'invalid-selector' : undefined;
+    expect(() => compileFilter(expression, fields)).toThrow(new FilterError(message, code));
   });
 
   test.each([

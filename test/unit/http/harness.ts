@@ -124,13 +124,15 @@ export async function start(
       changeListeners.add(callback);
       return () => changeListeners.delete(callback);
     },
-    registerService: note('registerService'),
-    deregisterService: note('deregisterService'),
-    registerCheck: note('registerCheck'),
-    deregisterCheck: note('deregisterCheck'),
-    updateTtlCheck: note('updateTtlCheck'),
-    setServiceMaintenance: note('setServiceMaintenance'),
-    setNodeMaintenance: note('setNodeMaintenance'),
+    registry: {
+      registerService: note('registerService'),
+      deregisterService: note('deregisterService'),
+      registerCheck: note('registerCheck'),
+      deregisterCheck: note('deregisterCheck'),
+      updateTtlCheck: note('updateTtlCheck'),
+      setServiceMaintenance: note('setServiceMaintenance'),
+      setNodeMaintenance: note('setNodeMaintenance'),
+    },
     join: note('join'),
     forceLeave: note('forceLeave'),
     leave: note('leave'),

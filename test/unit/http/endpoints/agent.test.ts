@@ -44,7 +44,7 @@ function withService(harness: Harness, ...checks: HealthCheck[]): void {
   harness.changed();
 }
 
-const anonymous = { token: '', authorizer: null };
+const anonymous = { origin: 'api', token: '', authorizer: null };
 
 describe('registration', () => {
   test('registration accepts field names in any letter case, field aliases, and durations as text or nanoseconds', async () => {
@@ -92,7 +92,7 @@ describe('registration', () => {
             },
           },
         },
-        { token: 't', authorizer: null, replaceExistingChecks: true },
+        { origin: 'api', token: 't', authorizer: null, replaceExistingChecks: true },
       ],
     ]);
   });
@@ -140,18 +140,18 @@ describe('registration', () => {
 
 describe('updates', () => {
   test.each<[string, unknown, unknown[]]>([
-    ['/v1/agent/service/deregister/a%2Fb', '', ['deregisterService', 'a/b', anonymous]],
-    ['/v1/agent/check/deregister/c', '', ['deregisterCheck', 'c', anonymous]],
-    ['/v1/agent/check/pass/c?note=fine', '', ['updateTtlCheck', 'c', 'passing', 'fine', anonymous]],
-    ['/v1/agent/check/warn/c', '', ['updateTtlCheck', 'c', 'warning', '', anonymous]],
-    ['/v1/agent/check/fail/c', '', ['updateTtlCheck', 'c', 'critical', '', anonymous]],
+    ['/v1/agent/service/deregister/a%2Fb', '', ['deregisterService', 'a/b', 'api', null]],
+    ['/v1/agent/check/deregister/c', '', ['deregisterCheck', 'c', null]],
+    ['/v1/agent/check/pass/c?note=fine', '', ['updateTtlCheck', 'c', 'passing', 'fine', 'api', null]],
+    ['/v1/agent/check/warn/c', '', ['updateTtlCheck', 'c', 'warning', '', 'api', null]],
+    ['/v1/agent/check/fail/c', '', ['updateTtlCheck', 'c', 'critical', '', 'api', null]],
     [
       '/v1/agent/check/update/c',
       { status: 'warning', output: 'slow' },
-      ['updateTtlCheck', 'c', 'warning', 'slow', anonymous],
+      ['updateTtlCheck', 'c', 'warning', 'slow', 'api', null],
     ],
-    ['/v1/agent/maintenance?enable=t&reason=oil', '', ['setNodeMaintenance', true, 'oil', anonymous]],
-    ['/v1/agent/service/maintenance/web-1?enable=false', '', ['setServiceMaintenance', 'web-1', false, '', anonymous]],
+    ['/v1/agent/maintenance?enable=t&reason=oil', '', ['setNodeMaintenance', true, 'oil', '', null]],
+    ['/v1/agent/service/maintenance/web-1?enable=false', '', ['setServiceMaintenance', 'web-1', false, '', '', null]],
     ['/v1/agent/join/10.0.0.1?wan=1', '', ['join', '10.0.0.1', true]],
     ['/v1/agent/force-leave/n2?prune', '', ['forceLeave', 'n2', { prune: true, wan: false }]],
     ['/v1/agent/force-leave/n2.dc2?wan=1', '', ['forceLeave', 'n2.dc2', { prune: false, wan: true }]],
@@ -194,10 +194,10 @@ describe('updates', () => {
     await send('PUT', '/v1/agent/check/register?token=q', { body, headers: { ...bearer, 'X-Consul-Token': 'h' } });
     await send('PUT', '/v1/agent/check/register', { body, headers: { Authorization: 'Basic b' } });
     expect(agentCalls.map(([, , options]) => options)).toEqual([
-      { token: 'b', authorizer: null },
-      { token: 'h', authorizer: null },
-      { token: 'q', authorizer: null },
-      { token: '', authorizer: null },
+      { origin: 'api', token: 'b', authorizer: null },
+      { origin: 'api', token: 'h', authorizer: null },
+      { origin: 'api', token: 'q', authorizer: null },
+      { origin: 'api', token: '', authorizer: null },
     ]);
   });
 });
@@ -326,7 +326,7 @@ describe('reads', () => {
     const { get } = await start(
       {},
       {},
-      { metrics: () => ({ Timestamp: 't' }) as never, prometheusMetrics: () => lines },
+      { metrics: { snapshot: () => ({ Timestamp: 't' }), prometheus: () => lines } as never },
     );
     expect((await get('/v1/agent/metrics')).body).toBe('{"Timestamp":"t"}');
     const off = { status: 415, body: 'Prometheus is not enabled since its retention time is not positive' };
@@ -345,11 +345,13 @@ describe('reads', () => {
       {},
       {},
       {
-        onMetrics: (callback) => {
-          listeners.add(callback);
-          for (const Timestamp of ['t1', 't2']) setImmediate(() => callback({ Timestamp } as never));
-          return () => void listeners.delete(callback);
-        },
+        metrics: {
+          onInterval: (callback: (interval: never) => void) => {
+            listeners.add(callback);
+            for (const Timestamp of ['t1', 't2']) setImmediate(() => callback({ Timestamp } as never));
+            return () => void listeners.delete(callback);
+          },
+        } as never,
       },
     );
     const type = 'application/json; charset=utf-8';

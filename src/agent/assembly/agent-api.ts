@@ -1,0 +1,71 @@
+/** Gives the HTTP API access to the agent's components, for the endpoints that work without a server. */
+import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
+import { type AgentApi, AgentRequestError } from '../../http/index.ts';
+import { runSliced } from '../../interfaces/index.ts';
+import { messageOf, multiErrorText } from '../../lib/index.ts';
+import { describeAgent } from '../agent-self.ts';
+import { taggedAddresses } from '../component-options.ts';
+import { ContainerLogReader } from '../local/container-logs.ts';
+import { agentAcl } from '../security/acl-settings.ts';
+import type { ClusterComponents } from './cluster.ts';
+import type { AgentContext } from './context.ts';
+import type { LocalComponents } from './local.ts';
+
+export function assembleAgentApi(
+  context: AgentContext,
+  { nodeMeta, tokens, role, membership }: ClusterComponents,
+  { timeline, state, events, registry, registrators }: LocalComponents,
+  actions: Pick<AgentApi, 'reload' | 'leave'>,
+): AgentApi {
+  const { config, settings, clock, nodeId, addresses } = context;
+  return {
+    ...actions,
+    nodeName: config.nodeName,
+    datacenter: config.datacenter,
+    isServer: config.server.enabled,
+    events,
+    registry,
+    timeline,
+    metrics: context.telemetry.system,
+    monitor: context.log.subscribe,
+    acl: agentAcl({
+      enabled: config.acl.enabled,
+      defaultAllows: config.acl.defaultPolicy !== 'deny',
+      nodeName: config.nodeName,
+      tokens,
+      server: role,
+    }),
+    registrator: {
+      settings: config.registrator,
+      hostAddress: () => addresses.hostAddress.current,
+      engines: registrators,
+      logs: config.registrator.exposeLogs ? new ContainerLogReader(clock, registrators, context.engines) : undefined,
+    },
+    problems: () => context.problems.current,
+    members: (options) => membership.members(options),
+    services: () => state.serviceRecords,
+    checks: () => state.checkRecords,
+    checksOf: (serviceId) => [...state.checkIdsOf(serviceId)].map((id) => state.checks.get(id)!.check),
+    onLocalChange: (callback) => state.onChange(callback),
+    async self() {
+      const debugConfig = debugConfigSliced(effectiveConfig(config, settings.config), {
+        nodeId,
+        advertise: addresses.nodeAddress,
+        advertiseWan: config.addresses.advertiseWan ?? addresses.nodeAddress,
+        tagged: taggedAddresses(config, addresses.nodeAddress),
+      });
+      const current = { debugConfig, nodeMeta: nodeMeta.current, clusterStats: role.stats() };
+      return await runSliced(clock, describeAgent({ config, nodeId, state, membership, ...current }));
+    },
+    async join(address, wan) {
+      const { joined, errors } = await membership.join([address], { wan }).catch((error: unknown) => {
+        throw new AgentRequestError(500, messageOf(error));
+      });
+      if (joined === 0) throw new AgentRequestError(500, multiErrorText(errors));
+    },
+    async forceLeave(node, options) {
+      if (await membership.forceLeave(node, options)) return;
+      throw new AgentRequestError(500, `agent: No node found with name '${node}'`);
+    },
+  };
+}
