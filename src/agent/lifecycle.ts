@@ -129,7 +129,7 @@ export class AgentLifecycle {
       void this.#registerContainers(components);
       this.#print('==> Portolan agent running!');
       void this.#printUsageHint(components.registrators);
-      for (const join of components.joins) join.start();
+      void this.#startRetryJoins(components);
       // Readiness is reported without waiting for `retry_join`, so that a system boot is not delayed. The agent can
       // serve its own host before it has joined a cluster.
       await components.ready();
@@ -174,8 +174,6 @@ export class AgentLifecycle {
     const logger = this.#logger;
     const steps: readonly (() => Promise<void> | void)[] = [
       () => tokens.load(),
-      // Certificate problems are reported first, because `role.prepare` can wait indefinitely if a certificate is
-      // invalid.
       () => components.certificates.check(),
       () => role.prepare(),
       async () => {
@@ -211,7 +209,7 @@ export class AgentLifecycle {
           logger.info(`Started ${what} server`, { address, network: address.startsWith('/') ? 'unix' : 'tcp' });
         }
       },
-      () => this.#startJoins(membership),
+      () => this.#startJoins(components),
     ];
     for (const step of steps) {
       if (this.#stopping) return;
@@ -295,14 +293,20 @@ export class AgentLifecycle {
     return needsRestart;
   }
 
+  async #startRetryJoins({ role, joins }: Components): Promise<void> {
+    await role.readyToJoin;
+    if (!this.#stopping) for (const join of joins) join.start();
+  }
+
   /** Makes the single attempt of `-join` and `-join-wan`. @throws Error if it fails, which aborts the start. */
-  async #startJoins(membership: Membership): Promise<void> {
+  async #startJoins({ membership, role }: Components): Promise<void> {
     const { start, startWan } = this.#settings.config.join;
     for (const [addresses, wan] of [
       [start, false],
       [startWan, true],
     ] as const) {
       if (addresses.length === 0) continue;
+      await role.readyToJoin;
       this.#print('==> Joining cluster...');
       const { joined, errors } = await membership.join(addresses, { wan });
       if (joined === 0) throw new Error(multiErrorText(errors));

@@ -26,6 +26,8 @@ export type ProblemCode =
   | 'certificate_expired'
   | 'certificate_not_yet_valid'
   | 'certificate_expiring'
+  /** The servers have not signed a client agent's certificate. This problem has no subject. */
+  | 'certificate_missing'
   /** ACLs reject a registration. The subject is the node, service or check. */
   | 'registration_blocked'
   /** Two agents have the same node ID. This problem has no subject. */

@@ -22,9 +22,10 @@ import type { ClusterRole } from '../cluster/role.ts';
 import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
 import { tokensOf } from '../security/acl-settings.ts';
-import { AutoEncrypt, serverHosts, createRemoteSigner } from '../security/auto-encrypt.ts';
+import { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { CertificateMonitor } from '../security/certificate-monitor.ts';
 import { serverNameWarnings } from '../security/server-name.ts';
+import { createRemoteSigner, serverHosts } from '../security/signing-servers.ts';
 import { AgentTokens } from '../security/tokens.ts';
 import { registersPorts } from '../startup/addresses.ts';
 import { ReachabilityWarning } from '../startup/reachability-warning.ts';
@@ -258,7 +259,9 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         datacenter: config.datacenter,
         dnsNames: config.autoEncrypt.dnsSan,
         ipAddresses: config.autoEncrypt.ipSan,
-        servers: () => serverHosts([...config.join.start, ...settings.config.join.retry], discover, resolveHost),
+        hasConfiguredCa: config.tls.caFile !== '' || config.tls.caPath !== '',
+        problems: context.problems,
+        joinAddresses: () => serverHosts([...config.join.start, ...settings.config.join.retry], discover, resolveHost),
         sign: createRemoteSigner(config, { clock, streams, tls: tlsClient }),
         token: () => tokens.agent,
         clock,

@@ -86,10 +86,11 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
         else updateServer(member);
       }
     },
-    prepare: async () => options.autoEncrypt?.obtain(),
+    prepare: () => Promise.resolve(),
+    readyToJoin: options.autoEncrypt?.issued,
     start: () => {
       lookups.start();
-      void options.autoEncrypt?.renewPeriodically(router.caller);
+      void options.autoEncrypt?.run(router.caller);
       return Promise.resolve();
     },
     prepareLeave: () => {

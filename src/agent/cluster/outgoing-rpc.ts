@@ -26,10 +26,10 @@ export interface OutgoingRpc {
 export function createOutgoingRpc(
   config: Config,
   deps: { readonly clock: Clock; readonly streams: StreamNetwork; readonly tls: TlsClient },
-  auto?: Pick<AutoEncrypt, 'verifyServerHostname'>,
+  auto?: Pick<AutoEncrypt, 'verifyServerHostname' | 'beforeConnecting'>,
 ): OutgoingRpc {
   const { tls, server } = config;
-  const dial = createRpcDialer({
+  const dialNow = createRpcDialer({
     network: deps.streams,
     // Outgoing connections use TLS only with `verify_outgoing` or auto-encrypt, even if certificates are configured.
     tls:
@@ -42,6 +42,10 @@ export function createOutgoingRpc(
           }
         : null,
   });
+  const dial: RpcDial = async (to, ...rest) => {
+    await auto?.beforeConnecting(to);
+    return dialNow(to, ...rest);
+  };
   const pool = new RpcPool({
     clock: deps.clock,
     dial,

@@ -48,11 +48,10 @@ export interface ClusterRole {
   stats(): AgentSelf['Stats'];
   /** Handles a membership event. Gossip calls it synchronously, so it must neither block nor throw. */
   membersChanged(event: MemberEvent, pool: PoolKind): void;
-  /**
-   * Runs before gossip starts. A server opens port 8300, because members call it as soon as they discover it. A client
-   * obtains its certificate if auto-encrypt is enabled.
-   */
+  /** Runs before gossip starts. A server opens port 8300, because members call it as soon as they discover it. */
   prepare(): Promise<void>;
+  /** Joins wait for this promise. It is set on a client agent that needs a certificate from the servers. */
+  readonly readyToJoin?: Promise<void> | undefined;
   /** Starts the role after gossip has started. */
   start(): Promise<void>;
   /** Runs before the agent leaves the gossip pools. */

@@ -6,6 +6,7 @@ import type { AgentProblem } from '../../model/index.ts';
 export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'title' | 'severity'>>> = {
   certificate_expired: { title: 'TLS certificate has expired', severity: 'critical' },
   certificate_not_yet_valid: { title: 'TLS certificate is not yet valid', severity: 'critical' },
+  certificate_missing: { title: 'No TLS certificate from the servers', severity: 'critical' },
   disk_failure: { title: 'Cannot write to the data directory', severity: 'critical' },
   clusters_joined: { title: 'Two clusters are joined', severity: 'critical' },
   duplicate_node_id: { title: 'Duplicate node ID', severity: 'critical' },

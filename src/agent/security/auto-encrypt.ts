@@ -1,20 +1,23 @@
 /**
- * Obtains and renews a client agent's certificate from the servers (`auto_encrypt.tls`). Before gossip starts, the
- * agent requests it from one of its join addresses, over TLS without a client certificate. The certificate is used for
- * all later connections and is renewed well before it expires.
+ * Obtains and renews a client agent's certificate from the servers (`auto_encrypt.tls`). The agent requests it in the
+ * background, over TLS without a client certificate. It does so again whenever the certificate is invalid or the
+ * servers reject it, for example because they have a new CA.
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
-import { type Config, parseIp } from '../../config/index.ts';
+import { parseIp } from '../../config/index.ts';
 import {
+  Backoff,
   type Clock,
+  type Endpoint,
+  type LogFields,
   type Logger,
+  type ProblemReporter,
   type Random,
   sleep,
-  type StreamNetwork,
-  type TlsClient,
+  withTimeout,
 } from '../../interfaces/index.ts';
-import { isIssuedInFuture } from '../../lib/index.ts';
+import { hostPort, isIssuedInFuture, messageOf } from '../../lib/index.ts';
 import {
   type AutoEncryptReply,
   type CARoot,
@@ -23,19 +26,21 @@ import {
   type NamedCaller,
   spiffeUri,
 } from '../../model/index.ts';
-import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../rpc/index.ts';
-import { serverNameOf } from './server-name.ts';
 
-/** The backoff after all servers have failed, in ms. It doubles up to the maximum. */
+/** The backoff after all servers have failed, in ms. It doubles up to the maximum, which is that of `retry_join`. */
 const firstPauseMs = 1_000;
-const longestPauseMs = 60_000;
+const longestPauseMs = 30_000;
+/** How long a connection waits for the first certificate, in ms. Signing usually takes a fraction of this time. */
+const connectionWaitMs = 3_000;
+/** A missing certificate is normal during the servers' first election, which takes up to this long, in ms. */
+const problemGraceMs = 15_000;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.7;
 /**
  * The interval at which the agent checks whether the renewal is due, in ms. A single timer for the renewal time would
  * fire at the wrong time if the system clock were changed.
  */
-const checkIntervalMs = 30_000;
+const checkIntervalMs = 10_000;
 
 /**
  * A placeholder for the cluster's SPIFFE trust domain in the first signing request. The agent does not know the trust
@@ -44,16 +49,29 @@ const checkIntervalMs = 30_000;
 const unknownTrustDomain = 'unknown';
 const loopback = ['127.0.0.1', '::1'];
 
+/** A join address has no `port`, because it names the gossip port. The configured `ports.server` is used then. */
+interface SigningServer {
+  readonly address: string;
+  readonly port?: number;
+}
+
 export interface AutoEncryptOptions {
   readonly nodeName: string;
   readonly datacenter: string;
   readonly dnsNames: readonly string[];
   /** The addresses from `auto_encrypt.ip_san`. Invalid addresses are omitted with a warning. */
   readonly ipAddresses: readonly string[];
-  /** Returns the addresses of the servers to try. */
-  readonly servers: () => Promise<readonly string[]>;
+  /** Whether `ca_file` or `ca_path` is set. */
+  readonly hasConfiguredCa: boolean;
+  /** Returns the IP addresses of the join entries. */
+  readonly joinAddresses: () => Promise<readonly string[]>;
   /** Sends the signing request to one server, over TLS without a client certificate. */
-  readonly sign: (address: string, request: SigningRequest, signal: AbortSignal) => Promise<AutoEncryptReply>;
+  readonly sign: (
+    server: SigningServer,
+    request: SigningRequest,
+    options: { readonly verify: boolean; readonly verifyHostname: boolean; readonly signal: AbortSignal },
+  ) => Promise<AutoEncryptReply>;
+  readonly problems: ProblemReporter;
   readonly token: () => string;
   readonly clock: Clock;
   readonly random: Random;
@@ -83,6 +101,11 @@ export class AutoEncrypt {
   /** The CA certificates that are configured manually on the servers, as PEM. */
   #manualRoots: readonly string[] = [];
   #validity = { fromMs: 0, toMs: 0 };
+  /** The servers to which the agent has opened a connection since the last request or check, by address. */
+  readonly #contacted = new Map<string, Endpoint>();
+  #onIssued: () => void = () => undefined;
+  /** Resolves when the agent has its first certificate. */
+  readonly issued = new Promise<void>((resolve) => (this.#onIssued = resolve));
 
   constructor(options: AutoEncryptOptions) {
     this.#options = options;
@@ -93,7 +116,7 @@ export class AutoEncrypt {
     });
   }
 
-  /** The signed certificate with its key and CAs. It is undefined until {@link obtain} has succeeded. */
+  /** The signed certificate with its key and CAs. It is undefined until {@link issued} resolves. */
   get identity(): AutoEncryptIdentity | undefined {
     return this.#identity;
   }
@@ -103,43 +126,35 @@ export class AutoEncrypt {
     return this.#verifyServerHostname;
   }
 
-  /** Tries the servers repeatedly until one signs the certificate or {@link stop} is called. */
-  async obtain(): Promise<void> {
-    const { clock, random, logger } = this.#options;
-    const { signal } = this.#stop;
-    for (let pauseMs = firstPauseMs; !signal.aborted; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
-      try {
-        if (await this.#tryAllServers()) return;
-      } catch (error) {
-        if (!signal.aborted) logger.error('auto_encrypt: failed to discover servers', { error });
-      }
-      if (signal.aborted) return;
-      logger.warn('auto_encrypt: no server has signed a certificate; retrying', { pause: `${pauseMs / 1000}s` });
-      await sleep(clock, pauseMs * (1 + random.next()), signal).catch(() => undefined);
-    }
+  /**
+   * Must be called before each connection to a server. Gossip can find the servers before the join entries do, so the
+   * server is also asked for the next certificate.
+   * @throws Error if the agent has no certificate yet.
+   */
+  async beforeConnecting({ address, port }: Endpoint): Promise<void> {
+    this.#contacted.set(hostPort(address, port), { address, port });
+    if (this.#identity !== undefined) return;
+    const error = (): Error => new Error('this agent has not received its TLS certificate from the servers yet');
+    await withTimeout(this.#options.clock, connectionWaitMs, error, this.#stop.signal, () => this.issued);
   }
 
-  /** Renews the certificate before each expiry, until {@link stop} is called. */
-  async renewPeriodically(caller: NamedCaller): Promise<void> {
-    const { clock, logger } = this.#options;
+  /** Keeps the agent supplied with a certificate that the servers accept, until {@link stop} is called. */
+  async run(caller: NamedCaller): Promise<void> {
+    const { clock, random, logger } = this.#options;
     const { signal } = this.#stop;
+    const backoff = new Backoff(random, firstPauseMs, longestPauseMs);
     while (!signal.aborted) {
+      let pauseMs = checkIntervalMs;
       try {
-        await sleep(clock, checkIntervalMs, signal);
         const { fromMs, toMs } = this.#validity;
-        const nowMs = clock.wallMs();
-        // If the certificate is expired or not yet valid, the servers would reject a renewal request that uses it. The
-        // agent therefore requests a new one without a client certificate, as at start-up.
-        if (nowMs >= toMs || isIssuedInFuture(fromMs, nowMs)) {
-          await this.obtain();
-          continue;
-        }
-        if (nowMs < fromMs + (toMs - fromMs) * renewAfter) continue;
-        await this.#renew(caller, signal);
-        logger.info('auto_encrypt: renewed the certificate');
+        if (this.#isValid() && !(await this.#mayBeRejected(caller))) {
+          backoff.reset();
+          if (clock.wallMs() >= fromMs + (toMs - fromMs) * renewAfter) await this.#renew(caller, signal);
+        } else if (!(await this.#tryAllServers())) pauseMs = backoff.next();
       } catch (error) {
         if (!signal.aborted) logger.error('auto_encrypt: cannot renew the certificate', { error });
       }
+      await sleep(clock, pauseMs, signal).catch(() => undefined);
     }
   }
 
@@ -147,28 +162,82 @@ export class AutoEncrypt {
     this.#stop.abort();
   }
 
-  async #tryAllServers(): Promise<boolean> {
-    const { nodeName, servers, sign, logger } = this.#options;
-    const { key, signingRequest } = await this.#createSigningRequest(unknownTrustDomain);
-    for (const address of await servers()) {
-      try {
-        const reply = await sign(address, signingRequest, this.#stop.signal);
-        this.#verifyServerHostname = reply.VerifyServerHostname;
-        this.#install(key, reply.IssuedCert, reply.ConnectCARoots.Roots, reply.ManualCARoots ?? []);
-        logger.info('auto_encrypt: received a signed certificate from a server', { server: address });
-        return true;
-      } catch (error) {
-        if (this.#stop.signal.aborted) return false;
-        const isDenied = isAclDenial(error);
-        const fix = `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`;
-        logger.warn('auto_encrypt: a certificate request to a server failed', {
-          server: address,
-          error,
-          ...(isDenied ? { fix } : {}),
-        });
-      }
+  #isValid(): boolean {
+    const nowMs = this.#options.clock.wallMs();
+    return nowMs < this.#validity.toMs && !isIssuedInFuture(this.#validity.fromMs, nowMs);
+  }
+
+  /**
+   * A server that rejects a certificate only closes the connection, which looks like any other failure. The agent
+   * therefore asks for a new one whenever no server responds. Servers that are really down do not sign it either.
+   */
+  async #mayBeRejected(caller: NamedCaller): Promise<boolean> {
+    if (this.#contacted.size === 0) return false;
+    try {
+      await caller.call('Status.Ping', {}, this.#stop.signal);
+    } catch {
+      return true;
     }
+    this.#contacted.clear();
     return false;
+  }
+
+  async #tryAllServers(): Promise<boolean> {
+    const { nodeName, hasConfiguredCa, sign, logger, problems } = this.#options;
+    const { signal } = this.#stop;
+    const { key, signingRequest } = await this.#createSigningRequest(unknownTrustDomain);
+    // Without any CA, the first join address that responds is trusted.
+    const verify = hasConfiguredCa || this.#isValid();
+    // While the certificate is valid, a failure most likely means that the servers are down, which is already reported.
+    const log = (message: string, fields: LogFields): void =>
+      logger[this.#isValid() ? 'debug' : 'warn'](message, fields);
+    let failure = { error: 'no server is known', fix: 'set retry_join to the addresses of the servers' };
+    try {
+      for await (const server of this.#candidates(verify)) {
+        try {
+          const reply = await sign(server, signingRequest, {
+            verify,
+            verifyHostname: verify && this.#verifyServerHostname,
+            signal,
+          });
+          this.#verifyServerHostname = reply.VerifyServerHostname;
+          this.#install(key, reply.IssuedCert, reply.ConnectCARoots.Roots, reply.ManualCARoots ?? []);
+          logger.info('auto_encrypt: received a signed certificate from a server', { server: server.address });
+          problems.clear('certificate_missing');
+          return true;
+        } catch (error) {
+          if (signal.aborted) return false;
+          const fix = isAclDenial(error)
+            ? `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`
+            : 'check that the servers have a leader, that their RPC port (8300) is reachable, and that the CA or secret belongs to their cluster';
+          failure = { error: `${server.address}: ${messageOf(error)}`, fix };
+          log('auto_encrypt: a certificate request to a server failed', { server: server.address, error, fix });
+        }
+      }
+    } catch (error) {
+      failure = { error: messageOf(error), fix: 'check the entries of retry_join' };
+      log('auto_encrypt: failed to discover servers', { error });
+    }
+    log('auto_encrypt: no server has signed a certificate; retrying', {});
+    if (this.#isValid()) return false;
+    const cause = `No server has signed a TLS certificate for this agent (${failure.error}). It can serve only its own host.`;
+    problems.raise({
+      code: 'certificate_missing',
+      cause,
+      remedy: `To fix this, ${failure.fix}.`,
+      graceMs: problemGraceMs,
+    });
+    return false;
+  }
+
+  /** @param verify whether servers are verified. Otherwise, gossip alone must not choose who receives the token. */
+  async *#candidates(verify: boolean): AsyncGenerator<SigningServer> {
+    const contacted = verify ? [...this.#contacted.values()] : [];
+    this.#contacted.clear();
+    yield* contacted;
+    for (const address of await this.#options.joinAddresses()) {
+      if (!contacted.some((server) => server.address === address)) yield { address };
+    }
   }
 
   async #renew(caller: NamedCaller, signal: AbortSignal): Promise<void> {
@@ -177,6 +246,7 @@ export class AutoEncrypt {
     const { key, signingRequest } = await this.#createSigningRequest(TrustDomain);
     const issued = await caller.call('ConnectCA.Sign', signingRequest, signal);
     this.#install(key, issued, Roots, this.#manualRoots);
+    this.#options.logger.info('auto_encrypt: renewed the certificate');
   }
 
   #install(key: string, issued: IssuedCert, roots: readonly CARoot[], manualRoots: readonly string[]): void {
@@ -184,6 +254,7 @@ export class AutoEncrypt {
     const ca = [...roots.map(({ RootCert }) => RootCert), ...manualRoots].join('\n');
     this.#identity = { ca, cert: issued.CertPEM, key };
     this.#validity = { fromMs: Date.parse(issued.ValidAfter), toMs: Date.parse(issued.ValidBefore) };
+    this.#onIssued();
   }
 
   async #createSigningRequest(
@@ -206,54 +277,4 @@ export class AutoEncrypt {
       },
     };
   }
-}
-
-/**
- * Returns a function that sends a certificate signing request to one server. Each call opens a new connection.
- * @param deps.tls verifies servers against the configured CAs.
- */
-export function createRemoteSigner(
-  config: Config,
-  deps: { readonly clock: Clock; readonly streams: StreamNetwork; readonly tls: TlsClient },
-): AutoEncryptOptions['sign'] {
-  const { tls, datacenter } = config;
-  const dial = createRpcDialer({
-    network: deps.streams,
-    tls: {
-      client: deps.tls,
-      // Without a configured CA, the server's certificate cannot be verified, so the first server that responds is
-      // trusted.
-      verify: tls.caFile !== '' || tls.caPath !== '',
-      serverName: (dc) => (tls.verifyServerHostname ? serverNameOf(config, dc) : null),
-    },
-  });
-  return async (address, request, signal) => {
-    const to = { name: address, datacenter, address, port: config.ports.server };
-    const stream = await dial(to, selectors.insecure, signal);
-    const method = { name: 'AutoEncrypt.Sign', ...insecureMethods['AutoEncrypt.Sign'] };
-    return callOnce(stream, method, request, { clock: deps.clock, signal });
-  };
-}
-
-/**
- * Resolves join entries to the IP addresses of their hosts. Entries and hosts that cannot be resolved are skipped,
- * because the name of a stopped server often has no DNS record.
- * @param discover returns the addresses of an entry, each as `host`, `host:port` or `[v6]:port`.
- * @throws the first error if no address was found.
- */
-export async function serverHosts(
-  entries: readonly string[],
-  discover: (entry: string) => Promise<readonly string[]>,
-  resolve: (host: string) => Promise<readonly string[]>,
-): Promise<readonly string[]> {
-  const errors: unknown[] = [];
-  const skip = (error: unknown): readonly string[] => {
-    errors.push(error);
-    return [];
-  };
-  const addresses = (await Promise.all(entries.map((entry) => discover(entry).catch(skip)))).flat();
-  const hosts = addresses.map((address) => /^\[(.+)\](?::\d+)?$|^([^:]+):\d+$/.exec(address) ?? [address, address]);
-  const found = (await Promise.all(hosts.map(([, v6, host]) => resolve(v6 ?? host!).catch(skip)))).flat();
-  if (found.length === 0 && errors.length > 0) throw errors[0];
-  return found;
 }

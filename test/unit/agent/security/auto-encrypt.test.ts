@@ -1,6 +1,7 @@
 // Tests the conditions under which a client agent renews its auto-encrypt certificate, which the servers sign.
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { AutoEncrypt, serverHosts } from '../../../../src/agent/security/auto-encrypt.ts';
+import { AutoEncrypt } from '../../../../src/agent/security/auto-encrypt.ts';
+import { serverHosts } from '../../../../src/agent/security/signing-servers.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
@@ -12,18 +13,25 @@ let client: AutoEncrypt;
 let renewing: Promise<void>;
 /** The number of requests that were sent without a client certificate. */
 let anonymousRequests: number;
+/** Whether the servers close the connections that use the current certificate. */
+let isRejected: boolean;
+let lastRequest: { readonly server: object; readonly verify: boolean };
 
 beforeEach(async () => {
   single = singleServer({ connectEnabled: true });
   await single.server.start();
   anonymousRequests = 0;
+  isRejected = false;
   client = new AutoEncrypt({
     nodeName: 'c1',
     datacenter: 'dc1',
     dnsNames: [],
     ipAddresses: [],
-    servers: async () => ['10.0.0.1:8300'],
-    sign: async (_address, request) => {
+    hasConfiguredCa: false,
+    joinAddresses: async () => ['10.0.0.1'],
+    problems: { raise: () => undefined, clear: () => undefined },
+    sign: async (server, request, { verify }) => {
+      lastRequest = { server, verify };
       anonymousRequests++;
       return {
         IssuedCert: await single.call('ConnectCA.Sign', request),
@@ -38,8 +46,11 @@ beforeEach(async () => {
     random: new SeededRandom(1),
     logger: silentLogger,
   });
-  await client.obtain();
-  renewing = client.renewPeriodically(single.server.caller);
+  renewing = client.run({
+    call: (method, request) =>
+      isRejected ? Promise.reject(new Error('EOF')) : single.server.caller.call(method, request),
+  });
+  await client.issued;
 });
 
 afterEach(async () => {
@@ -63,6 +74,31 @@ test.each([
     expect(anonymousRequests).toBe(requests);
   },
 );
+
+test('a client keeps a certificate that the servers accept', async () => {
+  await client.beforeConnecting({ address: '10.0.0.2', port: 8300 });
+  await single.clock.advance(60_000);
+  expect(anonymousRequests).toBe(1);
+});
+
+test('a client whose connections fail asks the server that it contacted, and verifies that server', async () => {
+  expect(lastRequest).toEqual({ server: { address: '10.0.0.1' }, verify: false });
+  const first = client.identity;
+  isRejected = true;
+  await client.beforeConnecting({ address: '10.0.0.2', port: 8300 });
+  await single.clock.advance(10_000);
+  await waitUntil('a new certificate', () => client.identity !== first);
+  expect(lastRequest).toEqual({ server: { address: '10.0.0.2', port: 8300 }, verify: true });
+});
+
+test('without a CA, a client with an expired certificate sends its token only to the join addresses', async () => {
+  const first = client.identity;
+  await client.beforeConnecting({ address: '10.0.0.2', port: 8300 });
+  single.clock.jumpWall(80 * hourMs);
+  await single.clock.advance(10_000);
+  await waitUntil('a new certificate', () => client.identity !== first);
+  expect(lastRequest).toEqual({ server: { address: '10.0.0.1' }, verify: false });
+});
 
 test('a join entry that cannot be resolved does not hide the other servers', async () => {
   const discover = (entry: string): Promise<string[]> =>
