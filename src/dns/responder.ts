@@ -12,7 +12,7 @@ import { DnsResponseCache, type DnsResponseCacheDependencies } from './response-
 import { type DnsResponse, emptyResponse } from './response.ts';
 import { isPartialReverseName } from './wire/address.ts';
 import { optRecord, replyFlags, writeMessage } from './wire/message-writer.ts';
-import { type Edns, type Query, parseQuery, recordType, responseCode } from './wire/message.ts';
+import { answerCountOffset, type Edns, type Query, parseQuery, recordType, responseCode } from './wire/message.ts';
 import { isAddress } from './wire/records.ts';
 import type { Transport } from './wire/truncate.ts';
 import { Authority } from './zones/authority.ts';
@@ -102,12 +102,12 @@ export class Responder {
     const startedMs = this.#clock.monotonicMs();
     const generation = transport === 'udp' ? this.#cache.begin(lookupOf(labels, query.type, this.#domains)) : undefined;
     const response = await this.#consulZone.answer(query, labels, transport, client);
-    const reply = this.#write(query, response, {
-      authoritative: true,
-      recursionAvailable: this.#forwarder.available,
-      edns: query.edns,
-    });
-    if (generation !== undefined && response.isCacheable) this.#cache.store(query, response, reply, generation);
+    const header = { authoritative: true, recursionAvailable: this.#forwarder.available, edns: query.edns };
+    const encode = (built: DnsResponse): Buffer => this.#write(query, built, header);
+    const reply = encode(response);
+    if (generation !== undefined && response.isCacheable) {
+      await this.#cache.store(query, response, reply, generation, encode);
+    }
     const latencyMs = this.#clock.monotonicMs() - startedMs;
     this.#metrics.sample(domainQueryMetric, latencyMs, this.#metricLabels);
     this.#logger.debug('request served from client', {
@@ -129,6 +129,13 @@ export class Responder {
   ): Promise<Buffer | null> {
     const startedMs = this.#clock.monotonicMs();
     const target = await this.#reverseZone.record(labels);
+    if (target === 'unknown') {
+      // The recursors can still resolve a public address, but they cannot know that the catalog lacks a private one.
+      const forwarded = await this.#forward(query, transport, client);
+      if (forwarded.readUInt16BE(answerCountOffset) > 0) return forwarded;
+      const failed = { authoritative: false, recursionAvailable: true, edns: query.edns };
+      return this.#write(query, emptyResponse(responseCode.SERVFAIL), failed);
+    }
     // A partial reverse name gets an empty response instead of being forwarded. A recursor might return NXDOMAIN, which
     // would stop a resolver that uses QNAME minimization.
     const isPartialName = query.edns !== null && isAddress(query.type) && isPartialReverseName(labels);

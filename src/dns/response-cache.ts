@@ -5,8 +5,8 @@
  * (lib/cache-generation.ts). The zone marks which responses are cacheable (response.ts).
  *
  * Clients balance load through the random order of records. For A and AAAA queries, each hit therefore selects random
- * addresses again. Other records differ in size or refer to each other, so the cache holds several independently built
- * responses for them. It picks one at random and replaces each after a number of uses.
+ * addresses again. Other records differ in size or refer to each other, so the cache holds several complete responses
+ * for them and picks one at random. For a service, there is one with each instance first (zones/shuffle.ts).
  */
 import type { Clock, Logger, Random } from '../interfaces/index.ts';
 import { BoundedMap, type CacheGeneration, type Generation } from '../lib/index.ts';
@@ -14,21 +14,16 @@ import { type DnsOptions, staleLimitMs } from './options.ts';
 import type { Lookup } from './parse-query-name.ts';
 import { queryKeyOf, questionNameEnd, questionTailBytes } from './query-key.ts';
 import type { DnsResponse } from './response.ts';
-import { headerBytes, type Query, recordType } from './wire/message.ts';
+import { answerCountOffset, headerBytes, type Query, recordType } from './wire/message.ts';
+import type { Instance } from './zones/instance-records.ts';
+import { ordersMin } from './zones/shuffle.ts';
 
-/**
- * The number of differently ordered responses that are cached for a query whose records cannot be shuffled on each hit.
- */
-const variantsPerQuery = 16;
-/**
- * The number of times that a cached response is served before it is replaced. This limit applies only to queries whose
- * records cannot be shuffled on each hit.
- */
-const usesMax = 64;
 /** The maximum number of cached queries. The oldest is evicted first. */
 const queriesMax = 16_384;
 /** The total size limit of all cached queries and responses, in bytes. */
 const bytesMax = 16 * 1024 * 1024;
+/** A query is not cached if its responses would exceed this size, in bytes. */
+const queryBytesMax = bytesMax / 4;
 /**
  * Sizes in bytes. `optBytes` is an OPT record without options. `soaNumbersBytes` is the serial and the timers of an SOA
  * record.
@@ -37,8 +32,6 @@ const optBytes = 11;
 const soaNumbersBytes = 20;
 /** The size of a record's header in bytes, when the owner name is a compression pointer. */
 const recordHeadBytes = 12;
-/** The offset of the number of answer records in the header. */
-const answerCountOffset = 6;
 
 interface CachedReply {
   /**
@@ -48,14 +41,16 @@ interface CachedReply {
   readonly text: string;
   /** The offset of the SOA serial, or 0 if the response has none. */
   readonly serialOffset: number;
-  usesLeft: number;
 }
 
 interface CacheEntry {
   readonly generation: Generation;
   readonly replies: CachedReply[];
-  /** The number of responses that must be cached for this query before the cache serves any of them. */
-  readonly targetCount: number;
+  /** A service's responses are evenly distributed only together, so none is served until all are cached. */
+  state: 'incomplete' | 'complete' | 'uncacheable';
+  /** The orders of instances whose responses have not been built yet. */
+  orders: Iterator<Iterable<Instance>, undefined> | undefined;
+  bytes: number;
   /**
    * The address of each instance, one character per byte. It is set if each hit selects random addresses from this
    * list.
@@ -91,10 +86,10 @@ export class DnsResponseCache {
     if (this.#entries.size === 0) return undefined;
     const nameEnd = questionNameEnd(query);
     const entry = this.#entries.get(this.#keyOf(query, nameEnd) ?? '');
-    if (entry === undefined || entry.replies.length < entry.targetCount) return undefined;
+    if (entry === undefined || entry.state !== 'complete') return undefined;
     if (!this.#isEnabled() || !entry.generation.isCurrent()) return undefined;
-    const reply = this.#takeReply(entry);
-    if (reply === undefined) return undefined;
+    const { replies } = entry;
+    const reply = replies[replies.length === 1 ? 0 : Math.floor(this.#dependencies.random.next() * replies.length)]!;
     entry.generation.onHit?.();
     const bytes = Buffer.from(reply.text, 'latin1');
     bytes[0] = query[0]!;
@@ -133,47 +128,63 @@ export class DnsResponseCache {
   /**
    * Caches a response, unless it has become outdated while it was built.
    * @param generation the result of {@link begin}.
+   * @param encode encodes another response to the same query.
    */
-  store(query: Query, response: DnsResponse, reply: Buffer, generation: Generation): void {
+  async store(
+    query: Query,
+    response: DnsResponse,
+    reply: Buffer,
+    generation: Generation,
+    encode: (response: DnsResponse) => Buffer,
+  ): Promise<void> {
     const key = this.#keyOf(query.packet, questionNameEnd(query.packet));
     // A response that echoes the client subnet is not cached, because few queries would have the same subnet.
     if (key === undefined || query.edns?.clientSubnet || !generation.isCurrent()) return;
-    this.#entries.sweep((entry) => !entry.generation.isCurrent());
-    const known = this.#entries.get(key);
-    const entry = known?.generation.isCurrent() === true ? known : this.#createEntry(response, generation);
-    // The entry can already be full, because several responses may have been built concurrently.
-    if (entry.replies.length >= entry.targetCount) return;
     const hasSoa = response.authority.at(-1)?.type === recordType.SOA;
     if (hasSoa && response.additional.length > 0) return;
-    entry.replies.push({
-      text: reply.toString('latin1'),
-      serialOffset: hasSoa ? reply.length - (query.edns === null ? 0 : optBytes) - soaNumbersBytes : 0,
-      usesLeft: entry.targetCount > 1 ? usesMax : Infinity,
-    });
-    const texts = [key, ...entry.replies.map(({ text }) => text), ...(entry.addresses ?? [])];
-    const bytes = texts.reduce((sum, text) => sum + text.length, 0);
-    this.#entries.set(key, entry, bytes);
+    this.#entries.sweep((entry) => !entry.generation.isCurrent());
+    const known = this.#entries.get(key);
+    const entry = known?.generation.isCurrent() === true ? known : this.#createEntry(key, response, generation);
+    // The entry can already be complete, because several responses may have been built concurrently.
+    if (entry.state !== 'incomplete') return;
+    let stored = reply;
+    if (entry.orders === undefined) {
+      const hasVariants = entry.addresses === undefined && response.answer.length + response.additional.length > 0;
+      if (!hasVariants || entry.replies.length + 1 >= ordersMin) entry.state = 'complete';
+    } else {
+      const order = entry.orders.next().value;
+      if (order === undefined) {
+        if (entry.replies.length > 0) [entry.state, entry.orders] = ['complete', undefined];
+        return;
+      }
+      const reordered = await response.reordering!.build(order);
+      if (reordered.isUncacheable === true || entry.bytes > queryBytesMax) {
+        [entry.state, entry.orders, entry.bytes, entry.replies.length] = ['uncacheable', undefined, key.length, 0];
+      }
+      if (entry.state === 'uncacheable' || this.#entries.get(key) !== entry) return;
+      stored = encode(reordered);
+    }
+    const serialOffset = hasSoa ? stored.length - (query.edns === null ? 0 : optBytes) - soaNumbersBytes : 0;
+    entry.replies.push({ text: stored.toString('latin1'), serialOffset });
+    entry.bytes += stored.length;
+    this.#entries.set(key, entry, entry.bytes);
   }
 
-  #createEntry({ answer, additional, candidateAddresses }: DnsResponse, generation: Generation): CacheEntry {
+  #createEntry(key: string, response: DnsResponse, generation: Generation): CacheEntry {
+    const { answer, candidateAddresses, reordering } = response;
     const canShuffle = answer.length > 0 && !this.#options.disableCompression;
     const addresses = canShuffle ? candidateAddresses?.().map((address) => String.fromCharCode(...address)) : undefined;
-    const hasVariants = addresses === undefined && answer.length + additional.length > 0;
-    const hasDuplicates = addresses !== undefined && new Set(addresses).size < addresses.length;
-    return { generation, replies: [], targetCount: hasVariants ? variantsPerQuery : 1, addresses, hasDuplicates };
-  }
-
-  /**
-   * Picks one of an entry's responses. A response that has reached its use limit is removed, so that a new one is
-   * built.
-   */
-  #takeReply({ replies }: CacheEntry): CachedReply | undefined {
-    const at = replies.length === 1 ? 0 : Math.floor(this.#dependencies.random.next() * replies.length);
-    const reply = replies[at]!;
-    if (reply.usesLeft-- > 0) return reply;
-    replies[at] = replies.at(-1)!;
-    replies.pop();
-    return undefined;
+    const entry: CacheEntry = {
+      generation,
+      replies: [],
+      state: 'incomplete',
+      orders: addresses === undefined && answer.length > 0 ? reordering?.orders() : undefined,
+      bytes: (addresses ?? []).reduce((sum, address) => sum + address.length, key.length),
+      addresses,
+      hasDuplicates: addresses !== undefined && new Set(addresses).size < addresses.length,
+    };
+    this.#entries.set(key, entry, entry.bytes);
+    return entry;
   }
 
   /** Overwrites the answer's addresses with a random selection, using a partial Fisher-Yates shuffle in place. */

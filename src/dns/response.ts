@@ -1,5 +1,6 @@
 /** A DNS response before encoding, with its response code and sections. */
 import type { ResourceRecord } from './wire/message.ts';
+import type { Instance } from './zones/instance-records.ts';
 
 /** The sections of a response that is being built. */
 export interface MutableSections {
@@ -30,6 +31,12 @@ export interface DnsResponse extends MutableSections {
    * each hit. It is set only if the answer is a random selection of addresses of one IP family.
    */
   candidateAddresses?: () => readonly Uint8Array[];
+  /** Lets the response cache build a service's response with its instances in other orders. */
+  reordering?: {
+    /** Yields orders that together give every instance the same share. */
+    orders(): Iterator<Iterable<Instance>, undefined>;
+    build(order: Iterable<Instance>): Promise<DnsResponse>;
+  };
 }
 
 export function emptyResponse(code: number): DnsResponse {

@@ -34,6 +34,11 @@ export interface QueryMeta {
   readonly ResultsFilteredByACLs?: boolean;
 }
 
+/** Marks a result that a client agent has built without the servers. The absence of a record from it proves nothing. */
+export interface PartialResult {
+  readonly isPartial?: boolean;
+}
+
 /** Returns whether a request with this token is anonymous. */
 export function isAnonymousToken(secret: string): boolean {
   return secret === '' || secret === anonymousTokenSecret;

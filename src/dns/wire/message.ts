@@ -27,6 +27,8 @@ export const opcodeQuery = 0;
 const opcodeNotify = 4;
 
 export const headerBytes = 12;
+/** The offset of the number of answer records in the header. */
+export const answerCountOffset = 6;
 /** Bits of the header's second 16-bit word. */
 export const flagBit = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100, RA: 0x0080, AD: 0x0020, CD: 0x0010 } as const;
 

@@ -60,17 +60,20 @@ export class Authority {
     this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
   }
 
-  /** Returns the NS records and their address (glue) records for up to three healthy servers, in random order. */
-  async nameServers(): Promise<{ readonly records: ResourceRecord[]; readonly glue: ResourceRecord[] }> {
+  /**
+   * Returns the NS records and their address (glue) records for up to three healthy servers, in random order, or null
+   * if the servers are unknown.
+   */
+  async nameServers(): Promise<{ readonly records: ResourceRecord[]; readonly glue: ResourceRecord[] } | null> {
     const { datacenter } = this.#options;
     const records: ResourceRecord[] = [];
     const glue: ResourceRecord[] = [];
     let found: readonly CheckServiceNode[];
     try {
-      found = await this.#catalog.serviceInstances(datacenter, nameServerService);
+      found = (await this.#catalog.serviceInstances(datacenter, nameServerService)).Nodes;
     } catch (error) {
       this.#logger.error('rpc error', { error: messageOf(error) });
-      return { records, glue };
+      return null;
     }
     const usable = healthy(found, this.#options.onlyPassing);
     if (usable.length === 0) this.#logger.warn('no servers found');

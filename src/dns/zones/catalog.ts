@@ -8,10 +8,10 @@ import {
   type CallName,
   type CallReply,
   type CallRequest,
-  type Calls,
   failedWith,
   type NamedCaller,
   noPathToDatacenter,
+  type PartialResult,
   type QueryMeta,
   type QueryOptions,
   queryNotFound,
@@ -57,8 +57,8 @@ export class Catalog {
   async serviceInstances(
     datacenter: string,
     lookup: { readonly service: string; readonly tag: string; readonly connect: boolean; readonly ingress: boolean },
-  ): Promise<Calls['Health.ServiceNodes']['reply']['Nodes']> {
-    const reply = await this.#read(this.#cached, 'Health.ServiceNodes', {
+  ): Promise<CallReply<'Health.ServiceNodes'> & PartialResult> {
+    return await this.#read(this.#cached, 'Health.ServiceNodes', {
       Datacenter: datacenter,
       Token: this.#token(),
       AllowStale: this.#allowStale,
@@ -68,7 +68,6 @@ export class Catalog {
       Connect: lookup.connect,
       Ingress: lookup.ingress,
     });
-    return reply.Nodes;
   }
 
   /** Returns the node with this name, ignoring case, or null. @throws CallError */
@@ -82,9 +81,10 @@ export class Catalog {
     return reply.NodeServices?.Node ?? null;
   }
 
-  /** All nodes, sorted by name. @throws CallError */
-  async nodes(datacenter: string): Promise<CallReply<'Catalog.ListNodes'>['Nodes']> {
+  /** Returns the nodes that match a filter expression, or all nodes, sorted by name. @throws CallError */
+  async nodes(datacenter: string, filter?: string): Promise<CallReply<'Catalog.ListNodes'>['Nodes']> {
     const reply = await this.#read(this.#dependencies.caller, 'Catalog.ListNodes', {
+      ...(filter === undefined ? {} : { Filter: filter }),
       Datacenter: datacenter,
       Token: this.#token(),
       AllowStale: this.#allowStale,

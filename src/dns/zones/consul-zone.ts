@@ -2,7 +2,7 @@
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
-import type { Node } from '../../model/index.ts';
+import type { CheckServiceNode, Node } from '../../model/index.ts';
 import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
 import { type Domains, isApex, type Lookup, lookupLabels, lookupOf, zoneOf } from '../parse-query-name.ts';
 import type { Forwarder } from '../recursion/forwarder.ts';
@@ -38,7 +38,7 @@ import {
 } from './instance-records.ts';
 import { instancesWithPort } from './named-ports.ts';
 import { type OnOmitted, logOmitted, nameOrNull } from './omitted-records.ts';
-import { inRandomOrder } from './shuffle.ts';
+import { inRandomOrder, rotations } from './shuffle.ts';
 import { nodeAddress } from './address-translation.ts';
 
 /** The maximum depth of nested CNAME lookups within the Consul zone. */
@@ -50,7 +50,7 @@ const resolutionsMax = 64;
 
 /**
  * For a service with at most this many instances, the response cache stores all addresses and selects from them on each
- * hit. For a larger service, the cache stores several complete responses instead.
+ * hit. For a larger service, the cache stores complete responses instead.
  */
 const candidatesMax = 1024;
 
@@ -108,7 +108,9 @@ export class ConsulZone {
   }
 
   async #respondSoaOrNs({ type, edns }: Query): Promise<DnsResponse> {
-    const servers = await this.#authority.nameServers();
+    const found = await this.#authority.nameServers();
+    if (found === null && type === recordType.NS) return emptyResponse(responseCode.SERVFAIL);
+    const servers = found ?? { records: [], glue: [] };
     const response = emptyResponse(responseCode.NOERROR);
     response.additional = servers.glue;
     if (type === recordType.SOA) {
@@ -158,7 +160,7 @@ export class ConsulZone {
 
   #markCacheable({ datacenter }: { readonly datacenter: string }, response: DnsResponse): DnsResponse {
     const isLocal = datacenter === '' || datacenter === this.#options.datacenter;
-    response.isCacheable = isLocal && response.isUncacheable !== true;
+    response.isCacheable = isLocal && response.isUncacheable !== true && response.code !== responseCode.SERVFAIL;
     return response;
   }
 
@@ -226,17 +228,15 @@ export class ConsulZone {
   ): Promise<DnsResponse> {
     const datacenter = lookup.datacenter || this.#options.datacenter;
     const ttl = serviceTtlSeconds(this.#options.serviceTtlMs, lookup.service);
-    const all = await this.#catalog.serviceInstances(datacenter, lookup);
-    const found = lookup.port === undefined ? all : instancesWithPort(all, lookup.port);
-    const settings = this.#instanceSettings(datacenter);
-    const shuffled = this.#instances.shuffledInstances(
-      found,
-      this.#options.onlyPassing,
-      question.type,
-      ttl,
-      settings,
-      this.#random,
-    );
+    const { Nodes, isPartial } = await this.#catalog.serviceInstances(datacenter, lookup);
+    const found = lookup.port === undefined ? Nodes : instancesWithPort(Nodes, lookup.port);
+    const shuffle = this.#shuffler(found, question.type, ttl, this.#instanceSettings(datacenter));
+    const shuffled = shuffle();
+    // A partial list cannot show that a name or a record does not exist.
+    if (isPartial === true) {
+      const partial = shuffled && (await this.#respondWithInstances(question, shuffled, ttl, transport, depth));
+      return partial !== null && partial.answer.length > 0 ? partial : emptyResponse(responseCode.SERVFAIL);
+    }
     if (shuffled === null) {
       const isEmptyNonTerminal =
         question.edns !== null &&
@@ -246,13 +246,23 @@ export class ConsulZone {
     }
     const response = await this.#respondWithInstances(question, shuffled, ttl, transport, depth);
     if (isAddress(question.type) && found.length <= candidatesMax) {
-      const { onlyPassing } = this.#options;
-      response.candidateAddresses = () =>
-        addressesOf(
-          this.#instances.shuffledInstances(found, onlyPassing, question.type, ttl, settings, this.#random) ?? [],
-        );
+      response.candidateAddresses = () => addressesOf(shuffle() ?? []);
     }
+    response.reordering = {
+      orders: () => rotations(shuffle),
+      build: (order) => this.#respondWithInstances(question, order, ttl, transport, depth),
+    };
     return response;
+  }
+
+  /** The response cache keeps the returned function, so it must not refer to the query and its packet. */
+  #shuffler(
+    found: readonly CheckServiceNode[],
+    type: number,
+    ttl: number,
+    settings: InstanceSettings,
+  ): () => Iterable<Instance> | null {
+    return () => this.#instances.shuffledInstances(found, this.#options.onlyPassing, type, ttl, settings, this.#random);
   }
 
   /**

@@ -13,6 +13,8 @@ import type { Catalog } from './catalog.ts';
  * client agent must fetch each list by RPC.
  */
 const cacheTtlMs = 10_000;
+/** Selects the nodes whose names contain a dot, so that a lookup of a missing node does not download all nodes. */
+const dottedNodes = 'Node matches "[.]"';
 
 interface CachedSuffixes {
   readonly untilMs: number;
@@ -34,7 +36,7 @@ export class EmptyNonTerminals {
   /** Returns whether `node` is a domain suffix of another node's name. @throws CallError */
   async hasNodeSubdomains(datacenter: string, node: string): Promise<boolean> {
     const suffixes = await this.#allSuffixes(this.#nodes, datacenter, async () =>
-      (await this.#catalog.nodes(datacenter)).map(({ Node }) => Node),
+      (await this.#catalog.nodes(datacenter, dottedNodes)).map(({ Node }) => Node),
     );
     return suffixes.has(node);
   }
@@ -72,8 +74,8 @@ export class EmptyNonTerminals {
    */
   async hasServiceSubdomains(datacenter: string, lookup: Extract<Lookup, { kind: 'service' }>): Promise<boolean> {
     if (lookup.tag === '') return lookup.service.startsWith('_');
-    const instances = await this.#catalog.serviceInstances(datacenter, { ...lookup, tag: '' });
-    return instances.some(({ Service }) => Service.Tags?.some((tag) => tag.toLowerCase().endsWith(`.${lookup.tag}`)));
+    const { Nodes } = await this.#catalog.serviceInstances(datacenter, { ...lookup, tag: '' });
+    return Nodes.some(({ Service }) => Service.Tags?.some((tag) => tag.toLowerCase().endsWith(`.${lookup.tag}`)));
   }
 }
 

@@ -32,8 +32,11 @@ export class ReverseZone {
     this.#onOmitted = logOmitted(logger);
   }
 
-  /** Returns the PTR record for a reverse name. It points to the node at that address, or else to a service. */
-  async record(labels: readonly string[]): Promise<ResourceRecord | null> {
+  /**
+   * Returns the PTR record for a reverse name. It points to the node at that address, or else to a service. The result
+   * is `unknown` if the catalog cannot be read.
+   */
+  async record(labels: readonly string[]): Promise<ResourceRecord | null | 'unknown'> {
     const address = addressOfReverseName(labels);
     if (address === null) return null;
     const datacenter = this.#datacenter;
@@ -48,7 +51,7 @@ export class ReverseZone {
       return instance === undefined ? null : this.#pointTo(`${instance.ServiceName}.service.${datacenter}.${domain}`);
     } catch (error) {
       this.#logger.error('rpc error', { error: messageOf(error) });
-      return null;
+      return 'unknown';
     }
   }
 

@@ -29,3 +29,28 @@ function* shuffleWithoutCopy<T>(items: readonly T[], random: Random): Generator<
     yield drawn;
   }
 }
+
+/** The minimum number of orders that {@link rotations} yields, so that the order varies for short lists too. */
+export const ordersMin = 16;
+
+/**
+ * Yields every rotation of one or more random orders. Each item is therefore in each position equally often, which a
+ * small number of independent shuffles would not achieve.
+ */
+export function* rotations<T>(shuffle: () => Iterable<T> | null): Generator<Iterable<T>, undefined> {
+  for (let count = 0; count < ordersMin; ) {
+    const source = (shuffle() ?? [])[Symbol.iterator]();
+    const drawn: T[] = [];
+    const has = (at: number): boolean => {
+      const next = at < drawn.length ? undefined : source.next();
+      if (next?.done === false) drawn.push(next.value);
+      return at < drawn.length;
+    };
+    function* from(first: number): Generator<T> {
+      for (let at = first; has(at); at++) yield drawn[at]!;
+      for (let at = 0; at < first; at++) yield drawn[at]!;
+    }
+    if (!has(0)) return;
+    for (let first = 0; has(first); first++, count++) yield from(first);
+  }
+}

@@ -84,10 +84,10 @@ describe('failed RPCs', () => {
     expect(await ask('n1.node.consul')).toMatchObject({ code });
   });
 
-  test('failed RPCs leave an NS response empty and turn a PTR response into SERVFAIL', async () => {
+  test('failed RPCs turn NS and PTR responses into SERVFAIL', async () => {
     const { catalog, ask, lines } = setUp();
     catalog.fail = new CallError('No cluster leader');
-    expect(await ask('consul', recordType.NS)).toMatchObject({ code: 0, answer: [] });
+    expect(await ask('consul', recordType.NS)).toMatchObject({ code: 2, answer: [] });
     expect(await ask('1.0.0.10.in-addr.arpa', recordType.PTR)).toMatchObject({ code: 2 });
     expect(lines).toContain('ERROR rpc error error=No cluster leader');
   });

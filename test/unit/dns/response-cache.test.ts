@@ -2,7 +2,7 @@
 // against two responders that share one state store. One responder has the cache and the other does not. PORTOLAN_FUZZ
 // sets the number of sequences.
 import packet from 'dns-packet';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
 import { RecursorClient } from '../../../src/dns/recursion/recursor-client.ts';
 import { Responder, type ResponderDependencies } from '../../../src/dns/responder.ts';
@@ -204,6 +204,44 @@ describe('cached responses', () => {
     expect(Math.max(...first.values())).toBeLessThan(0.27 * asked);
     // There are 5 · 4 · 3 ordered selections of three out of five.
     expect(orders.size).toBe(60);
+  });
+
+  test.each([
+    { instances: 3, type: recordType.SRV, asked: 600 },
+    { instances: 100, type: recordType.SRV, asked: 10_000 },
+    { instances: 1100, type: recordType.A, asked: 15_000 },
+  ])('each of $instances instances gets its share of cached responses of type $type', async (options) => {
+    const { instances, type, asked } = options;
+    const { caller, ask, hits } = setUp(10);
+    for (let at = 0; at < instances; at++) {
+      const Service = { ID: `web-${at}`, Service: 'web', Port: 80, Address: `10.1.${at >> 8}.${at & 0xff}` };
+      await caller.call('Catalog.Register', { Datacenter: 'dc1', Node: 'n1', Address: '10.0.0.1', Service } as never);
+    }
+    const question = questionFor('web.service.consul', type);
+    const replies = new Map<string, number>();
+    for (let i = 0; i < asked; i++) {
+      const text = (await ask(question)).toString('latin1');
+      replies.set(text, (replies.get(text) ?? 0) + 1);
+    }
+    const first = new Map<string, number>();
+    for (const [text, count] of replies) {
+      const record = JSON.stringify(decodeReply(Buffer.from(text, 'latin1')).answer[0]!.data);
+      first.set(record, (first.get(record) ?? 0) + count);
+    }
+    expect(hits()).toBeGreaterThan(0.9 * asked);
+    expect(first.size).toBe(instances);
+    const share = asked / instances;
+    for (const count of first.values()) expect(Math.abs(count - share)).toBeLessThan(5 * Math.sqrt(share));
+  });
+
+  test('a query for a missing node fetches only the nodes whose names contain a dot', async () => {
+    const { caller, ask } = setUp(11);
+    for (const Node of ['n1', 'n2.example']) {
+      await caller.call('Catalog.Register', { Datacenter: 'dc1', Node, Address: '10.0.0.1' });
+    }
+    const call = vi.spyOn(caller, 'call');
+    await ask(questionFor('missing.node.consul', recordType.A, 1, 1232));
+    expect(await call.mock.results.at(-1)!.value).toMatchObject({ Nodes: [{ Node: 'n2.example' }] });
   });
 
   test('queries that differ only in letter case and EDNS cookie share one cached response', async () => {
