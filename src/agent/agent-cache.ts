@@ -1,5 +1,5 @@
 /**
- * The agent's cache of RPC results. Concurrent readers of an entry share one fetch.
+ * The agent's cache of RPC results, a policy of the read store. Concurrent readers of an entry share one fetch.
  *
  * Most entries refresh in the background through a blocking query, which stays open while the entry is in use. A read
  * therefore needs no RPC and reflects the latest write. Two RPC methods do not support blocking queries. For these
@@ -9,7 +9,8 @@
  * blocking read resolves it again after waiting. A prepared query can store its own token, which only the servers know,
  * so its result is fetched again after the token TTL.
  */
-import { Backoff, type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import type { Clock, Metrics, Timer } from '../interfaces/index.ts';
+import { nsPerMs } from '../lib/index.ts';
 import {
   type CacheControl,
   type CachedCall,
@@ -19,13 +20,17 @@ import {
   type CallName,
   type CallReply,
   type CallRequest,
+  failedWith,
   type NamedCaller,
   queryNotFound,
   type QueryOptions,
 } from '../model/index.ts';
-import { isServerFault } from '../router/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
-import { isAclDenial } from './security/acl-settings.ts';
+import { ReadHistory } from './read-store/read-history.ts';
+import type { ReadStore } from './read-store/read-store.ts';
+import { ReadTable } from './read-store/read-table.ts';
+import { agedMeta, maxStaleMsOf, StoredRead } from './read-store/stored-read.ts';
+import type { WatchPolicy } from './read-store/watch-loop.ts';
 
 /** Whether an entry refreshes in the background or keeps the value that was last fetched. */
 type Kind = 'refreshed' | 'kept';
@@ -55,21 +60,13 @@ const keyLengthMax = 2048;
 export const cacheUnusedMs = 72 * 3_600_000;
 /** The interval of the scan for unused entries, in ms. */
 const sweepMs = 3_600_000;
-/** The wait time of a refresh query, in ns. It is the maximum that servers allow. */
-const refreshWaitNs = 600e9;
-/** The backoff after a failed refresh, in ms. It doubles with each failure, up to the maximum. */
-const retryMs = 1_000;
-const retryMsMax = 60_000;
-/** The maximum backoff while the servers are unavailable, in ms. It is short so that their recovery is noticed soon. */
-const outageRetryMsMax = 3_000;
-/** The delay before the next refresh if a blocking query returned no change, in ms. It prevents a busy loop. */
-const idlePauseMs = 1_000;
+/** A refreshed entry is watched until it is evicted, with the longest wait time that servers allow. */
+const watchPolicy: WatchPolicy<Entry> = { waitMs: 600_000, afterQuery: () => 0 };
 /**
- * The time that a read waits for the servers to authorize a cached result again, in ms. It is shorter than the timeout
- * of a DNS client, so that the client still gets the cached result during an outage.
+ * The time that a read waits for the servers to update a cached result, in ms. It is shorter than the timeout of a DNS
+ * client, so that the client still gets the cached result during an outage.
  */
-const reauthorizeWaitMs = 1_000;
-const nsPerMs = 1e6;
+const updateWaitMs = 1_000;
 
 /** The limits from the `cache` block of the configuration. A reload may change them. */
 interface AgentCacheLimits {
@@ -79,13 +76,12 @@ interface AgentCacheLimits {
 }
 
 export interface AgentCacheOptions {
-  readonly caller: NamedCaller;
+  readonly store: ReadStore;
   /** Returns a token's current permissions, or null while the servers have ACLs disabled. Omitted without ACLs. */
   readonly resolveToken?: (secret: string) => Promise<Authorizer | null>;
   /** The time after which the servers must authorize a cached prepared query result again, in ms. */
   readonly tokenTtlMs: number;
   readonly clock: Clock;
-  readonly random: Random;
   readonly metrics: Metrics;
   readonly limits: () => AgentCacheLimits;
   /** The default and the maximum wait time of a blocking read, in ms. */
@@ -93,8 +89,8 @@ export interface AgentCacheOptions {
   readonly maxQueryTimeMs: number;
 }
 
-/** The reply of any cached call. The entry's method determines the actual type. */
-type Reply = CallReply<CachedCall>;
+/** The result of any cached call. The entry's method determines the actual type of the reply. */
+type Result = CachedReply<CachedCall>;
 
 /**
  * The permissions of a token. The value is `unresolved` if this datacenter rejects the token, for example after its
@@ -105,37 +101,30 @@ type Permissions = Authorizer | null | 'unresolved';
 /** The error that interrupts the readers of an entry when the permissions of the entry's token have changed. */
 class PermissionsChanged extends Error {}
 
-interface Entry {
-  readonly key: string;
-  readonly kind: Kind;
-  /** The token whose permissions are checked, or null if the entry needs no check. */
-  readonly token: string | null;
-  rights: Authorizer | null;
-  readonly fetch: (options: QueryOptions, signal: AbortSignal) => Promise<Reply>;
-  /** Aborted when the entry is removed from the cache, which cancels the entry's fetches. */
-  readonly dropped: AbortController;
-  readonly waiters: Set<() => void>;
-  value: { readonly reply: Reply; readonly index: number; readonly fetchedMs: number } | null;
-  /** The fetch in flight. */
-  fetching: Promise<void> | null;
-  /** The time at which the entry lost contact with the servers, or null while its refresh query is open. */
-  lostContactMs: number | null;
-  lastReadMs: number;
-  /** The time at which the servers last returned the value, or failed to respond when asked to authorize it again. */
-  authorizedMs: number;
+class Entry extends StoredRead<CachedCall> {
+  /** The permissions that the entry was fetched with. */
+  rights: Authorizer | null = null;
+  lastReadMs = 0;
+  /** The time of the latest attempt to have the servers authorize the reply again, successful or not. */
+  reauthorizedMs = -Infinity;
   /** The time at which the token bucket that limits the entry's fetch rate is full again. */
-  bucketFullMs: number;
+  bucketFullMs = -Infinity;
 }
 
 export class AgentCache implements CachedCaller {
   readonly #options: AgentCacheOptions;
-  /** The entries by key, with the most recently read one last. */
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries: ReadTable<Entry>;
   #sweep: Timer | null = null;
   #stopped = false;
 
   constructor(options: AgentCacheOptions) {
     this.#options = options;
+    this.#entries = new ReadTable(options.store, {
+      entriesMax: cacheEntriesMax,
+      sharedFetchMs: Infinity,
+      delayMs: (entry) => this.#rateLimitDelayMs(entry),
+      authorize: ({ key, method, token }) => (this.#isChecked(method) ? this.#revalidate(key, token) : undefined),
+    });
   }
 
   get size(): number {
@@ -151,7 +140,7 @@ export class AgentCache implements CachedCaller {
     if (this.#stopped) throw stopped();
     const key = keyOf(method, request);
     if (key.length > keyLengthMax) {
-      return { reply: await this.#options.caller.call(method, request, signal), hit: false, ageMs: 0 };
+      return { reply: await this.#options.store.call(method, request, signal), hit: false, ageMs: 0 };
     }
     const result = this.#isChecked(method)
       ? await this.#readAuthorized(key, method, request, control, signal)
@@ -172,7 +161,7 @@ export class AgentCache implements CachedCaller {
         request: CallRequest<M>,
         signal?: AbortSignal,
       ): Promise<CallReply<M>> => {
-        if (!isCached(method)) return await this.#options.caller.call(method, request, signal);
+        if (!isCached(method)) return await this.#options.store.call(method, request, signal);
         const limit = maxAgeMs();
         const { reply } = await this.read(
           method,
@@ -189,7 +178,7 @@ export class AgentCache implements CachedCaller {
   stop(): void {
     this.#stopped = true;
     this.#sweep?.cancel();
-    for (const entry of this.#entries.values()) this.#drop(entry, stopped());
+    for (const entry of this.#entries.entries()) this.#entries.drop(entry, stopped());
   }
 
   /**
@@ -203,10 +192,10 @@ export class AgentCache implements CachedCaller {
     request: CallRequest<M>,
     control: CacheControl,
     signal: AbortSignal | undefined,
-  ): Promise<CachedReply<CachedCall>> {
+  ): Promise<Result> {
     const { Token = '', MinQueryIndex = 0 }: QueryOptions = request;
-    const uncached = async (sent: CallRequest<M>): Promise<CachedReply<CachedCall>> => {
-      const reply = (await this.#options.caller.call(method, sent, signal)) as Reply;
+    const uncached = async (sent: CallRequest<M>): Promise<Result> => {
+      const reply = (await this.#options.store.call(method, sent, signal)) as Result['reply'];
       return { reply, hit: false, ageMs: 0 };
     };
     const rights = await this.#revalidate(key, Token);
@@ -216,9 +205,9 @@ export class AgentCache implements CachedCaller {
       const result = await this.#readEntry(entry, request, control, signal);
       if (result.hit || MinQueryIndex === 0) return result;
       await this.#revalidate(key, Token);
-      if (!entry.dropped.signal.aborted) return result;
+      if (entry.dropReason === undefined) return result;
     } catch (error) {
-      if (!(entry.dropped.signal.reason instanceof PermissionsChanged)) throw error;
+      if (!(entry.dropReason instanceof PermissionsChanged)) throw error;
     }
     return await uncached({ ...request, MinQueryIndex: undefined });
   }
@@ -237,235 +226,137 @@ export class AgentCache implements CachedCaller {
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.rights === rights) return rights;
     if (rights !== 'unresolved' && isUnrestricted(rights)) entry.rights = rights;
-    else this.#drop(entry, new PermissionsChanged());
+    else this.#entries.drop(entry, new PermissionsChanged());
     return rights;
   }
 
-  #readEntry(
-    entry: Entry,
-    request: QueryOptions,
-    control: CacheControl,
-    signal: AbortSignal | undefined,
-  ): Promise<CachedReply<CachedCall>> {
-    return entry.kind === 'refreshed' ? this.#readRefreshed(entry, request, signal) : this.#readStored(entry, control);
-  }
-
   #entryOf<M extends CachedCall>(key: string, method: M, request: CallRequest<M>, rights: Authorizer | null): Entry {
-    const nowMs = this.#options.clock.monotonicMs();
+    const { store, clock } = this.#options;
     let entry = this.#entries.get(key);
     if (entry === undefined) {
-      const { caller } = this.#options;
-      const { MinQueryIndex: _, MaxQueryTime: __, RequireConsistent: ___, ...baseRequest } = request;
-      entry = {
-        key,
-        kind: kinds[method],
-        token: this.#isChecked(method) ? (request.Token ?? '') : null,
-        rights,
-        fetch: (options, signal) => caller.call(method, { ...baseRequest, ...options }, signal) as Promise<Reply>,
-        dropped: new AbortController(),
-        waiters: new Set(),
-        value: null,
-        fetching: null,
-        lostContactMs: null,
-        lastReadMs: nowMs,
-        authorizedMs: nowMs,
-        bucketFullMs: nowMs,
-      };
-      for (const oldest of this.#entries.values()) {
-        if (this.#entries.size < cacheEntriesMax) break;
-        this.#drop(oldest, new CallError('the cache entry was evicted because the agent cache is full'));
-      }
-      this.#sweep ??= this.#options.clock.after(sweepMs, () => this.#dropUnused());
-    } else this.#entries.delete(key);
-    this.#entries.set(key, entry);
-    entry.lastReadMs = nowMs;
-    return entry;
-  }
-
-  #drop(entry: Entry, reason: Error): void {
-    if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key);
-    entry.dropped.abort(reason);
-    wake(entry);
+      const { MinQueryIndex: _, MaxQueryTime: __, RequireConsistent: ___, ...base } = request;
+      const isKept = kinds[method] === 'kept';
+      const history = isKept ? undefined : (store.historyOf(method, request) ?? new ReadHistory(clock));
+      entry = new Entry(key, method, (isKept ? base : { ...base, AllowStale: true }) as never, history);
+      entry.rights = rights;
+      this.#sweep ??= clock.after(sweepMs, () => this.#dropUnused());
+    }
+    entry.lastReadMs = clock.monotonicMs();
+    return this.#entries.use(entry);
   }
 
   #dropUnused(): void {
     const usedSinceMs = this.#options.clock.monotonicMs() - cacheUnusedMs;
-    for (const entry of this.#entries.values()) {
-      if (entry.lastReadMs > usedSinceMs) break;
-      this.#drop(entry, new CallError('the cache entry expired because it was not read'));
-    }
+    const expired = new CallError('the cache entry expired because it was not read');
+    for (const entry of this.#entries.entries())
+      if (entry.lastReadMs <= usedSinceMs) this.#entries.drop(entry, expired);
     this.#sweep = this.#entries.size === 0 ? null : this.#options.clock.after(sweepMs, () => this.#dropUnused());
   }
 
-  async #readStored(entry: Entry, control: CacheControl): Promise<CachedReply<CachedCall>> {
-    const { value } = entry;
-    const ageMs = value === null ? Infinity : this.#options.clock.monotonicMs() - value.fetchedMs;
-    const revalidate = control.mustRevalidate === true || control.maxAgeMs === 0;
-    if (value !== null && !revalidate && ageMs <= (control.maxAgeMs ?? Infinity)) {
-      const isDue = this.#options.clock.monotonicMs() - entry.authorizedMs > this.#options.tokenTtlMs;
-      return entry.token !== null && isDue ? await this.#reauthorize(entry) : { reply: value.reply, hit: true, ageMs };
-    }
+  async #readEntry(
+    entry: Entry,
+    request: QueryOptions,
+    control: CacheControl,
+    signal: AbortSignal | undefined,
+  ): Promise<Result> {
     try {
-      await this.#fetch(entry, {});
-      return { reply: entry.value!.reply, hit: false, ageMs: 0 };
+      return await (kinds[entry.method] === 'kept'
+        ? this.#readKept(entry, request, control)
+        : this.#readRefreshed(entry, request, signal));
     } catch (error) {
-      if (value === null || isAclDenial(error as Error)) this.#drop(entry, error as Error);
-      else if (ageMs < (control.staleIfErrorMs ?? 0)) return { reply: value.reply, hit: true, ageMs };
+      if (entry.reply === undefined) this.#entries.drop(entry, error as Error);
       throw error;
     }
   }
 
+  async #readKept(entry: Entry, request: QueryOptions, control: CacheControl): Promise<Result> {
+    const { clock, tokenTtlMs } = this.#options;
+    const ageMs = clock.monotonicMs() - entry.fetchedMs;
+    const maxAgeMs = Math.min(control.maxAgeMs ?? Infinity, maxStaleMsOf(request));
+    if (entry.reply !== undefined && control.mustRevalidate !== true && maxAgeMs > 0 && ageMs <= maxAgeMs) {
+      // The token that is stored in a prepared query may have been revoked. If the servers fail or do not respond in
+      // time, the result stays valid for another token TTL.
+      if (this.#isChecked(entry.method) && Math.min(ageMs, clock.monotonicMs() - entry.reauthorizedMs) > tokenTtlMs) {
+        await this.#tryToUpdate(entry);
+        entry.reauthorizedMs = clock.monotonicMs();
+      }
+      return this.#hit(entry, clock.monotonicMs() - entry.fetchedMs, true);
+    }
+    try {
+      await this.#fetch(entry);
+      return { reply: entry.reply!, hit: false, ageMs: 0 };
+    } catch (error) {
+      if (entry.dropReason === undefined && ageMs < (control.staleIfErrorMs ?? 0))
+        return this.#hit(entry, ageMs, false);
+      throw error;
+    }
+  }
+
+  async #readRefreshed(entry: Entry, request: QueryOptions, signal: AbortSignal | undefined): Promise<Result> {
+    const { clock, store, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
+    const { MinQueryIndex = 0, MaxQueryTime = 0 } = request;
+    const startMs = clock.monotonicMs();
+    const isMissing = entry.reply === undefined || startMs - entry.currentMs > maxStaleMsOf(request);
+    if (isMissing) await this.#fetch(entry);
+    this.#entries.watch(entry, watchPolicy);
+    const deadlineMs =
+      startMs + Math.min(MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : defaultQueryTimeMs, maxQueryTimeMs);
+    const startIndex = entry.index;
+    const mustWait = (): boolean => Math.max(1, entry.index) <= MinQueryIndex && entry.index >= startIndex;
+    const hit = !isMissing && !mustWait();
+    while (mustWait() && entry.dropReason === undefined && clock.monotonicMs() < deadlineMs) {
+      await entry.waitForChange(clock, deadlineMs - clock.monotonicMs(), signal);
+    }
+    if (entry.isSuperseded && store.options.source.isCurrent()) await this.#tryToUpdate(entry);
+    if (entry.dropReason !== undefined) throw entry.dropReason;
+    if (isMissing && MinQueryIndex === 0) return { reply: entry.reply!, hit, ageMs: 0 };
+    const nowMs = clock.monotonicMs();
+    const { isHealthy } = entry.watch!;
+    entry.watch!.confirmIfDue(nowMs);
+    return { ...this.#hit(entry, isHealthy ? 0 : nowMs - entry.currentMs, isHealthy), hit };
+  }
+
+  /** Returns the stored reply with its true age in the metadata. */
+  #hit({ reply, currentMs }: Entry, ageMs: number, hasContact: boolean): Result {
+    if (!('LastContact' in reply!)) return { reply: reply!, hit: true, ageMs };
+    const { LastContact } = agedMeta(this.#options.clock.monotonicMs() - currentMs, hasContact);
+    return { reply: { ...reply, KnownLeader: reply.KnownLeader && hasContact, LastContact }, hit: true, ageMs };
+  }
+
+  /** @throws also if the entry was dropped during the fetch. */
+  async #fetch(entry: Entry): Promise<void> {
+    await this.#entries.fetch(entry);
+    if (entry.dropReason !== undefined) throw entry.dropReason;
+  }
+
   /**
-   * Fetches a cached prepared query result again, because the token that is stored in the query may have been revoked.
-   * If the servers fail or do not respond in time, the cached result stays valid for another token TTL.
-   * @throws if the servers reject the token or the query no longer exists.
+   * Fetches an entry, but keeps its reply if the servers fail or are slow.
+   * @throws if they reject the token or the prepared query no longer exists.
    */
-  async #reauthorize(entry: Entry): Promise<CachedReply<CachedCall>> {
-    const { clock } = this.#options;
-    const fetched = this.#fetch(entry, {}).catch((error: Error) => {
-      if (isAclDenial(error) || error.message.includes(queryNotFound)) this.#drop(entry, error);
-    });
+  async #tryToUpdate(entry: Entry): Promise<void> {
     await new Promise<void>((resolve) => {
-      const timer = clock.after(reauthorizeWaitMs, resolve);
-      void fetched.then(() => {
-        timer.cancel();
-        resolve();
-      });
+      const timer = this.#options.clock.after(updateWaitMs, resolve);
+      void this.#entries
+        .fetch(entry)
+        .catch((error: Error) => failedWith(error, queryNotFound) && this.#entries.drop(entry, error))
+        .then(() => {
+          timer.cancel();
+          resolve();
+        });
     });
-    entry.dropped.signal.throwIfAborted();
-    entry.authorizedMs = clock.monotonicMs();
-    return { reply: entry.value!.reply, hit: true, ageMs: entry.authorizedMs - entry.value!.fetchedMs };
+    if (entry.dropReason !== undefined) throw entry.dropReason;
   }
 
-  async #readRefreshed(
-    entry: Entry,
-    { MinQueryIndex = 0, MaxQueryTime = 0 }: QueryOptions,
-    signal: AbortSignal | undefined,
-  ): Promise<CachedReply<CachedCall>> {
-    const known = entry.value;
-    if (known !== null && known.index > MinQueryIndex) {
-      const { clock } = this.#options;
-      const ageMs = entry.lostContactMs === null ? 0 : clock.monotonicMs() - entry.lostContactMs;
-      return { reply: known.reply, hit: true, ageMs };
-    }
-    if (known === null) {
-      try {
-        await this.#fetch(entry, { AllowStale: true });
-      } catch (error) {
-        this.#drop(entry, error as Error);
-        throw error;
-      }
-    }
-    if (entry.value!.index <= MinQueryIndex) await this.#waitForIndex(entry, MinQueryIndex, MaxQueryTime, signal);
-    return { reply: entry.value!.reply, hit: false, ageMs: 0 };
-  }
-
-  /**
-   * Waits until the entry's index exceeds `index` or decreases, or the wait times out.
-   * @throws if the entry is evicted meanwhile.
-   */
-  async #waitForIndex(
-    entry: Entry,
-    index: number,
-    maxQueryTimeNs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    const { clock, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
-    const requestedWaitMs = maxQueryTimeNs <= 0 ? defaultQueryTimeMs : maxQueryTimeNs / nsPerMs;
-    signal?.throwIfAborted();
-    const startIndex = entry.value!.index;
-    await new Promise<void>((resolve, reject) => {
-      const checkIndex = (): void => {
-        if (entry.dropped.signal.aborted) settle(() => reject(entry.dropped.signal.reason as Error));
-        else if (entry.value!.index > index || entry.value!.index < startIndex) settle(resolve);
-      };
-      const onAbort = (): void => settle(() => reject(signal!.reason as Error));
-      const settle = (outcome: () => void): void => {
-        timer.cancel();
-        entry.waiters.delete(checkIndex);
-        signal?.removeEventListener('abort', onAbort);
-        outcome();
-      };
-      const timer = clock.after(Math.min(requestedWaitMs, maxQueryTimeMs), () => settle(resolve));
-      signal?.addEventListener('abort', onAbort, { once: true });
-      entry.waiters.add(checkIndex);
-      checkIndex();
-    });
-  }
-
-  /**
-   * Starts a fetch, or waits for the one in flight. If the entry refreshes in the background, its first successful
-   * fetch starts the refresh loop.
-   */
-  #fetch(entry: Entry, options: QueryOptions): Promise<void> {
-    entry.fetching ??= this.#fetchOnce(entry, options).finally(() => {
-      entry.fetching = null;
-    });
-    return entry.fetching;
-  }
-
-  async #fetchOnce(entry: Entry, options: QueryOptions): Promise<void> {
-    const { signal } = entry.dropped;
-    await this.#waitForRateLimit(entry);
-    this.#store(entry, await entry.fetch(options, signal));
-    if (entry.kind === 'refreshed' && !signal.aborted) void this.#refresh(entry, options);
-  }
-
-  #store(entry: Entry, reply: Reply): void {
-    const index = 'Index' in reply ? Math.max(1, reply.Index) : 0;
-    entry.value = { reply, index, fetchedMs: this.#options.clock.monotonicMs() };
-    entry.authorizedMs = entry.value.fetchedMs;
-    entry.lostContactMs = null;
-    wake(entry);
-  }
-
-  /**
-   * Refreshes the entry until it is evicted. Never rejects.
-   *
-   * After a failure or a reply without a change, the next query is sent with index 0, so that it returns immediately.
-   * The cluster may have been rebuilt or restored with lower indexes, and a query with the old index would then block
-   * although the result has changed.
-   */
-  async #refresh(entry: Entry, options: QueryOptions): Promise<void> {
-    const { clock, random } = this.#options;
-    const { signal } = entry.dropped;
-    const backoff = new Backoff(random, retryMs, retryMsMax);
-    let mayBlock = true;
-    while (!signal.aborted) {
-      const MinQueryIndex: number = mayBlock ? entry.value!.index : 0;
-      let pauseMs = 0;
-      try {
-        await this.#waitForRateLimit(entry);
-        const reply = await entry.fetch({ ...options, MinQueryIndex, MaxQueryTime: refreshWaitNs }, signal);
-        if (entry.token !== null) await this.#revalidate(entry.key, entry.token);
-        if (signal.aborted) return;
-        backoff.reset();
-        this.#store(entry, reply);
-        mayBlock = entry.value!.index > MinQueryIndex;
-        if (!mayBlock) pauseMs = idlePauseMs;
-      } catch (error) {
-        if (signal.aborted) return;
-        // If the servers reject the token, the entry is dropped, so that the token cannot read the cached value either.
-        if (isAclDenial(error as Error)) return this.#drop(entry, error as Error);
-        entry.lostContactMs ??= clock.monotonicMs();
-        mayBlock = false;
-        pauseMs = backoff.next();
-        if (isServerFault(error)) pauseMs = Math.min(pauseMs, outageRetryMsMax * (0.5 + random.next() / 2));
-      }
-      if (pauseMs > 0) await sleep(clock, pauseMs, signal).catch(() => undefined);
-    }
-  }
-
-  /** Limits the entry's fetch rate with a token bucket. @throws if the entry is evicted meanwhile. */
-  async #waitForRateLimit(entry: Entry): Promise<void> {
+  /** Takes a token from the bucket that limits the entry's fetch rate. Returns how long the fetch must wait for it. */
+  #rateLimitDelayMs(entry: Entry): number {
     const { clock, limits } = this.#options;
     const { entryFetchRate, entryFetchMaxBurst } = limits();
-    if (!(entryFetchRate > 0) || entryFetchRate === Infinity) return;
+    if (!(entryFetchRate > 0) || entryFetchRate === Infinity) return 0;
     const nowMs = clock.monotonicMs();
     const fetchMs = 1000 / entryFetchRate;
     const delayMs = entry.bucketFullMs - nowMs - (Math.max(1, entryFetchMaxBurst) - 1) * fetchMs;
     entry.bucketFullMs = Math.max(nowMs, entry.bucketFullMs) + fetchMs;
-    if (delayMs > 0) await sleep(clock, delayMs, entry.dropped.signal);
+    return delayMs;
   }
 }
 
@@ -479,10 +370,6 @@ function isUnrestricted(rights: Authorizer | null): boolean {
     rights === null ||
     (['node:write', 'service:write', 'intention:write'] as const).every((right) => rights.mayAll(right))
   );
-}
-
-function wake({ waiters }: Entry): void {
-  for (const checkIndex of waiters) checkIndex();
 }
 
 function isCached(method: CallName): method is CachedCall {

@@ -1,3 +1,3 @@
 export { isServerFault } from './retry-policy.ts';
-export { createRouter, type Router, type RouterOptions } from './router.ts';
-export { ServerMonitor } from './server-monitor.ts';
+export { createRouter, type OpenQuery, type Router, type RouterOptions } from './router.ts';
+export type { ClusterHealth } from './server-health.ts';

@@ -2,7 +2,12 @@
  * Coalesces identical concurrent reads. Only a few identical requests may be in flight. Further callers wait and then
  * share one new request. That request is sent after all of them have called, so its response is as fresh as if each had
  * sent its own request.
+ *
+ * Identical blocking queries share the request that is already waiting on a server.
  */
+import type { Clock } from '../interfaces/index.ts';
+import { nsPerMs } from '../lib/index.ts';
+import type { QueryMeta, QueryOptions } from '../model/index.ts';
 import {
   type AnyCallReply,
   type AnyCallRequest,
@@ -10,12 +15,15 @@ import {
   type ServersCallName,
   isBlockingRequest,
 } from '../rpc/index.ts';
+import { isRead, withRemainingWait } from './retry-policy.ts';
 
 /**
  * The maximum number of identical requests in flight. Allowing two keeps a second client from being delayed by the
  * first.
  */
 const identicalInFlightMax = 2;
+/** The servers' default wait time of a blocking query, in ms. */
+const defaultWaitMs = 300_000;
 
 /** The reads that API clients repeat frequently. Their responses depend only on the request. */
 const coalescedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
@@ -40,7 +48,7 @@ interface ReadState {
   next: WaiterGroup | undefined;
 }
 
-/** The callers that are waiting for the next request. */
+/** The callers that share one request. The request is aborted when the last of them leaves. */
 class WaiterGroup {
   readonly #waiters = new Set<Waiter>();
   readonly #abort = new AbortController();
@@ -87,9 +95,13 @@ interface Waiter {
 export class ReadCoalescer {
   readonly #caller: ServersCaller;
   readonly #reads = new Map<string, ReadState>();
+  /** The blocking queries that further callers may join. */
+  readonly #blocking = new Map<string, { readonly group: WaiterGroup; readonly endsMs: number }>();
+  readonly #clock: Clock;
 
-  constructor(caller: ServersCaller) {
+  constructor(caller: ServersCaller, clock: Clock) {
     this.#caller = caller;
+    this.#clock = clock;
   }
 
   readonly call: ServersCaller['call'] = <M extends ServersCallName>(
@@ -97,9 +109,13 @@ export class ReadCoalescer {
     request: AnyCallRequest<M>,
     signal?: AbortSignal,
   ): Promise<AnyCallReply<M>> => {
-    if (!coalescedCalls.has(method) || isBlockingRequest(request) || signal?.aborted === true) {
-      return this.#caller.call(method, request, signal);
+    // A query that is in flight during a write may return the state before it, so later callers must not join it.
+    if (!isRead(method)) return this.#caller.call(method, request, signal).finally(() => this.#blocking.clear());
+    if (signal?.aborted === true) return this.#caller.call(method, request, signal);
+    if (isBlockingRequest(request) && (request as QueryOptions).RequireConsistent !== true) {
+      return this.#block(method, request, signal);
     }
+    if (!coalescedCalls.has(method) || isBlockingRequest(request)) return this.#caller.call(method, request, signal);
     const key = `${method} ${JSON.stringify(request)}`;
     const state = this.#reads.get(key) ?? { inFlight: 0, next: undefined };
     if (state.inFlight === 0) this.#reads.set(key, state);
@@ -112,6 +128,36 @@ export class ReadCoalescer {
     state.inFlight++;
     return send(signal).finally(() => this.#onCompleted(key, state, send)) as Promise<AnyCallReply<M>>;
   };
+
+  /** Joins an identical query unless that one waits longer. If it times out first, the caller keeps waiting. */
+  async #block<M extends ServersCallName>(
+    method: M,
+    request: AnyCallRequest<M>,
+    signal: AbortSignal | undefined,
+  ): Promise<AnyCallReply<M>> {
+    const { MaxQueryTime = 0, ...fields } = request as QueryOptions;
+    const key = `${method} ${MaxQueryTime > 0} ${JSON.stringify(fields)}`;
+    const startMs = this.#clock.monotonicMs();
+    const waitNs = MaxQueryTime > 0 ? MaxQueryTime : defaultWaitMs * nsPerMs;
+    const endsMs = startMs + waitNs / nsPerMs;
+    const shared = this.#blocking.get(key);
+    if (shared === undefined || shared.group.isEmpty || shared.endsMs > endsMs) {
+      const own = { group: new WaiterGroup(), endsMs };
+      const reply = own.group.join(signal);
+      this.#blocking.set(key, own);
+      void own.group.run((callSignal) =>
+        this.#caller.call(method, request, callSignal).finally(() => {
+          if (this.#blocking.get(key) === own) this.#blocking.delete(key);
+        }),
+      );
+      return (await reply) as AnyCallReply<M>;
+    }
+    const reply = (await shared.group.join(signal)) as AnyCallReply<M>;
+    const nowMs = this.#clock.monotonicMs();
+    const hasTimedOut = nowMs >= shared.endsMs && (reply as QueryMeta).Index === fields.MinQueryIndex;
+    if (!hasTimedOut || nowMs >= endsMs) return reply;
+    return await this.call(method, withRemainingWait({ ...request, MaxQueryTime: waitNs }, nowMs - startMs), signal);
+  }
 
   #onCompleted(key: string, state: ReadState, send: SendRequest): void {
     const { next } = state;

@@ -2,7 +2,16 @@
  * Decides which failed calls are retried. Consul retries only when there is no leader. Portolan also retries calls that
  * certainly had no effect, and reads after any lost connection, because another server may respond.
  */
-import { CallError, leaderTooBusy, noKnownServers, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
+import { nsPerMs } from '../lib/index.ts';
+import {
+  CallError,
+  leaderTooBusy,
+  noClusterLeader,
+  noKnownServers,
+  type QueryOptions,
+  rpcRateLimitExceeded,
+  serverTooBusy,
+} from '../model/index.ts';
 import { callKinds, mayRetry, RpcError, type ServersCallName } from '../rpc/index.ts';
 
 /**
@@ -65,7 +74,7 @@ export function retryStrategy(error: unknown, read: boolean): 'elsewhere' | 'lat
 
 /** Errors that are unrelated to the content of the request. */
 const serverFaultErrors = [
-  'No cluster leader',
+  noClusterLeader,
   noKnownServers,
   rpcRateLimitExceeded,
   ...overloadErrors,
@@ -85,4 +94,12 @@ export function isServerFault(error: unknown): boolean {
   // The server that was called cannot reach the remote datacenter, so the next call should try another server.
   if (cause.forwardedKind === 'away') return true;
   return cause.kind !== 'server' || retryStrategy(cause, true) !== 'never';
+}
+
+/** Reduces the wait time of a repeated blocking query by the time that it has already waited. */
+export function withRemainingWait<R>(request: R, waitedMs: number): R {
+  const { MaxQueryTime = 0 } = request as QueryOptions;
+  if (MaxQueryTime <= 0) return request;
+  // The wait is at least 1 ms, because 0 selects the long default wait.
+  return { ...request, MaxQueryTime: Math.max(nsPerMs, MaxQueryTime - Math.round(waitedMs * nsPerMs)) };
 }

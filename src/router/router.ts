@@ -1,83 +1,79 @@
 /**
- * Routes a client agent's RPCs to the servers discovered through gossip. The first server in the list receives all
- * calls until it fails. While there is no leader, calls are retried for a few seconds. The list is rebalanced
- * periodically.
+ * Routes a client agent's RPCs to the servers discovered through gossip. The preferred server (server-health.ts)
+ * receives all calls. While there is no leader, calls are retried for a few seconds.
  */
 import type { ConsulServer } from '../gossip/index.ts';
-import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import { type Logger, type Metrics, sleep } from '../interfaces/index.ts';
 import { hostPort } from '../lib/index.ts';
-import { CallError, noKnownServers, rpcRateLimitExceeded } from '../model/index.ts';
+import { CallError, type DCRequest, noKnownServers, type QueryMeta, rpcRateLimitExceeded } from '../model/index.ts';
 import {
   type AnyCallReply,
   type AnyCallRequest,
   type Archive,
-  type CallServer,
-  withSlowCallProbe,
-  pingTimeoutMs,
+  isBlockingRequest,
   RateLimit,
   requestSnapshot,
   type RpcDial,
   RpcError,
   type RpcLimits,
-  type RpcPool,
-  type RpcServerAddress,
   selectors,
   type ServersCaller,
   type ServersCallName,
   snapshotOps,
   type SnapshotReply,
-  isBlockingRequest,
 } from '../rpc/index.ts';
 import { rejectCrashingRequest } from './consul-crash-guard.ts';
+import { HedgedReads, slowCallMs } from './hedged-reads.ts';
 import { withMultiPortFallback } from './multi-port-fallback.ts';
 import { ReadCoalescer } from './read-coalescer.ts';
-import { isRead, isServerFault, isTooBusy, retryStrategy } from './retry-policy.ts';
-import { rebalanceDelayMs, ServerList } from './server-list.ts';
+import { isRead, isServerFault, isTooBusy, retryStrategy, withRemainingWait } from './retry-policy.ts';
+import { type ClusterHealth, ServerHealth, type ServerHealthOptions } from './server-health.ts';
+import { rank, rankOf, type ServerStatus } from './server-status.ts';
 
 /**
  * The maximum random pause between retries, as a fraction of `rpcHoldTimeoutMs`. The maximum doubles with each overload
  * error.
  */
 const retryPauseFraction = 1 / 16;
-/** The timeout for pinging a server on which `watchCaller` has open blocking queries, in ms. */
-const watchPingTimeoutMs = 2000;
 /** The prefix of an error returned by a server. */
 const callErrorPrefix = 'rpc error making call: ';
 
-export interface RouterOptions {
-  readonly clock: Clock;
-  readonly random: Random;
-  /** The `agent` logger. */
-  readonly logger: Logger;
+export interface RouterOptions extends ServerHealthOptions {
   readonly metrics: Metrics;
-  readonly callServer: CallServer;
-  /** The pool behind `callServer`. The router closes connections to removed or unresponsive servers. */
-  readonly pool: Pick<RpcPool, 'forget'>;
   /** Dials the dedicated connection of a snapshot. */
   readonly dial: RpcDial;
-  readonly datacenter: string;
   readonly limits: () => RpcLimits;
   /** How long a call is retried while there is no leader (`performance.rpc_hold_timeout`). */
   readonly rpcHoldTimeoutMs: number;
-  /** Returns the size of the LAN pool. */
-  readonly memberCount: () => number;
   /** Called when a server is added or comes back, so that failed operations can be retried. */
   readonly onServerUp?: () => void;
+}
+
+/** A blocking query in flight. Without probes of its server, no response could mean no change or a frozen server. */
+export interface OpenQuery<R> {
+  readonly reply: Promise<R>;
+  /** Whether the query's server responds and is current. */
+  isHealthy(): boolean;
+  /** The latest time since the query was sent at which its server was current (monotonic ms), or -Infinity. */
+  currentMs(): number;
+  /** Probes the server. Resolves when the probe has ended or is slow. */
+  confirm(): Promise<void>;
 }
 
 export interface Router {
   /** Sends each call to a server. */
   readonly caller: ServersCaller;
+  readonly health: ClusterHealth;
   /**
-   * The caller for caches. Unlike `caller`, it does not retry a failed blocking query. A retry could reach a rebuilt
-   * cluster whose indexes are lower than the query's index. The query would then block although its result has changed.
+   * Sends a blocking query for a cache. Unlike `caller`, it does not retry. A retry could reach a rebuilt cluster whose
+   * indexes are lower than the query's index. The query would then block although its result has changed.
+   * @throws CallError if the query cannot be sent.
    */
-  readonly watchCaller: ServersCaller;
-  /**
-   * Returns whether every server with an open query of `watchCaller` responds and has a leader. A blocking query alone
-   * cannot distinguish a frozen server from an unchanged result. Never rejects.
-   */
-  pingWatchedServers(): Promise<boolean>;
+  watch<M extends ServersCallName>(
+    method: M,
+    request: AnyCallRequest<M>,
+    signal: AbortSignal,
+  ): OpenQuery<AnyCallReply<M>>;
   /** The known servers, in order of preference. */
   readonly servers: readonly ConsulServer[];
   /** Adds a server or updates its tags and address. Servers of other datacenters are ignored. */
@@ -96,8 +92,10 @@ export interface Router {
   ): Promise<{ readonly reply: SnapshotReply; readonly archive: AsyncIterable<Uint8Array> }>;
   /** Returns statistics for the `info` command. */
   stats(): Readonly<Record<string, string>>;
-  /** Starts periodic rebalancing. */
+  /** Starts the periodic probes and the rebalancing. */
   start(): void;
+  /** Stops the periodic tasks and the problem reports. Calls still work. */
+  stopMonitoring(): void;
   /** Makes later calls fail. Calls in flight end when the pool is closed. */
   stop(): void;
 }
@@ -108,74 +106,85 @@ export function createRouter(options: RouterOptions): Router {
 
 class ClientRouter implements Router {
   readonly caller: ServersCaller;
-  readonly watchCaller: ServersCaller;
+  readonly health: ServerHealth;
   readonly #options: RouterOptions;
   readonly #logger: Logger;
   readonly #managerLogger: Logger;
-  readonly #list: ServerList;
+  readonly #hedgedReads: HedgedReads;
   readonly #limit: RateLimit;
-  /** The servers with a liveness ping in flight. */
-  readonly #pinging = new Set<string>();
-  /** The number of open queries of `watchCaller` on each server. */
-  readonly #watchCounts = new Map<ConsulServer, number>();
   readonly #stopped = new AbortController();
-  #rebalanceTimer: Timer | undefined;
 
   constructor(options: RouterOptions) {
+    const { clock, logger } = options;
     this.#options = options;
-    this.#logger = options.logger.named('client');
-    this.#managerLogger = options.logger.named('manager');
-    this.#list = new ServerList(options.random);
-    this.#limit = new RateLimit(options.clock, options.limits);
+    this.#logger = logger.named('client');
+    this.#managerLogger = logger.named('manager');
+    this.health = new ServerHealth({ ...options, logger: this.#managerLogger });
+    this.#hedgedReads = new HedgedReads(clock, this.health);
+    this.#limit = new RateLimit(clock, options.limits);
     this.caller = new ReadCoalescer(
       withMultiPortFallback({ call: (method, request, signal) => this.#call(method, request, signal) }),
+      clock,
     );
-    this.watchCaller = {
-      call: (method, request, signal) =>
-        isBlockingRequest(request) ? this.#watch(method, request, signal) : this.caller.call(method, request, signal),
-    };
   }
 
   get servers(): readonly ConsulServer[] {
-    return this.#list.all;
+    return this.health.servers;
   }
 
   addServer(server: ConsulServer): void {
     if (server.datacenter !== this.#options.datacenter || this.#stopped.signal.aborted) return;
-    const known = this.#list.add(server);
-    if (known !== undefined && sameServer(known, server)) return;
-    if (known !== undefined) this.#options.pool.forget(addressOf(known));
+    if (!this.health.add(server)) return;
     this.#logger.info('adding server', { server: describe(server) });
     this.#options.onServerUp?.();
   }
 
   removeServer({ name }: Pick<ConsulServer, 'name'>): void {
-    const known = this.#list.remove(name);
-    if (known === undefined) return;
-    this.#logger.info('removing server', { server: describe(known) });
-    this.#options.pool.forget(addressOf(known));
+    const known = this.health.remove(name);
+    if (known !== undefined) this.#logger.info('removing server', { server: describe(known) });
   }
 
   stats(): Readonly<Record<string, string>> {
-    return { server: 'false', known_servers: String(this.#list.size) };
+    return { server: 'false', known_servers: String(this.servers.length) };
   }
 
   start(): void {
-    const { clock, random, memberCount } = this.#options;
-    const delayMs = rebalanceDelayMs(memberCount(), this.#list.size, random);
-    this.#rebalanceTimer = clock.after(delayMs, () => void this.#rebalance());
+    this.health.start();
+  }
+
+  stopMonitoring(): void {
+    this.health.stop();
   }
 
   stop(): void {
-    this.#rebalanceTimer?.cancel();
-    this.#list.clear();
+    this.health.stop();
+    this.health.clear();
     this.#stopped.abort(new CallError('the agent is shutting down'));
   }
 
-  async pingWatchedServers(): Promise<boolean> {
-    const servers = this.#watchCounts.size > 0 ? [...this.#watchCounts.keys()] : this.#list.all.slice(0, 1);
-    const results = await Promise.all(servers.map((server) => this.#hasLeader(server)));
-    return results.length > 0 && !results.includes(false);
+  watch<M extends ServersCallName>(
+    method: M,
+    request: AnyCallRequest<M>,
+    signal: AbortSignal,
+  ): OpenQuery<AnyCallReply<M>> {
+    rejectCrashingRequest(method, request);
+    this.#stopped.signal.throwIfAborted();
+    const { clock } = this.#options;
+    const status = this.#select();
+    const sentMs = clock.monotonicMs();
+    return {
+      reply: this.#block(status, method, request, signal),
+      isHealthy: () => status.rank === rank.current,
+      currentMs: () => status.currentMs(sentMs),
+      confirm: () =>
+        new Promise((resolve) => {
+          const timer = clock.after(slowCallMs, resolve);
+          void status.check().then(() => {
+            timer.cancel();
+            resolve();
+          });
+        }),
+    };
   }
 
   async snapshot(
@@ -183,9 +192,10 @@ class ClientRouter implements Router {
     { archive, signal }: NonNullable<Parameters<Router['snapshot']>[1]> = {},
   ): ReturnType<Router['snapshot']> {
     const { clock, dial } = this.#options;
-    const server = this.#selectServer(new Set());
+    const status = this.#select();
+    this.#admit();
     try {
-      const stream = await dial(addressOf(server), selectors.snapshot, signal).catch((error: unknown) => {
+      const stream = await dial(status.server, selectors.snapshot, signal).catch((error: unknown) => {
         throw new RpcError('connect', error instanceof Error ? error.message : String(error));
       });
       return await requestSnapshot(
@@ -195,7 +205,7 @@ class ClientRouter implements Router {
       );
     } catch (error) {
       signal?.throwIfAborted();
-      throw this.#recordFailure(server, 'Snapshot', error);
+      throw this.#recordFailure(status, 'Snapshot', error);
     }
   }
 
@@ -213,24 +223,27 @@ class ClientRouter implements Router {
     let pauseMsMax = rpcHoldTimeoutMs * retryPauseFraction;
     for (;;) {
       this.#stopped.signal.throwIfAborted();
-      const server = this.#selectServer(tried);
-      let failure: CallError;
+      const status = this.#select(tried);
+      tried.add(status.server.name);
       try {
+        if (!read) return await this.#write(status, method, request, signal);
+        if (!isBlockingRequest(request)) {
+          return await this.#hedgedReads.run(status, tried, (to) => this.#attempt(to, method, request, signal));
+        }
         const rest = deadlineMs === undefined ? request : withRemainingWait(request, clock.monotonicMs() - startMs);
-        return await this.#attempt(server, method, rest, signal);
+        return await this.#block(status, method, rest, signal);
       } catch (error) {
         signal?.throwIfAborted();
-        failure = this.#recordFailure(server, method, error);
         // The retry period (`rpcHoldTimeoutMs`) starts at the first failure, so a blocking query that has already
         // waited for minutes still gets its retries.
         deadlineMs ??= clock.monotonicMs() + rpcHoldTimeoutMs;
-        const next = retryStrategy(error, read);
-        if (next === 'never' || clock.monotonicMs() >= deadlineMs) throw failure;
-        tried.add(server.name);
-        const busy = isTooBusy(error);
+        const { cause } = error as Error;
+        const next = retryStrategy(cause, read);
+        if (next === 'never' || clock.monotonicMs() >= deadlineMs) throw error;
+        const busy = isTooBusy(cause);
         if (next === 'elsewhere') {
-          if (this.#list.next(tried) !== undefined) continue;
-          if (!busy) throw failure;
+          if (this.health.next(tried) !== undefined) continue;
+          if (!busy) throw error;
         }
         if (busy) pauseMsMax *= 2;
       }
@@ -239,160 +252,105 @@ class ClientRouter implements Router {
     }
   }
 
-  async #watch<M extends ServersCallName>(
+  /** Makes one attempt of a write. It is never sent twice, so a slow write only triggers a probe. */
+  #write<M extends ServersCallName>(
+    status: ServerStatus,
     method: M,
     request: AnyCallRequest<M>,
     signal: AbortSignal | undefined,
   ): Promise<AnyCallReply<M>> {
-    rejectCrashingRequest(method, request);
-    this.#stopped.signal.throwIfAborted();
-    const server = this.#selectServer(new Set());
-    this.#watchCounts.set(server, (this.#watchCounts.get(server) ?? 0) + 1);
+    const timer = this.#options.clock.after(slowCallMs, () => void status.check());
+    return this.#attempt(status, method, request, signal).finally(() => timer.cancel());
+  }
+
+  /** Makes one attempt of a blocking query. It fails like a lost connection when a better server exists. */
+  async #block<M extends ServersCallName>(
+    status: ServerStatus,
+    method: M,
+    request: AnyCallRequest<M>,
+    signal: AbortSignal | undefined,
+  ): Promise<AnyCallReply<M>> {
+    signal?.throwIfAborted();
+    const abort = new AbortController();
+    const onAbort = (): void => abort.abort(signal?.reason);
+    const move = (): void => {
+      const cause = new RpcError('lost', 'the server does not respond or is not current');
+      abort.abort(new CallError(cause.message, { cause }));
+    };
+    signal?.addEventListener('abort', onAbort);
+    status.waitingReads.add(move);
     try {
-      return await this.#attempt(server, method, request, signal);
+      return await this.#attempt(status, method, request, abort.signal);
+    } finally {
+      signal?.removeEventListener('abort', onAbort);
+      status.waitingReads.delete(move);
+    }
+  }
+
+  /** @throws CallError, or the signal's reason. */
+  async #attempt<M extends ServersCallName>(
+    status: ServerStatus,
+    method: M,
+    request: AnyCallRequest<M>,
+    signal: AbortSignal | undefined,
+  ): Promise<AnyCallReply<M>> {
+    const { callServer, datacenter } = this.#options;
+    this.#admit();
+    try {
+      const reply = await callServer(status.server, method, request, { signal });
+      status.recordResponse();
+      const { AllowStale, Datacenter } = (request ?? {}) as DCRequest;
+      // Some methods leave the metadata unset, so a reply only triggers the probe that decides.
+      const isStale = AllowStale === true && Datacenter === datacenter && (reply as QueryMeta | null)?.Index;
+      if (isStale && rankOf(reply as QueryMeta) !== status.rank) void status.check();
+      return reply;
     } catch (error) {
       signal?.throwIfAborted();
-      throw this.#recordFailure(server, method, error);
-    } finally {
-      const count = this.#watchCounts.get(server)! - 1;
-      if (count === 0) this.#watchCounts.delete(server);
-      else this.#watchCounts.set(server, count);
+      throw this.#recordFailure(status, method, error);
     }
   }
 
-  /** Returns whether a server responds and knows a leader. If it does not, later calls prefer another server. */
-  async #hasLeader(server: ConsulServer): Promise<boolean> {
-    const { callServer, datacenter } = this.#options;
-    try {
-      const options = { timeoutMs: watchPingTimeoutMs };
-      if ((await callServer(addressOf(server), 'Status.Leader', { Datacenter: datacenter }, options)) !== '')
-        return true;
-    } catch (error) {
-      this.#managerLogger.debug('pinging server failed', { server: describe(server), error });
-    }
-    this.#list.failed(server.name);
-    return false;
+  /** @throws CallError if there is no server. */
+  #select(tried?: ReadonlySet<string>): ServerStatus {
+    const status = this.health.next(tried);
+    if (status !== undefined) return status;
+    this.#managerLogger.warn('No servers available');
+    this.#options.metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: '' }]);
+    throw new CallError(noKnownServers);
   }
 
-  /** Selects a server and consumes a rate limit token. @throws CallError */
-  #selectServer(tried: ReadonlySet<string>): ConsulServer {
+  /** Counts an attempt and consumes a rate limit token. @throws CallError */
+  #admit(): void {
     const { metrics } = this.#options;
-    const server = this.#list.next(tried);
-    if (server === undefined) {
-      this.#managerLogger.warn('No servers available');
-      metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: '' }]);
-      throw new CallError(noKnownServers);
-    }
     metrics.count(['client', 'rpc']);
-    if (!this.#limit.take()) {
-      metrics.count(['client', 'rpc', 'exceeded']);
-      throw new CallError(rpcRateLimitExceeded);
-    }
-    return server;
+    if (this.#limit.take()) return;
+    metrics.count(['client', 'rpc', 'exceeded']);
+    throw new CallError(rpcRateLimitExceeded);
   }
 
-  #attempt<M extends ServersCallName>(
-    server: ConsulServer,
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<AnyCallReply<M>> {
-    const { callServer, clock } = this.#options;
-    return withSlowCallProbe(
-      clock,
-      request,
-      () => callServer(addressOf(server), method, request, signal === undefined ? {} : { signal }),
-      () => void this.#probe(server),
-    );
-  }
-
-  /** Counts and logs a failure, and rotates the server list if the server caused it. */
-  #recordFailure(server: ConsulServer, method: string, error: unknown): CallError {
+  /** Counts and logs a failure, and prefers another server if this one caused it. */
+  #recordFailure(status: ServerStatus, method: string, error: unknown): CallError {
     if (!(error instanceof RpcError)) throw error;
+    const { server } = status;
     // An error from a call that a Portolan server forwarded already has a prefix. The second prefix, which this client
     // added, is removed.
     const message = error.forwardedKind === undefined ? error.message : error.message.replace(callErrorPrefix, '');
-    const failure = new CallError(message, { cause: error });
-    const fault = isServerFault(error);
     this.#options.metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: server.name }]);
     const fields = { method, server: hostPort(server.address, server.port), error: error.message };
-    // A rejected request is logged only at debug level, because the caller reports it.
-    if (fault) this.#logger.error('RPC failed to server', fields);
-    else this.#logger.debug('RPC failed to server', fields);
-    if (fault) this.#list.failed(server.name);
-    return failure;
-  }
-
-  /** Pings a slow server. If the ping fails, its connection is closed so that pending calls stop waiting. */
-  async #probe(server: ConsulServer): Promise<void> {
-    if (this.#pinging.has(server.name)) return;
-    this.#pinging.add(server.name);
-    try {
-      if (await this.#isAlive(server)) return;
-      this.#list.failed(server.name);
-      this.#options.pool.forget(addressOf(server));
-    } finally {
-      this.#pinging.delete(server.name);
+    if (isServerFault(error)) {
+      this.#logger.error('RPC failed to server', fields);
+      this.health.demote(status);
+      if (error.kind === 'connect') status.recordUnreachable(error);
+    } else {
+      // A rejected request is logged only at debug level, because the caller reports it.
+      this.#logger.debug('RPC failed to server', fields);
+      status.recordResponse();
     }
+    return new CallError(message, { cause: error });
   }
-
-  async #isAlive(server: ConsulServer): Promise<boolean> {
-    try {
-      await this.#options.callServer(addressOf(server), 'Status.Ping', {}, { timeoutMs: pingTimeoutMs });
-      return true;
-    } catch (error) {
-      this.#managerLogger.debug('pinging server failed', { server: describe(server), error });
-      return false;
-    }
-  }
-
-  async #rebalance(): Promise<void> {
-    const order = this.#list.shuffled();
-    let first: ConsulServer | undefined;
-    for (const server of order) {
-      if (await this.#isAlive(server)) {
-        first = server;
-        break;
-      }
-    }
-    if (this.#stopped.signal.aborted) return;
-    if (first !== undefined) {
-      this.#list.reorder(order, first.name);
-      this.#managerLogger.debug('Rebalanced servers, new active server', {
-        number_of_servers: this.#list.size,
-        active_server: describe(first),
-      });
-    } else if (order.length > 0) this.#managerLogger.debug('No healthy servers during rebalance, aborting');
-    this.start();
-  }
-}
-
-function addressOf({ name, datacenter, address, port }: ConsulServer): RpcServerAddress {
-  return { name, datacenter, address, port };
-}
-
-function sameServer(a: ConsulServer, b: ConsulServer): boolean {
-  return a.address === b.address && a.port === b.port && a.id === b.id;
 }
 
 /** Formats a server as Consul's logs do. */
 function describe({ name, address, port, datacenter }: ConsulServer): string {
   return `${name} (Addr: tcp/${hostPort(address, port)}) (DC: ${datacenter})`;
 }
-
-interface BlockingQueryFields {
-  readonly MinQueryIndex?: number;
-  readonly MaxQueryTime?: number;
-}
-
-/** Reduces the wait time of a retried blocking query by the time that it has already waited. */
-function withRemainingWait<R>(request: R, waitedMs: number): R {
-  const { MaxQueryTime = 0 } = (request ?? {}) as BlockingQueryFields;
-  if (MaxQueryTime <= 0 || !isBlockingRequest(request)) return request;
-  return { ...request, MaxQueryTime: Math.max(shortestWaitNs, MaxQueryTime - Math.round(waitedMs * 1e6)) };
-}
-
-/**
- * The shortest wait of a retried blocking query, in ns. It must be positive, because 0 selects the long default wait.
- */
-const shortestWaitNs = 1e6;

@@ -67,11 +67,10 @@ export class ServerList {
   }
 
   /**
-   * Sorts the list by `order`, which is an earlier result of {@link shuffled}, and moves the server named `first` to
-   * the front. Servers that were added since the shuffle go to the end. Servers that were removed since then stay
-   * removed.
+   * Sorts the list by `order`, and moves the server named `first` to the front. Servers that `order` lacks go to the
+   * end, and removed servers stay removed.
    */
-  reorder(order: readonly ConsulServer[], first: string): void {
+  reorder(order: readonly ConsulServer[], first?: string): void {
     const positions = new Map(order.map(({ name }, at) => [name, name === first ? -1 : at]));
     const position = ({ name }: ConsulServer): number => positions.get(name) ?? order.length;
     this.#servers = this.#servers.toSorted((a, b) => position(a) - position(b));

@@ -40,6 +40,7 @@ import { LanServers } from '../../src/server/lan-servers.ts';
 import { StateStore } from '../../src/state/index.ts';
 import { TestAuthority } from '../helpers/certificates.ts';
 import { silentLogger } from '../helpers/logger.ts';
+import { RecordingProblems } from '../helpers/problems.ts';
 import { sizeOf } from '../helpers/settings.ts';
 import { FaultyDisk } from '../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
@@ -343,6 +344,7 @@ describe('the RPC client', () => {
         const pool = new RpcPool({ clock, dial });
         const client = createRpcClient({ pool, shapes: serverMethods, clock });
         const router = createRouter({
+          problems: new RecordingProblems(),
           clock,
           random,
           logger: silentLogger,
@@ -408,6 +410,7 @@ describe('the RPC client', () => {
  */
 function createRouterOver(clock: VirtualClock, random: FuzzRandom, dialled: (to: RpcServerAddress) => Promise<void>) {
   const router = createRouter({
+    problems: new RecordingProblems(),
     clock,
     random,
     logger: silentLogger,

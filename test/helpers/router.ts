@@ -7,6 +7,7 @@ import { createRouter, type Router, type RouterOptions } from '../../src/router/
 import { createRpcClient, createRpcDialer, RpcPool } from '../../src/rpc/index.ts';
 import { toCallServer, serverMethods } from '../../src/rpc/server-methods.ts';
 import { silentLogger } from './logger.ts';
+import { RecordingProblems } from './problems.ts';
 
 export interface TestRouter {
   readonly router: Router;
@@ -32,6 +33,7 @@ export function realRouter(overrides: Partial<RouterOptions> & { readonly logger
     random: new SystemRandom(),
     logger: silentLogger,
     metrics,
+    problems: new RecordingProblems(),
     callServer: toCallServer(client),
     pool,
     dial,

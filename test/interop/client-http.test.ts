@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentCache } from '../../src/agent/agent-cache.ts';
+import { localSource, ReadStore } from '../../src/agent/read-store/read-store.ts';
 import { agentAcl } from '../../src/agent/security/acl-settings.ts';
 import { AgentTokens } from '../../src/agent/security/tokens.ts';
 import { type AgentApi, createHttpServer, httpOptionDefaults, type HttpServer } from '../../src/http/index.ts';
@@ -76,10 +77,9 @@ async function startApi(
         : undefined,
   } as unknown as AgentApi;
   const cache = new AgentCache({
-    caller,
+    store: new ReadStore({ source: localSource(caller, () => true, clock), clock, random }),
     tokenTtlMs: 30_000,
     clock,
-    random,
     metrics,
     limits: () => ({ entryFetchRate: Infinity, entryFetchMaxBurst: 2 }),
     defaultQueryTimeMs: 300_000,

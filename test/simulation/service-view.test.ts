@@ -16,7 +16,7 @@ class Fleet {
 
   private constructor(cluster: ViewCluster) {
     this.cluster = cluster;
-    this.#hosts = Array.from({ length: hostCount }, () => new ViewClient(cluster));
+    this.#hosts = Array.from({ length: hostCount }, () => new ViewClient(cluster, { isMonitoring: false }));
   }
 
   /** @param intervalMs the mean time between two lookups of one host. */

@@ -21,6 +21,7 @@ import { RetryJoin } from '../cluster/retry-join.ts';
 import type { ClusterRole } from '../cluster/role.ts';
 import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
+import { localSource, ReadStore } from '../read-store/read-store.ts';
 import { tokensOf } from '../security/acl-settings.ts';
 import { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { CertificateMonitor } from '../security/certificate-monitor.ts';
@@ -107,6 +108,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     trustedRoots: () => role.trustedRoots(),
     membership: () => created.membership,
     memberCount: () => membership.memberCount,
+    isJoining: () => joins[0]!.isFirstAttemptPending,
     onServerUp: hooks.onServersChange,
   });
   const knownServers = new KnownServers(config.datacenter);
@@ -170,11 +172,10 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const cache =
     role.agentCache ??
     new AgentCache({
-      caller: role.caller,
+      store: new ReadStore({ source: localSource(role.caller, () => role.hasLeader(), clock), clock, random }),
       ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
       tokenTtlMs: config.acl.tokenTtlMs,
       clock,
-      random,
       metrics,
       limits: () => settings.config.cache,
       defaultQueryTimeMs: config.defaultQueryTimeMs,
@@ -217,6 +218,7 @@ interface RoleDeps {
   readonly trustedRoots: () => readonly string[];
   readonly membership: () => Membership | undefined;
   readonly memberCount: () => number;
+  readonly isJoining: () => boolean;
   readonly onServerUp: () => void;
 }
 
@@ -305,6 +307,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         tls: tlsClient,
         autoEncrypt,
         memberCount: deps.memberCount,
+        isJoining: deps.isJoining,
         onServerUp: deps.onServerUp,
       });
   for (const warning of serverNameWarnings(config, settings.tlsFiles.cert)) logger.warn(warning);

@@ -1,12 +1,14 @@
 /**
  * Assembles everything between a client agent's APIs and its connections to the servers: the router, the token
- * resolver, the service view and the agent cache. It opens no socket, so simulations run the same assembly.
+ * resolver and the read store with its policies. It opens no socket, so simulations run the same assembly.
  */
 import type { Config } from '../../config/index.ts';
 import type { ProblemReporter } from '../../interfaces/index.ts';
-import { createRouter, type Router, type RouterOptions, ServerMonitor } from '../../router/index.ts';
+import type { NamedCaller } from '../../model/index.ts';
+import { createRouter, type Router, type RouterOptions } from '../../router/index.ts';
 import { type Authorizer, createRemoteResolver } from '../../server/index.ts';
 import { AgentCache } from '../agent-cache.ts';
+import { type ReadSource, ReadStore } from '../read-store/read-store.ts';
 import { remoteAclSettings } from '../security/acl-settings.ts';
 import { ServiceView } from '../service-view/service-view.ts';
 
@@ -17,6 +19,8 @@ export interface ClientLookupsOptions extends Pick<
   /** Returns the current configuration, which a reload replaces. */
   readonly config: () => Config;
   readonly problems: ProblemReporter;
+  /** Whether the agent's first attempt to join its cluster is still running. */
+  readonly isJoining?: () => boolean;
 }
 
 export interface ClientLookups {
@@ -27,15 +31,12 @@ export interface ClientLookups {
   /** @throws CallError `ACL not found`. */
   readonly resolveToken: (secret: string) => Promise<Authorizer | null>;
   readonly accessorOf: (secret: string) => Promise<string>;
-  readonly hasLeader: () => boolean;
   start(): void;
-  /** Stops the periodic requests that test the servers' health. */
-  stopMonitoring(): void;
   stop(): void;
 }
 
 export function createClientLookups(options: ClientLookupsOptions): ClientLookups {
-  const { clock, random, logger, metrics, problems, callServer, memberCount } = options;
+  const { clock, random, logger, metrics, problems } = options;
   const config = options.config();
   const { datacenter, defaultQueryTimeMs, maxQueryTimeMs } = config;
   const router = createRouter({
@@ -43,24 +44,9 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     datacenter,
     limits: () => options.config().limits,
     rpcHoldTimeoutMs: config.performance.rpcHoldTimeoutMs,
-    onServerUp: () => {
-      view.serversAvailable();
-      options.onServerUp?.();
-    },
+    onLeader: () => tokens.serversAvailable(),
   });
-  const monitor = new ServerMonitor({
-    clock,
-    problems,
-    callServer,
-    datacenter,
-    servers: () => router.servers,
-    memberCount,
-    onLeader: () => {
-      view.serversAvailable();
-      tokens.serversAvailable();
-    },
-    onUnreachable: () => view.serversUnreachable(),
-  });
+  const { health } = router;
   const tokens = createRemoteResolver({
     caller: router.caller,
     datacenter,
@@ -68,10 +54,21 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     clock,
     logger,
   });
+  const servers: Pick<ReadSource, 'watch'> & { readonly caller: NamedCaller } = router;
+  const store = new ReadStore({
+    source: {
+      call: (method, request, signal) => servers.caller.call(method, request, signal),
+      watch: (method, request, signal) => servers.watch(method, request, signal),
+      isCurrent: () => health.isCurrent,
+    },
+    clock,
+    random,
+    onError: (method, request, error) => view.dropIfTokenUnknown(method, request, error),
+  });
   const view: ServiceView = new ServiceView({
-    caller: router.caller,
-    watchCaller: router.watchCaller,
-    pingWatchedServers: () => router.pingWatchedServers(),
+    store,
+    health,
+    isJoining: options.isJoining ?? (() => false),
     isEnabled: () => options.config().performance.serviceView,
     datacenter,
     nodeName: config.nodeName,
@@ -93,11 +90,10 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
       throw error;
     });
   const cache = new AgentCache({
-    caller: view.agentCacheCaller(),
+    store,
     ...(config.acl.enabled ? { resolveToken } : {}),
     tokenTtlMs: config.acl.tokenTtlMs,
     clock,
-    random,
     metrics,
     limits: () => options.config().cache,
     defaultQueryTimeMs,
@@ -109,14 +105,8 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     cache,
     resolveToken,
     accessorOf: (secret) => tokens.accessorOf(secret),
-    hasLeader: () => monitor.hasLeader,
-    start: () => {
-      router.start();
-      monitor.start();
-    },
-    stopMonitoring: () => monitor.stop(),
+    start: () => router.start(),
     stop: () => {
-      monitor.stop();
       cache.stop();
       view.clear();
       router.stop();

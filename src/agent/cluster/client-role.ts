@@ -35,6 +35,8 @@ export interface ClientRoleOptions {
   readonly autoEncrypt: AutoEncrypt | undefined;
   /** Returns the number of alive members in the LAN pool. */
   readonly memberCount: () => number;
+  /** Whether the agent's first attempt to join its cluster is still running. */
+  readonly isJoining: () => boolean;
   /** Called when a server joins or becomes available again. */
   readonly onServerUp: () => void;
 }
@@ -70,7 +72,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     serviceView: view,
     serviceGeneration: () => undefined,
     snapshots,
-    hasLeader: lookups.hasLeader,
+    hasLeader: () => router.health.hasLeader,
     servesReadsLocally: () => false,
     resolveToken: lookups.resolveToken,
     accessorOf: lookups.accessorOf,
@@ -94,7 +96,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
       return Promise.resolve();
     },
     prepareLeave: () => {
-      lookups.stopMonitoring();
+      router.stopMonitoring();
       return Promise.resolve();
     },
     finishLeave: () => Promise.resolve(),

@@ -38,9 +38,15 @@ export interface RetryJoinOptions {
 export class RetryJoin {
   readonly #options: RetryJoinOptions;
   readonly #stop = new AbortController();
+  #hasTried = false;
 
   constructor(options: RetryJoinOptions) {
     this.#options = options;
+  }
+
+  /** Whether there are addresses to join, and the first attempt has not ended yet. */
+  get isFirstAttemptPending(): boolean {
+    return !this.#hasTried && this.#options.entries().length > 0;
   }
 
   start(): void {
@@ -53,6 +59,7 @@ export class RetryJoin {
 
   async #run(): Promise<void> {
     if (this.#options.entries().length > 0) await this.#joinInitially();
+    this.#hasTried = true;
     await this.#rejoinWhileIsolated();
   }
 
@@ -91,6 +98,7 @@ export class RetryJoin {
         }
         problem = errors.join('; ');
       }
+      this.#hasTried = true;
       if (retriesMax > 0 && attempt >= retriesMax) {
         const error = new Error(`agent: max join ${cluster} retry exhausted, exiting`);
         logger.error('Retry join failed', { error });

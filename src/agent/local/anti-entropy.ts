@@ -719,7 +719,7 @@ function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && Object.keys(value).length === 0;
 }
 
-function sameService(a: NodeService, b: NodeService): boolean {
+export function sameService(a: NodeService, b: NodeService): boolean {
   // The sidecar flag is excluded from the comparison, because the servers do not store it.
   const strip = (service: NodeService): object => ({
     ...withoutIndexes(service),

@@ -2,20 +2,21 @@
  * Keeps the last results of the DNS lookups that are not plain service lookups: nodes, reverse lookups, and Connect and
  * ingress names. No blocking query keeps these results current, so they are served only while no server responds.
  */
-import { BoundedMap } from '../../lib/index.ts';
 import type { CallName, CallReply, CallRequest, CheckServiceNode } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
+import { ReadHistory } from '../read-store/read-history.ts';
+import type { ReadStore } from '../read-store/read-store.ts';
+import { type ReadPolicy, ReadTable } from '../read-store/read-table.ts';
+import { StoredRead } from '../read-store/stored-read.ts';
 import { estimateBytes } from './record-comparison.ts';
 import { mayReadInstance } from './token-permission-cache.ts';
+import { sharedFetchMs } from './view-table.ts';
 
-const resultsMax = 8192;
+/** The maximum number of results with and without records. */
+const entriesMax = 8192;
+const emptyEntriesMax = 2048;
 /** The maximum estimated size of all results, in bytes. */
-const resultBytesMax = 8 * 1024 * 1024;
-/**
- * The maximum number of empty results. It is a separate limit, so that many lookups of nonexistent names cannot evict
- * the results of existing names.
- */
-const emptyResultsMax = 2048;
+const bytesMax = 8 * 1024 * 1024;
 
 const dnsMethods = [
   'Catalog.ListNodes',
@@ -30,43 +31,29 @@ export function isDnsMethod(method: CallName): method is DnsMethod {
   return (dnsMethods as readonly string[]).includes(method);
 }
 
-interface StoredResult {
-  readonly reply: DnsReply;
-  readonly fetchedMs: number;
+export class DnsEntry extends StoredRead<DnsMethod> {
+  protected override adopt(received: DnsReply): boolean {
+    // A DNS node lookup needs only the node record, so the node's services are not stored.
+    const node = 'NodeServices' in received ? received.NodeServices?.Node : undefined;
+    this.reply = node === undefined ? received : { ...received, NodeServices: { Node: node, Services: new Map() } };
+    this.bytes = estimateBytes(this.reply);
+    this.isEmpty = isEmpty(this.reply);
+    return true;
+  }
 }
 
-export class DnsResults {
-  readonly #found = new BoundedMap<StoredResult>({ entriesMax: resultsMax, bytesMax: resultBytesMax });
-  readonly #empty = new BoundedMap<StoredResult>({ entriesMax: emptyResultsMax });
-  /**
-   * The ACL token that all stored results were read with. DNS uses one token at a time, so the results are discarded
-   * when the token changes.
-   */
-  #token = '';
-
-  get(method: DnsMethod, request: CallRequest<DnsMethod>): StoredResult | undefined {
-    const key = keyOf(method, request);
-    return this.#found.get(key) ?? this.#empty.get(key);
+export class DnsFallbackCache extends ReadTable<DnsEntry> {
+  constructor(store: ReadStore, hooks: Partial<ReadPolicy<DnsEntry>>) {
+    super(store, { entriesMax, emptyEntriesMax, bytesMax, sharedFetchMs, ...hooks });
   }
 
-  store(method: DnsMethod, request: CallRequest<DnsMethod>, received: DnsReply, fetchedMs: number): void {
-    const { Token = '' } = request;
-    if (Token !== this.#token) this.drop();
-    this.#token = Token;
-    const key = keyOf(method, request);
-    // A DNS node lookup needs only the node record, so the node's services are removed before the reply is stored.
-    const node = 'NodeServices' in received ? received.NodeServices?.Node : undefined;
-    const reply = node === undefined ? received : { ...received, NodeServices: { Node: node, Services: new Map() } };
-    const [into, from] = isEmpty(reply) ? [this.#empty, this.#found] : [this.#found, this.#empty];
-    from.delete(key);
-    into.set(key, { reply, fetchedMs }, estimateBytes(reply));
-  }
-
-  /** Removes the results that were read with `token`, or all results if `token` is omitted. */
-  drop(token?: string): void {
-    if (token !== undefined && token !== this.#token) return;
-    this.#found.clear();
-    this.#empty.clear();
+  /** Returns the entry that serves a request, and creates it if necessary. */
+  entryFor(method: DnsMethod, request: CallRequest<DnsMethod>): DnsEntry {
+    const key = `${method} ${JSON.stringify(request)}`;
+    const known = this.get(key);
+    if (known !== undefined) return known;
+    const history = this.store.historyOf(method, request) ?? new ReadHistory(this.store.options.clock);
+    return this.use(new DnsEntry(key, method, request, history));
   }
 }
 
@@ -104,8 +91,4 @@ function listsInstances(
 function isEmpty(reply: DnsReply): boolean {
   if ('NodeServices' in reply) return reply.NodeServices === null;
   return ('ServiceNodes' in reply ? reply.ServiceNodes : reply.Nodes).length === 0;
-}
-
-function keyOf(method: DnsMethod, request: CallRequest<DnsMethod>): string {
-  return `${method} ${JSON.stringify(request)}`;
 }

@@ -3,34 +3,34 @@
  * are first corrected with this host's current registrations (see local-instance-overlay.ts).
  */
 import type { Clock } from '../../interfaces/index.ts';
-import type { CallRequest, CheckServiceNode, Node, QueryMeta, QueryOptions } from '../../model/index.ts';
+import type { CheckServiceNode, Node, PartialResult, QueryMeta, QueryOptions } from '../../model/index.ts';
+import type { ClusterHealth } from '../../router/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import { type DnsMethod, type DnsReply, type DnsResults, readableReply } from './dns-fallback-cache.ts';
-import type { EntryTable } from './lookup-cache.ts';
-import { type ServiceReply, type ServiceRequest, tagsOf, type ViewEntry } from './entry.ts';
-import { type LocalHost, LocalInstances } from './local-instance-overlay.ts';
-import { asLastKnown, type Outage } from './outage-detection.ts';
+import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
+import { type DnsEntry, type DnsReply, readableReply } from './dns-fallback-cache.ts';
+import { type LocalHost, LocalInstanceOverlay } from './local-instance-overlay.ts';
 import { withTags } from './record-comparison.ts';
-import type { TokenRights } from './token-permission-cache.ts';
-import type { Watches } from './watches.ts';
+import type { TokenPermissionCache } from './token-permission-cache.ts';
+import { type ServiceReply, type ServiceRequest, tagsOf, type ViewEntry } from './view-entry.ts';
+import type { ViewTable } from './view-table.ts';
 
-/** The metadata of a result that consists only of local registrations. */
-const localMeta: QueryMeta = { Index: 1, KnownLeader: false, LastContact: 0 };
+/** The metadata of a result that consists only of local registrations, which are always current. */
+const localMeta: QueryMeta = { Index: 1, ...agedMeta(0, false) };
 
 interface LastKnownOptions {
-  readonly entries: EntryTable;
-  readonly dnsResults: DnsResults;
-  readonly watches: Watches;
-  readonly rights: TokenRights;
-  readonly outage: Outage;
+  readonly entries: ViewTable;
+  readonly rights: TokenPermissionCache;
+  readonly health: ClusterHealth;
   readonly clock: Clock;
+  /** Whether the agent's first attempt to join its cluster is still running. */
+  readonly isJoining: () => boolean;
   /** The maximum age of a last known result that `acl.down_policy` allows, in ms, or Infinity. */
   readonly ageMsMax: number;
 }
 
 export class LastKnown {
   readonly #options: LastKnownOptions;
-  #local: LocalInstances | undefined;
+  #local: LocalInstanceOverlay | undefined;
   /** Whether a result with local corrections has been served, and the catalog may still lack those changes. */
   #isCorrecting = false;
 
@@ -39,7 +39,7 @@ export class LastKnown {
   }
 
   setLocalHost(host: LocalHost): void {
-    this.#local = new LocalInstances(host, this.#options.rights);
+    this.#local = new LocalInstanceOverlay(host, this.#options.rights);
   }
 
   /**
@@ -53,58 +53,76 @@ export class LastKnown {
   }
 
   /**
-   * Returns the entry's reply. If the server may lack recent changes on this host, the reply is first corrected with
-   * the local registrations.
+   * Returns the result of an entry that was just fetched. If the server may lack recent changes on this host, the result
+   * is corrected with the local registrations.
    */
   correctIfNeeded(entry: ViewEntry, request: ServiceRequest): ServiceReply {
-    const reply = entry.reply!;
-    const authorizer = reply.KnownLeader && !this.isCorrecting ? undefined : this.#authorizerOf(request);
-    if (authorizer === undefined) return entry.select(tagsOf(request));
-    return { ...reply, Nodes: withTags(this.#correct(reply.Nodes, entry.name, authorizer), tagsOf(request)) };
+    const { KnownLeader, Nodes } = entry.reply!;
+    const authorizer = KnownLeader && !this.isCorrecting ? undefined : this.#authorizerOf(request);
+    return entry.select(
+      tagsOf(request),
+      authorizer === undefined ? Nodes : this.#correct(Nodes, entry.name, authorizer),
+    );
+  }
+
+  /** Returns the last known instances of a service. */
+  ofService(requested: ViewEntry, request: ServiceRequest): ServiceReply | undefined {
+    const whole = this.#options.entries.find(requested.token, requested.name);
+    const isUsable = requested.dropReason === undefined && requested.currentMs >= (whole?.currentMs ?? -Infinity);
+    const entry = isUsable ? requested : whole;
+    const authorizer = this.#authorizerOf(request);
+    if (entry?.reply === undefined || authorizer === undefined) return undefined;
+    const meta = this.#metaIfFreshEnough(entry.currentMs, request);
+    return (
+      meta && { ...entry.select(tagsOf(request), this.#correct(entry.reply.Nodes, entry.name, authorizer)), ...meta }
+    );
   }
 
   /**
-   * Returns the last known instances of a service. If the service was never fetched, it returns the instances that are
-   * registered on this host, if any.
+   * Returns this host's instances of a service whose other instances are unknown. The result is only for DNS, because an
+   * HTTP client would take it for the complete list.
    */
-  ofService(requested: ViewEntry, request: ServiceRequest): ServiceReply | undefined {
-    const { entries, watches } = this.#options;
+  ofLocalInstances(request: ServiceRequest): (ServiceReply & PartialResult) | undefined {
     const authorizer = this.#authorizerOf(request);
-    if (authorizer === undefined) return undefined;
-    const whole = entries.find(requested.request.Token, requested.name);
-    const isUsable = !requested.isDropped && requested.fetchedMs >= (whole?.fetchedMs ?? -Infinity);
-    const entry = isUsable ? requested : whole;
-    const Nodes = withTags(this.#correct(entry?.reply?.Nodes ?? [], requested.name, authorizer), tagsOf(request));
-    if (entry?.reply === undefined) {
-      return Nodes.length > 0 ? this.#localResult({ ...localMeta, Nodes }, request) : undefined;
-    }
-    // This result is corrected with this host's own registrations, but the entry's cached responses are not.
-    // Incrementing the version invalidates those responses.
-    entry.version++;
-    return this.#withinMaxStale({ ...entry.reply, Nodes }, watches.contactMs(entry), request);
+    if (authorizer === undefined || !this.#mayServeLocally() || this.#options.isJoining()) return undefined;
+    const Nodes = withTags(this.#correct([], request.ServiceName.toLowerCase(), authorizer), tagsOf(request));
+    return Nodes.length > 0 ? { ...localMeta, Nodes, isPartial: true } : undefined;
   }
 
   /** Returns the last known result of a DNS lookup other than a plain service lookup, for example a node lookup. */
-  ofDnsLookup(method: DnsMethod, request: CallRequest<DnsMethod>): DnsReply | undefined {
+  ofDnsLookup(entry: DnsEntry): DnsReply | undefined {
+    const { request } = entry;
     const authorizer = this.#authorizerOf(request);
     if (authorizer === undefined) return undefined;
-    const readable = (reply: DnsReply): DnsReply =>
-      readableReply(reply, authorizer, (rows) => this.#correct(rows, undefined, authorizer));
-    const stored = this.#options.dnsResults.get(method, request);
-    if (stored !== undefined) return this.#withinMaxStale(readable(stored.reply), stored.fetchedMs, request);
-    if (!('Node' in request)) return undefined;
-    // An SRV response can name any node of a stored service, and the DNS client then looks up that node. A node without
-    // a stored result is therefore searched for in the stored service instances.
-    const name = request.Node.toLowerCase();
-    const nodeReply = (node: Node): DnsReply =>
-      readable({ ...localMeta, NodeServices: { Node: node, Services: new Map() } });
-    for (const entry of this.#options.entries.entriesOf(request.Token ?? '')) {
-      const row = entry.reply?.Nodes.find(({ Node }) => Node.Node.toLowerCase() === name);
-      const found = row && this.#withinMaxStale(nodeReply(row.Node), entry.currentMs, request);
-      if (found !== undefined) return found;
+    let reply = entry.dropReason === undefined ? entry.reply : undefined;
+    let currentMs = reply === undefined ? -Infinity : entry.currentMs;
+    if ('Node' in request) {
+      const newer = this.#findNode(entry.token, request.Node.toLowerCase(), currentMs);
+      if (newer !== undefined) reply = { ...localMeta, NodeServices: { Node: newer.node, Services: new Map() } };
+      currentMs = newer?.currentMs ?? currentMs;
     }
+    const meta = reply && this.#metaIfFreshEnough(currentMs, request);
+    return (
+      meta && { ...readableReply(reply!, authorizer, (rows) => this.#correct(rows, undefined, authorizer)), ...meta }
+    );
+  }
+
+  /**
+   * Returns the newest record of a node that is newer than `sinceMs`. An SRV response can name any node of a stored
+   * service, and the DNS client then looks up that node.
+   */
+  #findNode(token: string, name: string, sinceMs: number): { node: Node; currentMs: number } | undefined {
     const own = this.#local?.node;
-    return own?.Node.toLowerCase() === name ? this.#localResult(nodeReply(own), request) : undefined;
+    if (own?.Node.toLowerCase() === name && this.#mayServeLocally()) {
+      return { node: own, currentMs: this.#options.clock.monotonicMs() };
+    }
+    let newest: { node: Node; currentMs: number } | undefined;
+    for (const { reply, currentMs } of this.#options.entries.entries(token)) {
+      if (currentMs <= (newest?.currentMs ?? sinceMs)) continue;
+      const row = reply?.Nodes.find(({ Node }) => Node.Node.toLowerCase() === name);
+      if (row !== undefined) newest = { node: row.Node, currentMs };
+    }
+    return newest;
   }
 
   #authorizerOf({ Token = '' }: QueryOptions): Authorizer | null | undefined {
@@ -120,23 +138,15 @@ export class LastKnown {
     return this.#local?.correct(rows, service, authorizer) ?? rows;
   }
 
-  /**
-   * Returns a result that was built only from local registrations. Its age is unknown, so it is not returned if the
-   * request limits staleness.
-   */
-  #localResult<R extends QueryMeta>(reply: R, request: QueryOptions): R | undefined {
-    if (maxStaleMsOf(request) < Infinity) return undefined;
-    return this.#withinMaxStale(reply, this.#options.outage.contactMs, request);
+  /** Local registrations have no age, but `acl.down_policy` limits the age of the permissions that filter them. */
+  #mayServeLocally(): boolean {
+    const { clock, health, ageMsMax } = this.#options;
+    return clock.monotonicMs() - health.respondedMs <= ageMsMax;
   }
 
-  #withinMaxStale<R extends QueryMeta>(reply: R, currentMs: number, request: QueryOptions): R | undefined {
+  #metaIfFreshEnough(currentMs: number, request: QueryOptions): Omit<QueryMeta, 'Index'> | undefined {
     const { clock, ageMsMax } = this.#options;
-    const known = asLastKnown(reply, clock.monotonicMs() - currentMs);
-    return known.LastContact / 1e6 <= Math.min(ageMsMax, maxStaleMsOf(request)) ? known : undefined;
+    const ageMs = clock.monotonicMs() - currentMs;
+    return ageMs <= Math.min(ageMsMax, maxStaleMsOf(request)) ? agedMeta(ageMs, false) : undefined;
   }
-}
-
-/** Returns the maximum staleness that a request accepts in ms, or Infinity. */
-export function maxStaleMsOf({ MaxStaleDuration = 0 }: QueryOptions): number {
-  return MaxStaleDuration > 0 ? MaxStaleDuration / 1e6 : Infinity;
 }

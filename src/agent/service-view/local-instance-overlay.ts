@@ -5,8 +5,10 @@
  */
 import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
+import { sameService } from '../local/anti-entropy.ts';
 import type { LocalService, LocalState } from '../local/local-state.ts';
-import { mayReadInstance, type TokenRights } from './token-permission-cache.ts';
+import { reuseRows } from './record-comparison.ts';
+import { mayReadInstance, type TokenPermissionCache } from './token-permission-cache.ts';
 
 /** The node check that the servers maintain. The local state does not contain it. */
 const serfCheckId = 'serfHealth';
@@ -25,13 +27,13 @@ interface Correction {
   readonly rows: readonly CheckServiceNode[];
 }
 
-export class LocalInstances {
+export class LocalInstanceOverlay {
   readonly #host: LocalHost;
-  readonly #rights: TokenRights;
+  readonly #rights: TokenPermissionCache;
   /** Caches the corrected instance lists, keyed by the original list. It is reset when the local state changes. */
   #corrections = new WeakMap<readonly CheckServiceNode[], Correction>();
 
-  constructor(host: LocalHost, rights: TokenRights) {
+  constructor(host: LocalHost, rights: TokenPermissionCache) {
     this.#host = host;
     this.#rights = rights;
     host.state.onChange(() => {
@@ -52,7 +54,7 @@ export class LocalInstances {
 
   /**
    * Corrects a list of instances. This node's instances are replaced with the local registrations, and instances that
-   * the token may not read are removed.
+   * the token may not read are removed. Returns `rows` itself if it needs no correction.
    * @param service The lower-case name of the service whose missing local instances are added. If it is undefined, none
    * are added.
    */
@@ -63,9 +65,10 @@ export class LocalInstances {
   ): readonly CheckServiceNode[] {
     const known = this.#corrections.get(rows);
     if (known !== undefined && known.service === service && known.authorizer === authorizer) return known.rows;
-    const corrected = this.#withLocalRows(rows, service).filter(({ Node, Service }) =>
+    const readable = this.#withLocalRows(rows, service).filter(({ Node, Service }) =>
       mayReadInstance(authorizer, Node.Node, Service.Service),
     );
+    const corrected = reuseRows(rows, readable);
     this.#corrections.set(rows, { service, authorizer, rows: corrected });
     return corrected;
   }
@@ -83,14 +86,25 @@ export class LocalInstances {
       const [local] = state.servicesIgnoringCase(row.Service.ID);
       if (local?.service.Service.toLowerCase() !== row.Service.Service.toLowerCase()) continue;
       listed.add(local);
-      const serfChecks = row.Checks.filter(({ CheckID }) => CheckID === serfCheckId);
-      result.push({ Node: row.Node, Service: local.service, Checks: [...serfChecks, ...this.#checksOf(local)] });
+      result.push(this.#localRow(row, local));
     }
     for (const local of state.services.values()) {
       if (local.service.Service.toLowerCase() !== service || listed.has(local) || !this.#isAuthorized(local)) continue;
       result.push({ Node: node, Service: local.service, Checks: this.#checksOf(local) });
     }
     return result;
+  }
+
+  /** Returns the catalog's row itself if it agrees with the local registration. */
+  #localRow(row: CheckServiceNode, local: LocalService): CheckServiceNode {
+    // With `EnableTagOverride`, the catalog owns the tags. The servers may consider this node failed, but it is running.
+    const Service = local.service.EnableTagOverride ? { ...local.service, Tags: row.Service.Tags } : local.service;
+    const serfChecks = row.Checks.filter(({ CheckID, Status }) => CheckID === serfCheckId && Status === 'passing');
+    const Checks = [...serfChecks, ...this.#checksOf(local)];
+    const isStored = ({ CheckID, Status }: HealthCheck): boolean =>
+      row.Checks.some((stored) => stored.CheckID === CheckID && stored.Status === Status);
+    const agrees = sameService(Service, row.Service) && Checks.length === row.Checks.length && Checks.every(isStored);
+    return agrees ? row : { Node: row.Node, Service, Checks };
   }
 
   /** Returns the node's checks and the service's checks. */

@@ -4,8 +4,8 @@
  */
 import type { Clock } from '../../interfaces/index.ts';
 import { BoundedMap } from '../../lib/index.ts';
+import { isAclDenial } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import { isAclDenial } from '../security/acl-settings.ts';
 
 /** The maximum number of tokens. Reads with an evicted token go to the servers until it is resolved again. */
 const tokensMax = 4096;
@@ -25,7 +25,7 @@ interface TokenState {
   nextCheckMs: number;
 }
 
-interface TokenRightsOptions {
+interface TokenPermissionCacheOptions {
   /**
    * Resolves a token on the servers. It is undefined if ACLs are disabled on this agent.
    * @throws CallError if the token is rejected or no server responds.
@@ -37,11 +37,11 @@ interface TokenRightsOptions {
   readonly onChange: (token: string) => void;
 }
 
-export class TokenRights {
-  readonly #options: TokenRightsOptions;
+export class TokenPermissionCache {
+  readonly #options: TokenPermissionCacheOptions;
   readonly #tokens = new BoundedMap<TokenState>({ entriesMax: tokensMax });
 
-  constructor(options: TokenRightsOptions) {
+  constructor(options: TokenPermissionCacheOptions) {
     this.#options = options;
   }
 

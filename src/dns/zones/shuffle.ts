@@ -38,7 +38,7 @@ export const ordersMin = 16;
  * small number of independent shuffles would not achieve.
  */
 export function* rotations<T>(shuffle: () => Iterable<T> | null): Generator<Iterable<T>, undefined> {
-  for (let count = 0; count < ordersMin; ) {
+  for (let count = 0; count < ordersMin;) {
     const source = (shuffle() ?? [])[Symbol.iterator]();
     const drawn: T[] = [];
     const has = (at: number): boolean => {

@@ -2,6 +2,7 @@ export { BroadcastQueue, type BroadcastQueueOptions } from './broadcast-queue.ts
 export { pushPullScaledMs, retransmitLimit, suspicionMinMs, suspicionRemainingMs } from './scaling-formulas.ts';
 export { Keyring, KeyringError } from './keyring.ts';
 export { createMemberlist } from './memberlist.ts';
+export { afterWithStallGrace } from './stall-tolerant-timers.ts';
 export { lanProfile, type MemberlistProfile, wanProfile } from './timing-profiles.ts';
 export {
   type JoinResult,

@@ -74,11 +74,17 @@ export async function hasLeader(target: Target): Promise<boolean> {
 }
 
 /** Sends one DNS query over UDP. */
-export async function queryDns({ host, port }: Target, name: string, type: RecordType): Promise<DecodedPacket> {
+export async function queryDns(
+  { host, port }: Target,
+  name: string,
+  type: RecordType,
+  { hasEdns = false } = {},
+): Promise<DecodedPacket> {
+  const additionals = hasEdns ? [{ type: 'OPT', name: '.', udpPayloadSize: 1232 } as never] : [];
   const socket = createSocket('udp4');
   const signal = AbortSignal.timeout(dnsLimitMs);
   try {
-    socket.send(encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }] }), port, host);
+    socket.send(encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }], additionals }), port, host);
     const [message] = await once(socket, 'message', { signal });
     return decode(message as Buffer);
   } catch (error) {

@@ -2,9 +2,12 @@
  * An in-memory server and client agents on a virtual clock. Each client has the real router, token resolver, service
  * view and DNS responder. The network between them is a function call that a test can kill or freeze.
  */
+import type { AgentCache } from '../../../src/agent/agent-cache.ts';
+import { createClientLookups } from '../../../src/agent/cluster/client-lookups.ts';
 import { ServiceCacheGenerations } from '../../../src/agent/cluster/service-cache-generations.ts';
 import { LocalState } from '../../../src/agent/local/local-state.ts';
-import { ServiceView } from '../../../src/agent/service-view/service-view.ts';
+import type { ServiceView } from '../../../src/agent/service-view/service-view.ts';
+import { type Config, loadConfig } from '../../../src/config/index.ts';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
 import { RecursorClient } from '../../../src/dns/recursion/recursor-client.ts';
 import { Responder, type ResponderDependencies } from '../../../src/dns/responder.ts';
@@ -18,9 +21,9 @@ import {
   emptyToken,
   type QueryOptions,
 } from '../../../src/model/index.ts';
-import { createRouter, type Router } from '../../../src/router/index.ts';
+import type { Router } from '../../../src/router/index.ts';
 import { type CallServer, type CallServerOptions, RpcError } from '../../../src/rpc/index.ts';
-import { createRemoteResolver, createServer, MemoryLog, type Server } from '../../../src/server/index.ts';
+import { createServer, MemoryLog, type Server } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import { consulServer } from '../consul-server.ts';
 import { silentLogger } from '../logger.ts';
@@ -146,7 +149,7 @@ export class ViewCluster {
 
   /** Creates a DNS responder. Without `cacheGeneration` it caches nothing. */
   responder(
-    dependencies: Pick<ResponderDependencies, 'caller' | 'token' | 'cacheGeneration'>,
+    dependencies: Pick<ResponderDependencies, 'caller' | 'cachedCaller' | 'token' | 'cacheGeneration'>,
     options = {},
   ): Responder {
     const { clock } = this;
@@ -246,67 +249,67 @@ interface ClientOptions {
   readonly token?: string;
   readonly dns?: Partial<DnsOptions>;
   readonly downPolicy?: 'extend-cache' | 'deny';
+  /** Whether the client probes the server periodically. The default is true. */
+  readonly isMonitoring?: boolean;
+}
+
+const configs = new Map<string, Config>();
+
+/** Loads each configuration once, because a simulation creates many clients. */
+function configOf(hasAcls: boolean, downPolicy: string, hasView: boolean): Config {
+  const acl = { enabled: hasAcls, default_policy: 'deny', down_policy: downPolicy, token_ttl: `${tokenTtlMs}ms` };
+  const text = JSON.stringify({ node_name: 'n0', acl, performance: { service_view: hasView } });
+  if (!configs.has(text)) {
+    const files = [{ path: 'client.json', text, format: 'json' }] as const;
+    configs.set(text, loadConfig({ flags: { dev: true }, files, host: { hostname: 'n0', interfaces: [] } }).config);
+  }
+  return configs.get(text)!;
 }
 
 /** A client agent on the node `n0`. */
 export class ViewClient {
   readonly view: ServiceView;
   readonly router: Router;
+  readonly cache: AgentCache;
   readonly generations: CacheGeneration;
   readonly state: LocalState;
   readonly problems = new RecordingProblems();
   /** The latest value of each gauge and the sum of each counter. */
   readonly metrics: Record<string, number> = {};
   isEnabled = true;
+  isJoining = false;
   readonly #cluster: ViewCluster;
   readonly #options: ClientOptions;
   #responder: Responder | undefined;
 
   constructor(cluster: ViewCluster, options: ClientOptions = {}) {
     const { clock, hasAcls } = cluster;
-    const { token = '', downPolicy = 'extend-cache' } = options;
+    const { token = '', downPolicy = 'extend-cache', isMonitoring = true } = options;
     const random = cluster.random.fork();
     this.#cluster = cluster;
     this.#options = options;
-    this.router = createRouter({
+    const add = (name: readonly string[], value = 1): void => {
+      if (name[0] === 'service_view') this.metrics[name[1]!] = (this.metrics[name[1]!] ?? 0) + value;
+    };
+    const [withView, withoutView] = [configOf(hasAcls, downPolicy, true), configOf(hasAcls, downPolicy, false)];
+    const lookups = createClientLookups({
+      config: () => (this.isEnabled ? withView : withoutView),
       clock,
       random,
       logger,
-      metrics: silentMetrics,
+      metrics: { count: add, gauge: (name, value) => void (this.metrics[name.at(-1)!] = value), sample() {} },
+      problems: this.problems,
       callServer: cluster.callServer,
       pool: { forget: () => undefined },
       dial: () => Promise.reject(new Error('snapshots are not simulated')),
-      datacenter: 'dc1',
-      limits: () => ({ rpcRate: -1, rpcMaxBurst: 1000 }),
-      rpcHoldTimeoutMs: 7000,
       memberCount: () => 2,
+      isJoining: () => this.isJoining,
     });
+    this.view = lookups.view;
+    this.router = lookups.router;
+    this.cache = lookups.cache;
     this.router.addServer(consulServer({ name: 'server', address: '127.0.0.1' }));
-    const { caller, watchCaller } = this.router;
-    const ttls = { tokenTtlMs, roleTtlMs: tokenTtlMs, policyTtlMs: tokenTtlMs };
-    const settings = { enabled: hasAcls, defaultPolicy: 'deny', downPolicy, ...ttls } as const;
-    const resolver = createRemoteResolver({ caller, datacenter: 'dc1', settings, clock, logger });
-    const add = (name: readonly string[], value = 1): void =>
-      void (this.metrics[name.at(-1)!] = (this.metrics[name.at(-1)!] ?? 0) + value);
-    this.view = new ServiceView({
-      caller,
-      watchCaller,
-      pingWatchedServers: () => this.router.pingWatchedServers(),
-      isEnabled: () => this.isEnabled,
-      datacenter: 'dc1',
-      nodeName: 'n0',
-      acl: {
-        resolve: hasAcls ? (secret) => resolver.resolveWithExpiry(secret) : undefined,
-        tokenTtlMs,
-        deniesWhenDown: downPolicy === 'deny',
-      },
-      defaultQueryTimeMs: 300_000,
-      maxQueryTimeMs: 600_000,
-      clock,
-      random,
-      metrics: { count: add, gauge: (name, value) => void (this.metrics[name.at(-1)!] = value), sample() {} },
-      problems: this.problems,
-    });
+    if (isMonitoring) lookups.start();
     const stateOptions = { checkUpdateIntervalMs: 0, discardCheckOutput: false };
     this.state = new LocalState({ clock, random, options: stateOptions, onDirty: () => undefined });
     this.view.setLocalHost({
@@ -323,7 +326,8 @@ export class ViewClient {
 
   get responder(): Responder {
     const { token = '', dns } = this.#options;
-    const dependencies = { caller: this.view.dnsCaller(), token: () => token, cacheGeneration: this.generations };
+    const callers = { caller: this.view.dnsCaller(), cachedCaller: this.view.dnsCaller(this.cache.asCaller(() => 0)) };
+    const dependencies = { ...callers, token: () => token, cacheGeneration: this.generations };
     return (this.#responder ??= this.#cluster.responder(dependencies, dns));
   }
 

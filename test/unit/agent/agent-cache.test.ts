@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { AgentCache, cacheEntriesMax, cacheUnusedMs } from '../../../src/agent/agent-cache.ts';
+import { localSource, ReadStore } from '../../../src/agent/read-store/read-store.ts';
 import { CallError, type CallName, type CallRequest, type NamedCaller } from '../../../src/model/index.ts';
 import { Authorizer } from '../../../src/server/index.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
@@ -8,7 +9,7 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 interface Call {
   readonly method: CallName;
   readonly request: Readonly<Record<string, unknown>>;
-  readonly signal: AbortSignal;
+  readonly signal: AbortSignal | undefined;
   readonly answer: (reply: unknown) => void;
   readonly fail: (text: string) => void;
 }
@@ -45,11 +46,10 @@ beforeEach(() => {
       }),
   } as unknown as NamedCaller;
   cache = new AgentCache({
-    caller,
+    store: new ReadStore({ source: localSource(caller, () => true, clock), clock, random: new SeededRandom(1) }),
     resolveToken: () => Promise.resolve(rights),
     tokenTtlMs: 30_000,
     clock,
-    random: new SeededRandom(1),
     metrics: { count: () => undefined, gauge: () => undefined, sample: () => undefined },
     limits: () => limits,
     defaultQueryTimeMs: 300_000,
@@ -148,7 +148,9 @@ describe('an entry that refreshes in the background', () => {
     const waiting = health({ MinQueryIndex: 5 });
     await tick();
     expect(calls.at(-1)!.request['MinQueryIndex']).toBe(0);
-    calls.at(-1)!.answer({ Index: 2, Nodes: ['rebuilt'] });
+    const rebuilt = { Index: 2, Nodes: ['rebuilt'] };
+    immediateReply = () => rebuilt;
+    calls.at(-1)!.answer(rebuilt);
     expect(await waiting).toMatchObject({ reply: { Index: 2, Nodes: ['rebuilt'] } });
     await tick();
     expect(calls.at(-1)!.request['MinQueryIndex']).toBe(2);
@@ -242,7 +244,7 @@ test('an unused entry is evicted after three days, and its query is aborted', as
   await health();
   await clock.advance(cacheUnusedMs / 2 + 3_600_000);
   expect(cache.size).toBe(1);
-  expect(calls.filter(({ signal }) => signal.aborted).map(({ request }) => request['ServiceName'])).toContain('db');
+  expect(calls.filter(({ signal }) => signal?.aborted).map(({ request }) => request['ServiceName'])).toContain('db');
   expect((await health()).hit).toBe(true);
 });
 
@@ -279,7 +281,7 @@ test('stop aborts the open queries and rejects further reads', async () => {
   const waiting = health({ MinQueryIndex: 5 });
   cache.stop();
   await expect(waiting).rejects.toThrow('the agent is shutting down');
-  expect(calls[1]!.signal.aborted).toBe(true);
+  expect(calls[1]!.signal?.aborted).toBe(true);
   await expect(health()).rejects.toThrow('the agent is shutting down');
 });
 
@@ -293,7 +295,7 @@ describe('an entry with an ACL token', () => {
     expect((await health()).hit).toBe(true);
     rights = reader('db');
     expect((await health()).hit).toBe(false);
-    expect(calls[1]!.signal.aborted).toBe(true);
+    expect(calls[1]!.signal?.aborted).toBe(true);
   });
 
   test('the cache discards a result that was fetched while the token temporarily had other permissions', async () => {

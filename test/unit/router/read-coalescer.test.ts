@@ -1,10 +1,13 @@
 // Tests the coalescing of identical concurrent reads that a client agent sends to a server.
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import type { QueryOptions } from '../../../src/model/index.ts';
 import { ReadCoalescer } from '../../../src/router/read-coalescer.ts';
 import type { ServersCaller } from '../../../src/rpc/server-methods.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 interface PendingCall {
   readonly method: string;
+  readonly request: QueryOptions;
   readonly signal: AbortSignal | undefined;
   respond(reply: unknown): Promise<void>;
   fail(error: Error): Promise<void>;
@@ -13,11 +16,13 @@ interface PendingCall {
 /** Creates a ReadCoalescer and records the calls that reach the server. */
 function setUp(): {
   readonly sent: PendingCall[];
+  readonly shared: ReadCoalescer;
+  readonly clock: VirtualClock;
   readonly read: (key?: string, signal?: AbortSignal) => Promise<unknown>;
 } {
   const sent: PendingCall[] = [];
   const caller = {
-    call: (method: string, _: unknown, signal?: AbortSignal) =>
+    call: (method: string, request: QueryOptions, signal?: AbortSignal) =>
       new Promise((resolve, reject) => {
         const settled = async (then: () => void): Promise<void> => {
           then();
@@ -25,6 +30,7 @@ function setUp(): {
         };
         sent.push({
           method,
+          request,
           signal,
           respond: (reply) => settled(() => resolve(reply)),
           fail: (error) => settled(() => reject(error)),
@@ -32,8 +38,14 @@ function setUp(): {
         signal?.addEventListener('abort', () => reject(signal.reason as Error), { once: true });
       }),
   } as unknown as ServersCaller;
-  const shared = new ReadCoalescer(caller);
-  return { sent, read: (Key = 'a', signal) => shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal) };
+  const clock = new VirtualClock();
+  const shared = new ReadCoalescer(caller, clock);
+  return {
+    sent,
+    shared,
+    clock,
+    read: (Key = 'a', signal) => shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal),
+  };
 }
 
 test('the first two identical reads are sent immediately, and further reads wait and then share one new request', async () => {
@@ -55,19 +67,22 @@ test('the first two identical reads are sent immediately, and further reads wait
   expect([await late, await second]).toEqual(['newest', 'old']);
 });
 
-test('different reads, blocking queries and writes are not coalesced', () => {
+test('different reads, consistent blocking queries and writes are not coalesced', () => {
   const { sent, read } = setUp();
   for (const key of ['a', 'a', 'b', 'b']) void read(key);
   expect(sent.length).toBe(4);
   const calls: string[] = [];
-  const shared = new ReadCoalescer({
-    call: (method: string) => {
-      calls.push(method);
-      return new Promise(() => undefined);
-    },
-  } as unknown as ServersCaller);
+  const shared = new ReadCoalescer(
+    {
+      call: (method: string) => {
+        calls.push(method);
+        return new Promise(() => undefined);
+      },
+    } as unknown as ServersCaller,
+    new VirtualClock(),
+  );
   for (let count = 0; count < 3; count++) {
-    void shared.call('KVS.Get', { Datacenter: 'dc1', Key: 'a', MinQueryIndex: 5 });
+    void shared.call('KVS.Get', { Datacenter: 'dc1', Key: 'a', MinQueryIndex: 5, RequireConsistent: true });
     void shared.call('Session.Renew', { Datacenter: 'dc1', SessionID: 'a' });
   }
   expect(calls.length).toBe(6);
@@ -126,4 +141,38 @@ test('a new read still succeeds after an earlier waiting caller has aborted', as
   expect(sent[2]!.signal?.aborted).toBe(false);
   await sent[2]!.respond('new');
   expect(await later).toBe('new');
+});
+
+describe('identical blocking queries', () => {
+  const block = ({ shared }: ReturnType<typeof setUp>, seconds: number): Promise<unknown> =>
+    shared.call('KVS.Get', { Datacenter: 'dc1', Key: 'a', MinQueryIndex: 5, MaxQueryTime: seconds * 1e9 });
+
+  test('they share one request, and all receive a change', async () => {
+    const world = setUp();
+    const waiting = [60, 60, 120].map((seconds) => block(world, seconds));
+    expect(world.sent).toHaveLength(1);
+    await world.sent[0]!.respond({ Index: 6 });
+    expect(await Promise.all(waiting)).toEqual(waiting.map(() => ({ Index: 6 })));
+  });
+
+  test('each waits for its own time', async () => {
+    const world = setUp();
+    const [, long] = [60, 100, 10].map((seconds) => block(world, seconds));
+    await world.clock.advance(10_000);
+    await world.sent[1]!.respond({ Index: 5 });
+    await world.clock.advance(50_000);
+    await world.sent[0]!.respond({ Index: 5 });
+    expect(world.sent.map(({ request }) => request.MaxQueryTime)).toEqual([60e9, 10e9, 40e9]);
+    await world.sent[2]!.respond({ Index: 6 });
+    expect(await long).toEqual({ Index: 6 });
+  });
+
+  test('a query after a write does not share a request from before it', async () => {
+    const world = setUp();
+    void block(world, 60);
+    void world.shared.call('Catalog.Deregister', { Datacenter: 'dc1', Node: 'n1' });
+    await world.sent[1]!.respond(null);
+    void block(world, 60);
+    expect(world.sent).toHaveLength(3);
+  });
 });

@@ -3,121 +3,28 @@ import { getEventListeners } from 'node:events';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ConsulServer } from '../../../src/gossip/index.ts';
-import type { Metrics } from '../../../src/interfaces/index.ts';
 import { CallError } from '../../../src/model/index.ts';
-import { createRouter, isServerFault, type RouterOptions } from '../../../src/router/index.ts';
+import { isServerFault } from '../../../src/router/index.ts';
 import { isRead } from '../../../src/router/retry-policy.ts';
 import { rebalanceDelayMs, ServerList } from '../../../src/router/server-list.ts';
-import { RpcError, type RpcErrorKind } from '../../../src/rpc/index.ts';
+import { RpcError } from '../../../src/rpc/index.ts';
 import { RateLimit } from '../../../src/rpc/client-rate-limit.ts';
-import { type CallServer } from '../../../src/rpc/server-methods.ts';
-import { consulServer } from '../../helpers/consul-server.ts';
-import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-
-const local = { Datacenter: 'dc1' } as const;
-const holdMs = 7_000;
-
-function server(name: string, overrides: Partial<ConsulServer> = {}): ConsulServer {
-  return consulServer({ name, address: `10.0.0.${name.slice(1)}`, ...overrides });
-}
-
-type Behaviour = (method: string, request: unknown, signal?: AbortSignal) => Promise<unknown>;
-
-const responds: Behaviour = async () => 'answer';
-const hangs: Behaviour = (_, __, signal) =>
-  new Promise((_resolve, reject) => {
-    signal?.addEventListener('abort', () => reject(new RpcError('aborted', 'aborted')), { once: true });
-  });
-const fails =
-  (kind: RpcErrorKind, text = 'EOF'): Behaviour =>
-  async () => {
-    throw new RpcError(kind, text);
-  };
-
-/** Creates a router with fake servers that have the given behaviours, and records all calls. */
-function setUp(behaviours: Readonly<Record<string, Behaviour>>, options: Partial<RouterOptions> = {}) {
-  const clock = new VirtualClock();
-  const behaviour = new Map(Object.entries(behaviours));
-  const calls: string[] = [];
-  const requests: unknown[] = [];
-  const counts = new Map<string, number>();
-  /** For each server, one function per call in flight, which makes that call fail. */
-  const inFlight = new Map<string, Set<() => void>>();
-  const metrics: Metrics = {
-    count: (name) => void counts.set(name.join('.'), (counts.get(name.join('.')) ?? 0) + 1),
-    gauge: () => undefined,
-    sample: () => undefined,
-  };
-  const callServer = ((to, method, request, { signal, timeoutMs } = {}) => {
-    calls.push(`${to.name} ${method}`);
-    requests.push(request);
-    return new Promise((resolve, reject) => {
-      const lose = (): void => reject(new RpcError('lost', 'session shutdown'));
-      const running = inFlight.get(to.name) ?? new Set();
-      inFlight.set(to.name, running.add(lose));
-      if (timeoutMs !== undefined) {
-        clock.after(timeoutMs, () => reject(new RpcError('timeout', 'i/o deadline reached')));
-      }
-      const { promise, stop } = abortable(behaviour.get(to.name)!(method, request, signal), signal);
-      promise.then(resolve as (value: unknown) => void, reject).finally(() => {
-        stop();
-        running.delete(lose);
-      });
-    });
-  }) as CallServer;
-  const forgotten: string[] = [];
-  const router = createRouter({
-    clock,
-    random: new SeededRandom(1),
-    logger: silentLogger,
-    metrics,
-    callServer,
-    pool: {
-      forget: ({ name }) => {
-        forgotten.push(name);
-        for (const lose of inFlight.get(name) ?? []) lose();
-      },
-    },
-    dial: () => Promise.reject(new Error('nobody')),
-    datacenter: 'dc1',
-    limits: () => ({ rpcRate: -1, rpcMaxBurst: 1000 }),
-    rpcHoldTimeoutMs: holdMs,
-    memberCount: () => 3,
-    ...options,
-  });
-  for (const name of Object.keys(behaviours)) router.addServer(server(name));
-  const names = (): readonly string[] => router.servers.map(({ name }) => name);
-  return { clock, router, behaviour, calls, requests, counts, forgotten, names };
-}
-
-/** Rejects as soon as the signal is aborted, as the real RPC client does. */
-function abortable(promise: Promise<unknown>, signal: AbortSignal | undefined) {
-  let stop = (): void => undefined;
-  const aborted = new Promise<never>((_, reject) => {
-    const onAbort = (): void => reject(new RpcError('aborted', 'aborted'));
-    signal?.addEventListener('abort', onAbort, { once: true });
-    stop = () => signal?.removeEventListener('abort', onAbort);
-  });
-  return { promise: Promise.race([promise, aborted]), stop };
-}
-
-/** Advances virtual time until a call settles. Returns its value or error message. */
-async function settle(clock: VirtualClock, call: Promise<unknown>): Promise<{ value: unknown; afterMs: number }> {
-  const startMs = clock.monotonicMs();
-  const outcomes: unknown[] = [];
-  void call.then(
-    (response) => outcomes.push(response),
-    (error: unknown) => outcomes.push(String(error)),
-  );
-  for (let step = 0; step < 2_000 && outcomes.length === 0; step++) await clock.advance(step === 0 ? 0 : 100);
-  expect(outcomes).toHaveLength(1);
-  return { value: outcomes[0], afterMs: clock.monotonicMs() - startMs };
-}
-
-const read = { ...local, Key: 'k' };
-const write = { ...local, Op: 'set', DirEnt: { Key: 'k' } } as const;
+import {
+  type Behaviour,
+  fails,
+  hangs,
+  holdMs,
+  local,
+  probeMethod,
+  read,
+  responds,
+  server,
+  settle,
+  setUp,
+  write,
+} from './fake-servers.ts';
 
 describe('server selection', () => {
   test('the first server is used as long as it responds', async () => {
@@ -301,24 +208,24 @@ describe('an unresponsive server', () => {
     const writing = router.caller.call('KVS.Apply', write);
     const { value, afterMs } = await settle(clock, Promise.all(reads));
     expect(value).toEqual(['answer', 'answer', 'answer']);
-    expect(afterMs).toBeLessThanOrEqual(10_100);
+    expect(afterMs).toBe(200);
     // The write is not retried, because its outcome is unknown.
     expect((await settle(clock, writing)).value).toContain('session shutdown');
     expect([names()[0], forgotten]).toEqual(['s2', ['s1']]);
-    expect(calls.filter((call) => call === 's1 Status.Ping')).toHaveLength(1);
+    expect(calls.filter((call) => call === `s1 ${probeMethod}`)).toHaveLength(1);
   });
 
   test('the router pings a server when a non-blocking call is slow, and keeps using the server if it responds', async () => {
     const slow: Behaviour = (method, request, signal) =>
-      method === 'Status.Ping' ? Promise.resolve(null) : hangs(method, request, signal);
-    const { clock, router, calls, names } = setUp({ s1: slow, s2: responds });
+      (method === probeMethod ? responds : hangs)(method, request, signal);
+    const { clock, router, calls, names } = setUp({ s1: slow, s2: slow });
     const { signal } = new AbortController();
     void router.caller.call('KVS.Get', { ...read, MinQueryIndex: 1 }, signal);
     await clock.advance(60_000);
     expect(calls).toEqual(['s1 KVS.Get']);
     void router.caller.call('KVS.Get', read, signal);
     await clock.advance(60_000);
-    expect(calls).toEqual(['s1 KVS.Get', 's1 KVS.Get', 's1 Status.Ping']);
+    expect(calls).toEqual(['s1 KVS.Get', 's1 KVS.Get', `s1 ${probeMethod}`, 's2 KVS.Get']);
     expect(names()[0]).toBe('s1');
   });
 });
@@ -356,7 +263,7 @@ describe('periodic rebalancing', () => {
     const { clock, router, calls, names } = setUp({ s1: responds, s2: fails('connect'), s3: responds });
     router.start();
     await clock.advance(119_000);
-    expect(calls).toEqual([]);
+    expect(new Set(calls)).toEqual(new Set([`s1 ${probeMethod}`]));
     const first = new Set<string>();
     for (let round = 0; round < 12; round++) {
       await clock.advance(180_000);
@@ -370,8 +277,12 @@ describe('periodic rebalancing', () => {
   test('periodic rebalancing changes nothing if no server responds', async () => {
     const { clock, router, names } = setUp({ s1: fails('connect'), s2: fails('connect') });
     router.start();
-    await clock.advance(1_000_000);
-    expect(names()).toEqual(['s1', 's2']);
+    await clock.advance(10_000);
+    const order = names();
+    for (let round = 0; round < 6; round++) {
+      await clock.advance(180_000);
+      expect(names()).toEqual(order);
+    }
     router.stop();
   });
 

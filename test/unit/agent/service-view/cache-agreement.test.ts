@@ -143,10 +143,12 @@ test.each(seedsOf({ quick: 3, soak: 200 }))('cached and uncached responses agree
       const response = await http.get(path, `traceparent: ${random.next()}\r\nX-Consul-Token: ${httpToken.secret}\r\n`);
       const text = response.replace('rpc error making call: ', '').replace(/(Date|Content-Length): .*/g, '');
       if (role === 'server') return text;
+      // A client agent reports the age of a watched service, which is below 5 s.
+      const aged = text.replace(/Lastcontact: (?:[1-4]\d{3}|\d{1,3})\r/, 'Lastcontact: 0\r');
       // The header that reports ACL filtering is not compared for tag queries. A client agent fetches all instances and
       // then filters them by tag. It therefore sets the header whenever ACLs hide an instance, even one without the
       // tag.
-      const flagged = query.includes('tag') ? text.replace(/X-Consul-Results-Filtered.*\r\n/, '') : text;
+      const flagged = query.includes('tag') ? aged.replace(/X-Consul-Results-Filtered.*\r\n/, '') : aged;
       // The index of an empty result is not compared. It advances when other services change, and a client agent's
       // blocking query does not return for those changes.
       return flagged.endsWith('[]') ? flagged.replace(/X-Consul-Index: .*/, '') : flagged;

@@ -1,8 +1,8 @@
 // Tests the service view, a client agent's cache of service instances: which reads it serves, when it watches a service
 // with a blocking query, and how it stays current.
 import { beforeEach, describe, expect, test } from 'vitest';
-import { entryBytesMax } from '../../../../src/agent/service-view/lookup-cache.ts';
-import { watchesMax } from '../../../../src/agent/service-view/watches.ts';
+import { entryBytesMax } from '../../../../src/agent/service-view/view-table.ts';
+import { watchesMax } from '../../../../src/agent/service-view/watch-credit.ts';
 import type { CallName } from '../../../../src/model/index.ts';
 import { registration, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { countRequests, healthyNodes, timed, watch } from './support.ts';
@@ -204,8 +204,8 @@ describe('writes through this agent', () => {
     await watch(client, 'web');
     // The watch is made to hang, so the next read can see the write only if the write has invalidated the cached
     // result.
-    const { watchCaller } = client.router;
-    Object.assign(watchCaller, { call: () => new Promise(() => undefined) });
+    const watchOnServer = client.router.watch.bind(client.router);
+    client.router.watch = (...args) => ({ ...watchOnServer(...args), reply: new Promise(() => undefined) });
     await cluster.register('web', 2, { output: 'The watch now hangs.' });
     await cluster.clock.advance(0);
     await client.view.call(method, request);

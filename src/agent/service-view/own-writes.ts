@@ -12,7 +12,7 @@ import {
   type TxnOp,
   type TxnRequest,
 } from '../../model/index.ts';
-import type { ViewEntry } from './entry.ts';
+import type { ViewEntry } from './view-entry.ts';
 
 /** For this long after a write, affected entries are read from the leader, because a follower may lag behind (ms). */
 const leaderReadMs = 1000;
@@ -94,30 +94,16 @@ export class OwnWrites {
   #recent: { readonly change: NodeChange; readonly untilMs: number }[] = [];
   /** Until this time, every entry counts as affected by a recent write and is read from the leader (monotonic ms). */
   #allUntilMs = -Infinity;
-  #count = 0;
 
   constructor(clock: Clock, nodeName: string) {
     this.#clock = clock;
     this.#localNode = nodeName.toLowerCase();
   }
 
-  /**
-   * The number of writes so far. If it increases while a read is in flight, the reply may not include the new write.
-   */
-  get count(): number {
-    return this.#count;
-  }
-
-  /**
-   * Marks the watched entries that a write affects as outdated. An entry that no blocking query watches needs no mark,
-   * because every read fetches it again.
-   */
-  invalidate(changes: Changes, watched: Iterable<ViewEntry>): void {
-    this.#count++;
+  /** Returns the test for whether a write affects an entry. */
+  affectedBy(changes: Changes): (entry: ViewEntry) => boolean {
     const lowered = changes === 'all' ? undefined : changes.map(inLowerCase);
-    for (const entry of watched) {
-      if (!entry.isOutdated && (lowered?.some((change) => this.#affects(change, entry)) ?? true)) entry.markOutdated();
-    }
+    return (entry) => lowered?.some((change) => this.#affects(change, entry)) ?? true;
   }
 
   /** Records a write that the servers have acknowledged. */

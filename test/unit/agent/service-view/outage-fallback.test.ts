@@ -2,8 +2,7 @@
 // that apply to them.
 import type { RecordType } from 'dns-packet';
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { Origin } from '../../../../src/agent/local/local-state.ts';
-import { emptyService, type HealthCheck } from '../../../../src/model/index.ts';
+import { emptyService, type HealthCheck, type NodeService } from '../../../../src/model/index.ts';
 import { masterToken, registration, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { healthyNodes, readAll, resolve, timed, watch } from './support.ts';
 
@@ -21,9 +20,9 @@ async function start(hasAcls: boolean): Promise<void> {
 const lookUp = async (name: string, type?: RecordType): Promise<unknown> =>
   (await timed(cluster, resolve(client, name, type))).value;
 
-function addLocal(name: string, origin: Origin = 'registrator'): void {
-  const service = { ...emptyService, ID: name, Service: name, Port: 80, CreateIndex: 0, ModifyIndex: 0 };
-  client.state.setService({ service, token: '', origin });
+function addLocal(name: string, fields: Partial<NodeService> = {}): void {
+  const service = { ...emptyService, ID: name, Service: name, Port: 80, CreateIndex: 0, ModifyIndex: 0, ...fields };
+  client.state.setService({ service, token: '', origin: 'registrator' });
   setLocalCheck(name, name, 'passing');
 }
 
@@ -59,7 +58,7 @@ describe.each(['kill', 'freeze'] as const)('after a %s of the servers', (fault) 
       }
       await cluster.clock.advance(second < 10 ? 1000 : 20_000);
     }
-    expect(client.problems.current).toMatchObject([{ code: 'last_known_results' }]);
+    expect(client.problems.current).toMatchObject([{ code: 'last_known_results' }, { code: 'servers_unreachable' }]);
 
     await cluster.register('db', 4);
     cluster.recover();
@@ -164,6 +163,128 @@ describe('without ACLs', () => {
   });
 });
 
+describe('a service that was never fetched', () => {
+  beforeEach(async () => {
+    await start(false);
+    addLocal('web');
+    cluster.kill();
+  });
+
+  test("only DNS returns this host's instances, and only after the first join attempt", async () => {
+    await expect(client.read('web')).rejects.toThrow('connection refused');
+    client.isJoining = true;
+    expect(await lookUp('web.service.consul')).toBe('SERVFAIL');
+    client.isJoining = false;
+    expect(await lookUp('web.service.consul')).toEqual(['10.0.0.0']);
+  });
+
+  test('a lookup that matches no healthy local instance fails instead of denying that a record exists', async () => {
+    expect(await lookUp('v1.web.service.consul')).toBe('SERVFAIL');
+    expect(await lookUp('web.service.consul', 'AAAA')).toBe('SERVFAIL');
+    expect(await lookUp('consul', 'NS')).toBe('SERVFAIL');
+    setLocalCheck('_node_maintenance', '', 'critical');
+    expect(await lookUp('web.service.consul')).toBe('SERVFAIL');
+  });
+
+  test("max_stale does not apply to this host's instances and node", async () => {
+    client = new ViewClient(cluster, { dns: { maxStaleMs: 60_000 } });
+    addLocal('web');
+    await cluster.clock.advance(120_000);
+    expect([await lookUp('web.service.consul'), await lookUp('n0.node.consul')]).toEqual([['10.0.0.0'], ['10.0.0.0']]);
+  });
+});
+
+describe('the newest known value', () => {
+  beforeEach(() => start(false));
+
+  test('the tags of a local instance come from the catalog if EnableTagOverride is set', async () => {
+    addLocal('pg', { Tags: ['primary'], EnableTagOverride: true });
+    await cluster.register('pg', 0, { tags: ['replica'] });
+    await cluster.register('pg', 1, { tags: ['primary'] });
+    await lookUp('pg.service.consul');
+    cluster.kill();
+    expect(await lookUp('primary.pg.service.consul')).toEqual(['10.0.0.1']);
+  });
+
+  test('a node lookup uses a service result that is newer than its own', async () => {
+    expect([await lookUp('n1.node.consul'), await lookUp('n4.node.consul')]).toEqual([['10.0.0.1'], 'NXDOMAIN']);
+    await cluster.clock.advance(1000);
+    await cluster.call('Catalog.Register', { ...registration('web', 1), Address: '10.0.1.1' });
+    await cluster.register('web', 4);
+    await lookUp('web.service.consul');
+    cluster.kill();
+    expect([await lookUp('n1.node.consul'), await lookUp('n4.node.consul')]).toEqual([['10.0.1.1'], ['10.0.0.4']]);
+  });
+
+  test("this host's instances are served although the servers have marked the node as failed", async () => {
+    addLocal('db');
+    await cluster.register('db', 0);
+    const Check = { Node: 'n0', CheckID: 'serfHealth', Name: 'serf', Status: 'critical' } as HealthCheck;
+    await cluster.call('Catalog.Register', { Node: 'n0', Address: '10.0.0.0', Check });
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3']);
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.0', '10.0.0.3']);
+  });
+
+  test('a last known result includes a change that a filtered lookup has shown', async () => {
+    await lookUp('db.service.consul');
+    await cluster.register('db', 4);
+    await client.read('db', { Filter: 'Service.Port == 80' });
+    await cluster.clock.advance(1000);
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3', '10.0.0.4']);
+  });
+
+  test('with use_cache, one lookup keeps a service current, also across an outage', async () => {
+    client = new ViewClient(cluster, { dns: { useCache: true } });
+    await lookUp('db.service.consul');
+    cluster.kill();
+    await cluster.clock.advance(60_000);
+    cluster.recover();
+    await cluster.clock.advance(3_600_000);
+    await cluster.register('db', 4);
+    await cluster.clock.advance(2000);
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3', '10.0.0.4']);
+  });
+});
+
+describe.each(['kill', 'freeze'] as const)('blocking reads after a %s of the servers', (fault) => {
+  beforeEach(async () => {
+    await start(false);
+    addLocal('db');
+    await cluster.register('db', 0);
+  });
+
+  test('a watcher is woken by each local change and by the recovery, each time with a higher index', async () => {
+    let { Index } = await client.read('db');
+    const next = async (change: () => unknown, request = {}): Promise<string[]> => {
+      const waiting = client.read('db', { MinQueryIndex: Index, ...request });
+      await cluster.clock.advance(20_000);
+      await change();
+      const { value, tookMs } = await timed(cluster, waiting);
+      expect(value.Index).toBeGreaterThan(Index);
+      // No anti-entropy runs here, so only the periodic probe finds a frozen server.
+      expect(tookMs).toBeLessThanOrEqual(6000);
+      ({ Index } = value);
+      return healthyNodes(value);
+    };
+    const setStatus = (status: string) => () => client.state.updateCheck('db', status, status);
+    const failAndSetStatus = (): void => {
+      cluster[fault]();
+      setStatus('critical')();
+    };
+    expect(await next(failAndSetStatus)).toEqual(['n3']);
+    expect(await next(setStatus('passing'))).toEqual(['n0', 'n3']);
+    expect(await next(setStatus('critical'))).toEqual(['n3']);
+    // The servers' index is now below the one that the watcher has.
+    const changeAndRecover = (): Promise<void> => cluster.register('db', 4).then(() => cluster.recover());
+    expect(await next(changeAndRecover)).toEqual(['n3', 'n4']);
+    expect(await next(() => undefined, { AllowStale: false })).toEqual(['n0', 'n3', 'n4']);
+    expect(await next(() => cluster.register('db', 5), { AllowStale: false })).toEqual(['n0', 'n3', 'n4', 'n5']);
+  });
+});
+
 describe('permissions', () => {
   beforeEach(() => start(true));
 
@@ -224,7 +345,7 @@ describe('permissions', () => {
     const token = await clientWith(readAll);
     await token.delete();
     const request = { Datacenter: 'dc1', Token: token.secret };
-    await expect(client.view.agentCacheCaller().call('Catalog.ListServices', request)).rejects.toThrow('ACL not found');
+    await expect(client.cache.read('Catalog.ListServices', request)).rejects.toThrow('ACL not found');
     cluster.kill();
     expect([await lookUp('web.service.consul'), await lookUp('db.service.consul')]).toEqual(['SERVFAIL', 'SERVFAIL']);
   });

@@ -1,0 +1,125 @@
+/** One entry of the read store: a request, its latest reply, and what is known about the age of that reply. */
+import type { Clock } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
+import type { CallName, CallReply, CallRequest, QueryMeta, QueryOptions } from '../../model/index.ts';
+import type { ReadHistory } from './read-history.ts';
+import type { Watch } from './watch-loop.ts';
+
+export class StoredRead<M extends CallName = CallName> {
+  readonly key: string;
+  readonly method: M;
+  /** The request that fetches the entry. It does not block. */
+  readonly request: CallRequest<M>;
+  readonly token: string;
+  /** Undefined if the replies have no index that orders them. */
+  readonly history: ReadHistory | undefined;
+  /** The latest reply from a server, or undefined before the first one. */
+  reply: CallReply<M> | undefined;
+  /** The index of `reply`, or 0. */
+  index = 0;
+  /** The estimated size of the reply, in bytes. */
+  bytes = 0;
+  /** Whether the reply has no records. Such entries can have a separate limit. */
+  isEmpty = true;
+  /** The time at which a server last evaluated the request, including the token's permissions (monotonic ms). */
+  fetchedMs = -Infinity;
+  /** Whether the reply may lack a change that the watch will not report in time. */
+  isOutdated = false;
+  /** Why the entry was removed from its table. Replies that arrive later do not add it again. */
+  dropReason: Error | undefined;
+  /** Increases whenever the responses that were built from this entry become invalid. */
+  version = 0;
+  /** The blocking query loop that keeps the entry up to date. */
+  watch: Watch | undefined;
+  #currentMs = -Infinity;
+  #listeners: Set<() => void> | undefined;
+
+  constructor(key: string, method: M, request: CallRequest<M>, history: ReadHistory | undefined) {
+    this.key = key;
+    this.method = method;
+    this.request = request;
+    this.token = (request as QueryOptions).Token ?? '';
+    this.history = history;
+  }
+
+  /** The latest time at which the reply is known to have contained every committed write (monotonic ms). */
+  get currentMs(): number {
+    return Math.max(this.#currentMs, this.watch?.currentMs ?? -Infinity);
+  }
+
+  /** Whether another read has shown that the servers' state has changed since this reply. */
+  get isSuperseded(): boolean {
+    return this.history !== undefined && this.index > 0 && this.index !== this.history.index;
+  }
+
+  /** Whether the entry has a subscriber. Every policy keeps watching such an entry, also through an outage. */
+  get hasSubscribers(): boolean {
+    return this.#listeners !== undefined && this.#listeners.size > 0;
+  }
+
+  /** Stores a reply. @param fetchedMs a time before or at which the server built it. */
+  store(reply: CallReply<M>, fetchedMs: number): void {
+    const { Index = 0, LastContact = 0 } = reply as Partial<QueryMeta>;
+    const hasChanged = this.adopt(reply) || Index !== this.index;
+    this.index = Index;
+    this.fetchedMs = Math.max(this.fetchedMs, fetchedMs);
+    this.confirm(fetchedMs - LastContact / nsPerMs);
+    if (hasChanged) this.notify();
+  }
+
+  /** Sets `reply`, `bytes` and `isEmpty`. Returns whether the records may have changed. */
+  protected adopt(reply: CallReply<M>): boolean {
+    this.reply = reply;
+    return true;
+  }
+
+  confirm(currentMs: number): void {
+    this.#currentMs = Math.max(this.#currentMs, currentMs);
+  }
+
+  markOutdated(): void {
+    this.isOutdated = true;
+    this.version++;
+  }
+
+  /** Invalidates the responses that were built from this entry, and tells the subscribers to read it again. */
+  notify(): void {
+    this.version++;
+    for (const listener of this.#listeners ?? []) listener();
+  }
+
+  /** Calls `listener` whenever the result may have changed or the entry is removed. Returns the unsubscribe function. */
+  subscribe(listener: () => void): () => void {
+    const listeners = (this.#listeners ??= new Set());
+    listeners.add(listener);
+    return () => void listeners.delete(listener);
+  }
+
+  /** Waits for the next notification or the timeout. @throws the signal's reason. */
+  async waitForChange(clock: Clock, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted();
+    await new Promise<void>((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        unsubscribe();
+        signal?.removeEventListener('abort', wake);
+        resolve();
+      };
+      const timer = clock.after(timeoutMs, wake);
+      const unsubscribe = this.subscribe(wake);
+      signal?.addEventListener('abort', wake);
+    });
+    signal?.throwIfAborted();
+  }
+}
+
+/** Returns the metadata that reports a stored reply's age. Without a leader it is never 0, which means the leader. */
+export function agedMeta(ageMs: number, KnownLeader: boolean): Omit<QueryMeta, 'Index'> {
+  const LastContact = Math.max(KnownLeader ? 0 : 1, Math.round(ageMs)) * nsPerMs;
+  return { KnownLeader, LastContact: Math.min(LastContact, Number.MAX_SAFE_INTEGER) };
+}
+
+/** Returns the maximum staleness that a request accepts in ms, or Infinity. */
+export function maxStaleMsOf({ MaxStaleDuration = 0 }: QueryOptions): number {
+  return MaxStaleDuration > 0 ? MaxStaleDuration / nsPerMs : Infinity;
+}
