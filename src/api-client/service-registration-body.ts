@@ -3,7 +3,7 @@
  * strings. Unset fields are omitted, so that the agent's defaults apply.
  */
 import { encodeGoJson, formatGoDurationMs } from '../codec/index.ts';
-import type { CheckDefinition, ServiceDefinition, SidecarDefinition } from '../model/index.ts';
+import { type CheckDefinition, checkFields, type ServiceDefinition, type SidecarDefinition } from '../model/index.ts';
 
 /** Returns the registration as JSON text. */
 export function serviceRegistrationBody(definition: ServiceDefinition): string {
@@ -27,7 +27,7 @@ function serviceFields(definition: ServiceDefinition | SidecarDefinition): Reado
     EnableTagOverride: definition.enableTagOverride,
     Weights: definition.weights,
     Token: definition.token,
-    Checks: checks.length === 0 ? undefined : checks.map(checkFields),
+    Checks: checks.length === 0 ? undefined : checks.map(checkBody),
     Proxy: definition.proxy,
     Connect: connect && {
       Native: connect.native,
@@ -36,43 +36,13 @@ function serviceFields(definition: ServiceDefinition | SidecarDefinition): Reado
   };
 }
 
-function checkFields(check: CheckDefinition): Readonly<Record<string, unknown>> {
-  return {
-    CheckID: check.id,
-    Name: check.name,
-    Notes: check.notes,
-    Status: check.status,
-    Interval: duration(check.intervalMs),
-    Timeout: duration(check.timeoutMs),
-    TTL: duration(check.ttlMs),
-    Args: check.scriptArgs,
-    DockerContainerID: check.dockerContainerId,
-    Shell: check.shell,
-    HTTP: check.http,
-    Method: check.method,
-    Header: check.header,
-    Body: check.body,
-    TLSSkipVerify: check.tlsSkipVerify,
-    TLSServerName: check.tlsServerName,
-    DisableRedirects: check.disableRedirects,
-    TCP: check.tcp,
-    TCPUseTLS: check.tcpUseTls,
-    UDP: check.udp,
-    H2PING: check.h2ping,
-    H2PingUseTLS: check.h2pingUseTls,
-    OSService: check.osService,
-    GRPC: check.grpc,
-    GRPCUseTLS: check.grpcUseTls,
-    AliasNode: check.aliasNode,
-    AliasService: check.aliasService,
-    OutputMaxSize: check.outputMaxSize,
-    SuccessBeforePassing: check.successBeforePassing,
-    FailuresBeforeCritical: check.failuresBeforeCritical,
-    FailuresBeforeWarning: check.failuresBeforeWarning,
-    DeregisterCriticalServiceAfter: duration(check.deregisterCriticalServiceAfterMs),
-  };
-}
-
-function duration(milliseconds: number | undefined): string | undefined {
-  return milliseconds === undefined ? undefined : formatGoDurationMs(milliseconds);
+function checkBody(check: CheckDefinition): Readonly<Record<string, unknown>> {
+  const body: Record<string, unknown> = {};
+  for (const [name, { type, json, key, stored }] of checkFields) {
+    const value = check[name];
+    // The API has no internal fields, and a check inside a service takes its service ID and token from that service.
+    if (value === undefined || key === undefined || stored === 'never') continue;
+    body[name === 'scriptArgs' ? 'Args' : json] = type === 'duration' ? formatGoDurationMs(Number(value)) : value;
+  }
+  return body;
 }

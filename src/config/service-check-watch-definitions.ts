@@ -4,6 +4,7 @@
  */
 import {
   type CheckDefinition,
+  checkDefinitionFrom,
   type ConnectProxyConfig,
   metaProblem,
   type ServiceDefinition,
@@ -61,45 +62,11 @@ function compact<T extends object>(fields: { readonly [K in keyof T]: T[K] | und
 }
 
 export function checkDefinition(raw: RawCheck, problems: Conversions): CheckDefinition {
-  const ms = (key: keyof RawCheck, text: string | undefined): number | undefined =>
-    text === undefined
-      ? undefined
-      : problems.durationMs(`check[${raw.id || raw.name || ''}].${key}`, text, { container: raw, key });
-  return compact<CheckDefinition>({
-    id: raw.id,
-    name: raw.name,
-    notes: raw.notes,
-    serviceId: raw.service_id,
-    token: raw.token,
-    status: raw.status,
-    intervalMs: ms('interval', raw.interval),
-    timeoutMs: ms('timeout', raw.timeout),
-    ttlMs: ms('ttl', raw.ttl),
-    scriptArgs: raw.args,
-    dockerContainerId: raw.docker_container_id,
-    shell: raw.shell,
-    http: raw.http,
-    method: raw.method,
-    header: raw.header,
-    body: raw.body,
-    tlsSkipVerify: raw.tls_skip_verify,
-    tlsServerName: raw.tls_server_name,
-    disableRedirects: raw.disable_redirects,
-    tcp: raw.tcp,
-    tcpUseTls: raw.tcp_use_tls,
-    udp: raw.udp,
-    h2ping: raw.h2ping,
-    h2pingUseTls: raw.h2ping_use_tls,
-    osService: raw.os_service,
-    grpc: raw.grpc,
-    grpcUseTls: raw.grpc_use_tls,
-    aliasNode: raw.alias_node,
-    aliasService: raw.alias_service,
-    outputMaxSize: raw.output_max_size,
-    successBeforePassing: raw.success_before_passing,
-    failuresBeforeCritical: raw.failures_before_critical,
-    failuresBeforeWarning: raw.failures_before_warning,
-    deregisterCriticalServiceAfterMs: ms('deregister_critical_service_after', raw.deregister_critical_service_after),
+  const name = (raw['id'] || raw['name'] || '') as string;
+  return checkDefinitionFrom(({ key, type }) => {
+    const value = key && raw[key];
+    if (key === undefined || type !== 'duration' || typeof value !== 'string') return value;
+    return problems.durationMs(`check[${name}].${key}`, value, { container: raw, key });
   });
 }
 

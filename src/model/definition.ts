@@ -3,53 +3,7 @@
  * resolved, but no defaults applied. Durations are in milliseconds (the sources use Go durations).
  */
 import type { ConnectProxyConfig, Locality, ServiceAddress, ServiceKind, ServicePort, Weights } from './catalog.ts';
-
-export interface CheckDefinition {
-  /** The check ID. It defaults to the name, or to `service:<id>[:n]` for a check inside a service definition. */
-  readonly id?: string;
-  readonly name?: string;
-  readonly notes?: string;
-  readonly serviceId?: string;
-  readonly token?: string;
-  /** Initial status. */
-  readonly status?: string;
-  readonly intervalMs?: number;
-  readonly timeoutMs?: number;
-  readonly ttlMs?: number;
-  readonly scriptArgs?: readonly string[];
-  readonly dockerContainerId?: string;
-  readonly shell?: string;
-  readonly http?: string;
-  readonly method?: string;
-  readonly header?: Readonly<Record<string, readonly string[]>>;
-  readonly body?: string;
-  readonly disableRedirects?: boolean;
-  readonly tlsSkipVerify?: boolean;
-  /** The TLS server name to expect if it differs from the target's host. This field is Portolan's addition. */
-  readonly tlsServerName?: string;
-  readonly tcp?: string;
-  readonly tcpUseTls?: boolean;
-  /** Fails the TCP check if the peer closes the connection at once, as a proxy without a backend does. */
-  readonly tcpFailOnClose?: boolean;
-  /** The `host:port` to send a UDP datagram to. */
-  readonly udp?: string;
-  /** The `host:port` that must respond to an HTTP/2 ping. */
-  readonly h2ping?: string;
-  /** Whether the HTTP/2 ping uses TLS. The default is true. */
-  readonly h2pingUseTls?: boolean;
-  /** The name of the operating system service to check. */
-  readonly osService?: string;
-  /** The target of a gRPC check, as `host:port[/service]`. */
-  readonly grpc?: string;
-  readonly grpcUseTls?: boolean;
-  readonly aliasNode?: string;
-  readonly aliasService?: string;
-  readonly outputMaxSize?: number;
-  readonly successBeforePassing?: number;
-  readonly failuresBeforeCritical?: number;
-  readonly failuresBeforeWarning?: number;
-  readonly deregisterCriticalServiceAfterMs?: number;
-}
+import type { CheckDefinition } from './check-fields.ts';
 
 export interface SidecarDefinition extends Omit<ServiceDefinition, 'name'> {
   readonly name?: string;

@@ -8,6 +8,7 @@ export * from './calls.ts';
 export * from './coordinate.ts';
 export * from './config-entry.ts';
 export type * from './connect-ca.ts';
+export * from './check-fields.ts';
 export * from './definition.ts';
 export * from './dns-name-validation.ts';
 export type * from './discovery-chain.ts';

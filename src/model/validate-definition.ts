@@ -12,7 +12,8 @@ import {
   type ServiceAddress,
   type Weights,
 } from './catalog.ts';
-import type { CheckDefinition, ServiceDefinition } from './definition.ts';
+import type { CheckDefinition } from './check-fields.ts';
+import type { ServiceDefinition } from './definition.ts';
 
 /** Limits of service and node metadata (`Meta`). */
 const metaPairsMax = 64;

@@ -9,6 +9,8 @@ import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
 import {
   type CheckDefinition,
+  checkDefinitionFrom,
+  checkFields,
   type CheckStatus,
   checkStatuses,
   emptyCheckDefinition,
@@ -384,93 +386,26 @@ function tokenOf(document: Readonly<Record<string, unknown>>): PersistedToken {
   return token === '' || document['TokenIsExplicit'] === true ? { token } : { token, tokenMayBeDefault: true };
 }
 
+/** The values that Go stores for a field that is not set. */
+const zeroValues = { string: '', bool: false, int: 0, duration: 0, strings: null, multimap: null };
+
 /** Converts a check definition to Consul's `CheckType` document, with durations in ns. */
 function checkTypeDocument(definition: CheckDefinition): object {
-  const duration = (ms: number | undefined): number => Math.round((ms ?? 0) * nsPerMs);
-  return {
-    CheckID: definition.id ?? '',
-    Name: definition.name ?? '',
-    Status: definition.status ?? '',
-    Notes: definition.notes ?? '',
-    ScriptArgs: definition.scriptArgs ?? null,
-    HTTP: definition.http ?? '',
-    Header: definition.header ?? null,
-    Method: definition.method ?? '',
-    Body: definition.body ?? '',
-    TCP: definition.tcp ?? '',
-    Interval: duration(definition.intervalMs),
-    AliasNode: definition.aliasNode ?? '',
-    AliasService: definition.aliasService ?? '',
-    DockerContainerID: definition.dockerContainerId ?? '',
-    Shell: definition.shell ?? '',
-    GRPC: definition.grpc ?? '',
-    GRPCUseTLS: definition.grpcUseTls ?? false,
-    TLSServerName: definition.tlsServerName,
-    DisableRedirects: definition.disableRedirects,
-    TCPUseTLS: definition.tcpUseTls,
-    TCPFailOnClose: definition.tcpFailOnClose,
-    UDP: definition.udp,
-    H2PING: definition.h2ping,
-    H2PingUseTLS: definition.h2pingUseTls,
-    OSService: definition.osService,
-    FailuresBeforeWarning: definition.failuresBeforeWarning,
-    TLSSkipVerify: definition.tlsSkipVerify ?? false,
-    Timeout: duration(definition.timeoutMs),
-    TTL: duration(definition.ttlMs),
-    SuccessBeforePassing: definition.successBeforePassing ?? 0,
-    FailuresBeforeCritical: definition.failuresBeforeCritical ?? 0,
-    DeregisterCriticalServiceAfter: duration(definition.deregisterCriticalServiceAfterMs),
-    OutputMaxSize: definition.outputMaxSize ?? 0,
-  };
+  const document: Record<string, unknown> = {};
+  for (const [name, { type, json, stored }] of checkFields) {
+    const value = definition[name] ?? (stored === 'always' ? zeroValues[type] : undefined);
+    if (value === undefined || stored === 'never') continue;
+    document[json] = type === 'duration' ? Math.round(Number(value) * nsPerMs) : value;
+  }
+  return document;
 }
 
+/** A zero value counts as not set, unless the field has another default. */
 function checkDefinitionOf(document: Readonly<Record<string, unknown>>): CheckDefinition {
-  const strings: Readonly<Record<string, keyof CheckDefinition>> = {
-    CheckID: 'id',
-    Name: 'name',
-    Status: 'status',
-    Notes: 'notes',
-    HTTP: 'http',
-    Method: 'method',
-    Body: 'body',
-    TCP: 'tcp',
-    AliasNode: 'aliasNode',
-    AliasService: 'aliasService',
-    DockerContainerID: 'dockerContainerId',
-    Shell: 'shell',
-    GRPC: 'grpc',
-    TLSServerName: 'tlsServerName',
-    UDP: 'udp',
-    H2PING: 'h2ping',
-    OSService: 'osService',
-  };
-  const durations: Readonly<Record<string, keyof CheckDefinition>> = {
-    Interval: 'intervalMs',
-    Timeout: 'timeoutMs',
-    TTL: 'ttlMs',
-    DeregisterCriticalServiceAfter: 'deregisterCriticalServiceAfterMs',
-  };
-  const otherFields: Readonly<Record<string, keyof CheckDefinition>> = {
-    ScriptArgs: 'scriptArgs',
-    Header: 'header',
-    GRPCUseTLS: 'grpcUseTls',
-    TLSSkipVerify: 'tlsSkipVerify',
-    DisableRedirects: 'disableRedirects',
-    TCPUseTLS: 'tcpUseTls',
-    TCPFailOnClose: 'tcpFailOnClose',
-    H2PingUseTLS: 'h2pingUseTls',
-    FailuresBeforeWarning: 'failuresBeforeWarning',
-    SuccessBeforePassing: 'successBeforePassing',
-    FailuresBeforeCritical: 'failuresBeforeCritical',
-    OutputMaxSize: 'outputMaxSize',
-  };
-  const definition: Partial<Record<keyof CheckDefinition, unknown>> = {};
-  for (const [key, field] of Object.entries(strings)) if (document[key]) definition[field] = text(document[key]);
-  for (const [key, field] of Object.entries(durations)) {
-    if (document[key]) definition[field] = Number(document[key]) / nsPerMs;
-  }
-  for (const [key, field] of Object.entries(otherFields)) if (document[key]) definition[field] = document[key];
-  // The loop above skips false values. `H2PingUseTLS` defaults to true, so an explicit false is copied here.
-  if (document['H2PingUseTLS'] === false) definition.h2pingUseTls = false;
-  return definition as CheckDefinition;
+  return checkDefinitionFrom(({ type, json, stored, defaultsToTrue }) => {
+    const value = document[json];
+    if (value === false && defaultsToTrue) return false;
+    if (!value || stored === 'never') return undefined;
+    return type === 'duration' ? Number(value) / nsPerMs : type === 'string' ? text(value) : value;
+  });
 }

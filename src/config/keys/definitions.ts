@@ -1,56 +1,20 @@
 /** The keys inside the blocks that define a service, a check or a watch, and their descriptions for the manual. */
+import { checkFields } from '../../model/index.ts';
 import type { Raw, Schema } from '../schema/types-and-merging.ts';
 
 const meshGateway = { block: { mode: 'string' } } as const;
 
-export const checkKeys = {
-  id: 'string',
-  name: 'string',
-  notes: 'string',
-  service_id: 'string',
-  token: 'string',
-  status: 'string',
-  interval: 'string',
-  timeout: 'string',
-  ttl: 'string',
-  args: 'strings',
-  docker_container_id: 'string',
-  shell: 'string',
-  http: 'string',
-  method: 'string',
-  header: 'multimap',
-  body: 'string',
-  tls_skip_verify: 'bool',
-  tls_server_name: 'string',
-  disable_redirects: 'bool',
-  tcp: 'string',
-  tcp_use_tls: 'bool',
-  udp: 'string',
-  h2ping: 'string',
-  h2ping_use_tls: 'bool',
-  os_service: 'string',
-  grpc: 'string',
-  grpc_use_tls: 'bool',
-  alias_node: 'string',
-  alias_service: 'string',
-  output_max_size: 'int',
-  success_before_passing: 'int',
-  failures_before_critical: 'int',
-  failures_before_warning: 'int',
-  deregister_critical_service_after: 'string',
-} as const satisfies Schema;
+export const checkKeys: Schema = Object.fromEntries(
+  checkFields.flatMap(([, { key, type }]) => (key === undefined ? [] : [[key, type === 'duration' ? 'string' : type]])),
+);
 
 /**
  * Maps the alternative spellings of check keys, in lower case, to their snake_case names. For example, `ServiceID` is
  * accepted for `service_id`. Only check definitions accept alternative spellings.
  */
-export const checkAliases: Readonly<Record<string, string>> = {
-  serviceid: 'service_id',
-  scriptargs: 'args',
-  dockercontainerid: 'docker_container_id',
-  tlsskipverify: 'tls_skip_verify',
-  deregistercriticalserviceafter: 'deregister_critical_service_after',
-};
+export const checkAliases: Readonly<Record<string, string>> = Object.fromEntries(
+  checkFields.flatMap(([, { key, keyAlias }]) => (key && keyAlias ? [[keyAlias, key]] : [])),
+);
 
 const proxyKeys = {
   destination_service_name: 'string',
@@ -125,7 +89,7 @@ export const watchKeys = {
 } as const satisfies Schema;
 
 export type RawService = Raw<typeof serviceKeys>;
-export type RawCheck = Raw<typeof checkKeys>;
+export type RawCheck = Readonly<Record<string, unknown>>;
 export type RawWatch = Raw<typeof watchKeys>;
 export type RawProxy = Raw<typeof proxyKeys>;
 export type RawSidecar = Raw<typeof plainServiceKeys>;
@@ -174,43 +138,6 @@ export const serviceKeyHelp: Readonly<Record<string, string>> = {
   'proxy.expose.paths.listener_port': 'The port on which the proxy exposes the path.',
   'proxy.expose.paths.local_path_port': 'The port on which the service serves the path.',
   'proxy.expose.paths.protocol': 'The protocol of the exposed path: `http` or `http2`.',
-};
-
-export const checkKeyHelp: Readonly<Record<string, string>> = {
-  id: 'The ID of the check, unique on this agent.',
-  name: 'The name of the check. Required for node checks.',
-  notes: 'A human-readable description.',
-  service_id: 'The ID of the service that the check belongs to.',
-  token: 'The ACL token for registering the check.',
-  status: 'The status before the first run. Default: critical.',
-  interval: 'The time between runs. Required for all check types except `ttl` and `alias_service`.',
-  timeout: 'The timeout of one run.',
-  http: 'The URL to request. A 2xx response is passing, and 429 is a warning.',
-  method: 'The method of the HTTP request.',
-  header: 'The headers of the HTTP request. Each header has a list of values.',
-  body: 'The body of the HTTP request.',
-  disable_redirects: 'Prevents the HTTP check from following redirects.',
-  tcp: 'A `host:port` that must accept TCP connections.',
-  tcp_use_tls: 'Makes the TCP check also perform a TLS handshake.',
-  udp: 'A `host:port` to send a UDP datagram to. The check passes unless the port is reported as closed.',
-  h2ping: 'A `host:port` that must respond to an HTTP/2 ping.',
-  h2ping_use_tls: 'Uses TLS for the HTTP/2 ping. Default: true.',
-  grpc: 'A `host:port` or `host:port/service` to query with the gRPC health checking protocol.',
-  grpc_use_tls: 'Uses TLS for the gRPC check.',
-  tls_skip_verify: 'Disables certificate verification.',
-  tls_server_name: 'The server name to expect in the certificate.',
-  args: 'The command to run and its arguments. Exit code 0 is passing, 1 is a warning, and any other code is critical.',
-  docker_container_id: 'The container in which `args` is run.',
-  shell: 'The shell for the command in the container.',
-  os_service: 'A systemd unit that must be active.',
-  ttl: 'The check becomes critical if the application does not report its status within this time.',
-  alias_service: 'The check mirrors the health of this service.',
-  alias_node: 'The check mirrors the health of this node, or of a service on it.',
-  output_max_size: 'The maximum size of the stored output, in bytes.',
-  success_before_passing: 'The number of consecutive successes before the status becomes passing.',
-  failures_before_warning: 'The number of consecutive failures before the status becomes warning.',
-  failures_before_critical: 'The number of consecutive failures before the status becomes critical.',
-  deregister_critical_service_after: 'Deregisters the service when the check has been critical for this long.',
 };
 
 export const watchKeyHelp: Readonly<Record<string, string>> = {

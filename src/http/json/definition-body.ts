@@ -1,16 +1,17 @@
 /** Bodies of `agent/service/register` and `agent/check/register`: fields, aliases and defaults. */
-import type {
-  CheckDefinition,
-  ConnectProxyConfig,
-  ExposeConfig,
-  ExposePath,
-  Locality,
-  MeshGatewayConfig,
-  ServiceAddress,
-  ServiceDefinition,
-  ServicePort,
-  Upstream,
-  Weights,
+import {
+  type CheckDefinition,
+  checkFields,
+  type ConnectProxyConfig,
+  type ExposeConfig,
+  type ExposePath,
+  type Locality,
+  type MeshGatewayConfig,
+  type ServiceAddress,
+  type ServiceDefinition,
+  type ServicePort,
+  type Upstream,
+  type Weights,
 } from '../../model/index.ts';
 import {
   freeMap,
@@ -26,57 +27,26 @@ import {
   struct,
 } from './decode.ts';
 
-const checkFields = {
-  Name: ['name', string],
-  Notes: ['notes', string],
-  ServiceID: ['serviceId', string],
-  service_id: ['serviceId', string],
-  Token: ['token', string],
-  Status: ['status', string],
-  Interval: ['intervalMs', durationMs],
-  Timeout: ['timeoutMs', durationMs],
-  TTL: ['ttlMs', durationMs],
-  ScriptArgs: ['scriptArgs', list(string, '')],
-  Args: ['scriptArgs', list(string, '')],
-  script_args: ['scriptArgs', list(string, '')],
-  DockerContainerID: ['dockerContainerId', string],
-  docker_container_id: ['dockerContainerId', string],
-  Shell: ['shell', string],
-  HTTP: ['http', string],
-  Method: ['method', string],
-  Header: ['header', map(list(string, ''), [])],
-  Body: ['body', string],
-  TLSSkipVerify: ['tlsSkipVerify', bool],
-  tls_skip_verify: ['tlsSkipVerify', bool],
-  TLSServerName: ['tlsServerName', string],
-  tls_server_name: ['tlsServerName', string],
-  DisableRedirects: ['disableRedirects', bool],
-  TCP: ['tcp', string],
-  TCPUseTLS: ['tcpUseTls', bool],
-  UDP: ['udp', string],
-  H2PING: ['h2ping', string],
-  H2PingUseTLS: ['h2pingUseTls', bool],
-  OSService: ['osService', string],
-  GRPC: ['grpc', string],
-  GRPCUseTLS: ['grpcUseTls', bool],
-  AliasNode: ['aliasNode', string],
-  AliasService: ['aliasService', string],
-  OutputMaxSize: ['outputMaxSize', int],
-  SuccessBeforePassing: ['successBeforePassing', int],
-  FailuresBeforeCritical: ['failuresBeforeCritical', int],
-  FailuresBeforeWarning: ['failuresBeforeWarning', int],
-  DeregisterCriticalServiceAfter: ['deregisterCriticalServiceAfterMs', durationMs],
-  deregister_critical_service_after: ['deregisterCriticalServiceAfterMs', durationMs],
-} satisfies Partial<Fields<CheckDefinition>>;
+const checkDecoders = {
+  string,
+  bool,
+  int,
+  duration: durationMs,
+  strings: list(string, ''),
+  multimap: map(list(string, ''), []),
+};
 
-/** A standalone check is identified by `ID`. */
-export const checkDefinitionBody: Decode<Partial<CheckDefinition>> = struct<CheckDefinition>({
-  ...checkFields,
-  ID: ['id', string],
-});
+/** Creates the decoder of a check whose ID has the JSON name `idName`. */
+function checkStruct(idName: string): Decode<CheckDefinition> {
+  const fields = checkFields.flatMap(([field, { type, json, jsonAliases = [], key }]) => {
+    const names = field === 'id' ? [idName] : [json, ...jsonAliases];
+    return key === undefined ? [] : names.map((name) => [name, [field, checkDecoders[type]]]);
+  });
+  return struct<CheckDefinition>(Object.fromEntries(fields) as Fields<CheckDefinition>);
+}
 
-/** A check inside a service is identified by `CheckID`. */
-const checkOfService = struct<CheckDefinition>({ ...checkFields, CheckID: ['id', string] });
+export const checkDefinitionBody = checkStruct('ID');
+const checkOfService = checkStruct('CheckID');
 
 const address: Decode<ServiceAddress> = (value, field) => ({
   Address: '',

@@ -51,26 +51,15 @@ export const checkLabelHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_HEALTH_STARTING=passing': 'Sets the status until the `HEALTHCHECK` has a result. Default: critical.',
 };
 
+/** The options that need their own code. The others are described in `model/check-fields.ts`. */
 export const checkOptionHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_INTERVAL=10s, SERVICE_CHECK_TIMEOUT=2s': 'Set the time between runs and the timeout of one run.',
   'SERVICE_CHECK_INITIAL_STATUS=passing': 'Sets the status before the first run. Default: critical.',
-  'SERVICE_CHECK_SUCCESS_BEFORE_PASSING=2':
-    'Sets the number of consecutive successes before the status becomes passing.',
-  'SERVICE_CHECK_FAILURES_BEFORE_WARNING=2, SERVICE_CHECK_FAILURES_BEFORE_CRITICAL=3':
-    'Set the number of consecutive failures before the status becomes warning or critical.',
-  'SERVICE_CHECK_DEREGISTER_AFTER=10m': 'Deregisters the service when the check has been critical for this long.',
-  'SERVICE_CHECK_NAME, SERVICE_CHECK_NOTES': 'Set a human-readable name and description.',
-  'SERVICE_CHECK_OUTPUT_MAX_SIZE=1000': 'Sets the maximum size of the stored output, in bytes.',
   'SERVICE_CHECK_METHOD=HEAD, SERVICE_CHECK_HTTP_METHOD, SERVICE_CHECK_HTTPS_METHOD':
     'Set the method of the HTTP request.',
   'SERVICE_CHECK_HEADER_<NAME>=value, SERVICE_CHECK_HEADERS={"X-Name":["value"]}':
     'Set the headers of the HTTP request.',
-  'SERVICE_CHECK_BODY=text': 'Sets the body of the HTTP request.',
-  'SERVICE_CHECK_DISABLE_REDIRECTS=true': 'Prevents an HTTP check from following redirects.',
-  'SERVICE_CHECK_TLS_SKIP_VERIFY=true, SERVICE_CHECK_TLS_SERVER_NAME=name':
-    'The first label disables certificate verification. The second sets the server name to expect in the certificate.',
-  'SERVICE_CHECK_GRPC_SERVICE=name, SERVICE_CHECK_GRPC_USE_TLS=true':
-    'The first label selects the gRPC service to check. The second enables TLS.',
+  'SERVICE_CHECK_GRPC_SERVICE=name': 'Selects the gRPC service to check.',
   'SERVICE_CHECK_SHELL=/bin/bash':
     'Sets the shell for a command inside the container. `false` runs the command without a shell.',
 };

@@ -3,7 +3,6 @@ import { agentFlags } from '../../../src/config/index.ts';
 import { dnsKeys, httpKeys, limitKeys } from '../../../src/config/keys/apis.ts';
 import { gossipKeys, joinKeys, serverKeys } from '../../../src/config/keys/cluster.ts';
 import {
-  checkKeyHelp,
   checkKeys,
   serviceKeyHelp,
   serviceKeys,
@@ -21,6 +20,7 @@ import { agentKeys, keyRows } from '../../../src/config/keys/table.ts';
 import { enterpriseKeys, unsafeKeys } from '../../../src/config/keys/unsupported.ts';
 import type { Schema, Spec } from '../../../src/config/schema/types-and-merging.ts';
 import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
+import { checkFields } from '../../../src/model/index.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
 import { checkWords } from '../../../src/registrator/mapping/checks/checks.ts';
@@ -148,6 +148,18 @@ function labelKeys(help: Readonly<Record<string, string>>): string[] {
     .filter((key) => !/^(?:template_|check_header_|region$)/.test(key));
 }
 
+const checkKeyHelp = Object.fromEntries(
+  checkFields
+    .flatMap(([, { key, help }]) => (key === undefined ? [] : [[key, help] as const]))
+    .sort(([a], [b]) => a.localeCompare(b)),
+);
+const checkOptions = {
+  ...checkOptionHelp,
+  ...Object.fromEntries(
+    checkFields.flatMap(([, { label, help }]) => (label ? [[`SERVICE_CHECK_${label}`, help]] : [])),
+  ),
+};
+
 const documented = new Set(Object.values(sections).flatMap(describedKeys));
 /** The keys and blocks that have no effect, except those that other tables document. */
 const ineffective = new Map(
@@ -177,7 +189,7 @@ export const tables: Readonly<Record<string, string>> = {
   'keys without effect': ineffectiveTable(),
   labels: labelTable(labelHelp),
   'check labels': labelTable(checkLabelHelp),
-  'check options': labelTable(checkOptionHelp),
+  'check options': labelTable(checkOptions),
   metrics: metricTable,
   'process metrics': processMetricTable,
   'environment variables': environmentTable,
@@ -205,7 +217,7 @@ export const sourceAndManualNames: Readonly<
   labels: [controlKeys, labelKeys(labelHelp)],
   'check labels': [
     checkWords.map((word) => `check_${word}`),
-    [...labelKeys(checkLabelHelp), ...labelKeys(checkOptionHelp)],
+    [...labelKeys(checkLabelHelp), ...labelKeys(checkOptions)],
   ],
 };
 

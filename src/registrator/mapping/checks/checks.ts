@@ -9,7 +9,13 @@
  */
 import { GoDurationError, parseGoDurationMs } from '../../../codec/index.ts';
 import type { ContainerInspect } from '../../../interfaces/index.ts';
-import type { CheckDefinition, CheckStatus } from '../../../model/index.ts';
+import {
+  type CheckDefinition,
+  checkDefinitionFrom,
+  type CheckField,
+  checkFields,
+  type CheckStatus,
+} from '../../../model/index.ts';
 import { hasHealthcheck, shortId } from '../../engine/container-facts.ts';
 import { type EffectiveVariables, isTrue, type Variable } from '../../labels/parse.ts';
 import { needsShell, splitWords } from '../../labels/shell-words.ts';
@@ -78,31 +84,23 @@ const udpKinds: ReadonlySet<Kind> = new Set(['udp']);
 /** Kinds that need the Docker daemon to run their command. */
 const containerCommandKinds: ReadonlySet<Kind> = new Set(['cmd', 'docker', 'exec']);
 
+/** Returns the suffix of the label that sets a field, such as `deregister_after`. */
+const labelWordOf = ({ label }: CheckField): string | undefined => label?.split('=')[0]!.toLowerCase();
+
 /** The valid suffixes of `SERVICE_CHECK_` and `SERVICE_CHECK_<n>_`. `HEADER_<NAME>` is also valid. */
 export const checkWords: readonly string[] = [
   ...kinds,
+  ...checkFields.flatMap(([, field]) => labelWordOf(field) ?? []),
   'health',
   'health_starting',
-  'name',
-  'notes',
   'interval',
   'timeout',
   'initial_status',
-  'deregister_after',
-  'success_before_passing',
-  'failures_before_critical',
-  'failures_before_warning',
-  'output_max_size',
   'method',
   'http_method',
   'https_method',
   'headers',
-  'body',
-  'disable_redirects',
-  'tls_skip_verify',
-  'tls_server_name',
   'grpc_service',
-  'grpc_use_tls',
   'shell',
 ];
 
@@ -298,17 +296,7 @@ function buildCheck(
 ): (CheckDefinition & { id: string }) | { withheld: string } {
   const option = (key: string): Variable | undefined => applied.nonEmpty(keyOf(number, key));
   const id = number === '' ? `service:${subject.serviceId}` : `service:${subject.serviceId}:${number}`;
-  const common: CheckDefinition & { id: string } = {
-    id,
-    ...optional('name', option('name')?.value),
-    ...optional('notes', option('notes')?.value),
-    ...optional('status', statusOf(option('initial_status'))),
-    ...optional('deregisterCriticalServiceAfterMs', optionalDurationOf(option('deregister_after'))),
-    ...optional('successBeforePassing', countOf(option('success_before_passing'))),
-    ...optional('failuresBeforeCritical', countOf(option('failures_before_critical'))),
-    ...optional('failuresBeforeWarning', countOf(option('failures_before_warning'))),
-    ...optional('outputMaxSize', countOf(option('output_max_size'))),
-  };
+  const common = { id, ...optional('status', statusOf(option('initial_status'))), ...labelledFields(kind, option) };
   if (kind === 'ttl') return { ...common, ttlMs: durationOf(variable)! };
   const timed = {
     ...common,
@@ -329,9 +317,6 @@ function buildCheck(
         http: `${kind}://${target(variable, subject, 'tcp')}${path}`,
         ...optional('method', (option(`${kind}_method`) ?? option('method'))?.value.toUpperCase()),
         ...optional('header', headersOf(number, applied)),
-        ...optional('body', option('body')?.value),
-        ...(isTrue(option('disable_redirects')?.value ?? '') ? { disableRedirects: true } : {}),
-        ...tlsOf(option),
       };
     }
     case 'tcp':
@@ -345,12 +330,7 @@ function buildCheck(
     case 'grpc': {
       const service = option('grpc_service')?.value ?? (variable.value.startsWith('/') ? variable.value.slice(1) : '');
       const address = target(variable, subject, 'tcp');
-      return {
-        ...timed,
-        grpc: service === '' ? address : `${address}/${service}`,
-        ...(isTrue(option('grpc_use_tls')?.value ?? '') ? { grpcUseTls: true } : {}),
-        ...tlsOf(option),
-      };
+      return { ...timed, grpc: service === '' ? address : `${address}/${service}` };
     }
     case 'cmd':
     case 'script': {
@@ -433,13 +413,16 @@ function target(variable: Variable, subject: CheckSubject, protocol: 'tcp' | 'ud
   return found;
 }
 
-function tlsOf(
-  option: (key: string) => Variable | undefined,
-): Pick<CheckDefinition, 'tlsSkipVerify' | 'tlsServerName'> {
-  return {
-    ...(isTrue(option('tls_skip_verify')?.value ?? '') ? { tlsSkipVerify: true } : {}),
-    ...optional('tlsServerName', option('tls_server_name')?.value),
-  };
+/** Reads the fields whose row in the table of check fields names a label for this kind of check. */
+function labelledFields(kind: Kind, option: (key: string) => Variable | undefined): CheckDefinition {
+  return checkDefinitionFrom((field) => {
+    const word = labelWordOf(field);
+    const variable = word === undefined || field.labelFor?.includes(kind) === false ? undefined : option(word);
+    if (variable === undefined) return undefined;
+    if (field.type === 'bool') return isTrue(variable.value) || (field.defaultsToTrue ? false : undefined);
+    if (field.type === 'int') return countOf(variable);
+    return field.type === 'duration' ? optionalDurationOf(variable) : variable.value;
+  });
 }
 
 /** Reads headers from `CHECK_HEADERS={"Name":["value"]}` and `CHECK_HEADER_<NAME>=value`. */
@@ -499,8 +482,7 @@ function optionalDurationOf(variable: Variable | undefined): number | undefined 
   return /^0+(?:\.0+)?(?:[nuµm]?s|m|h)?$/.test(variable?.value ?? '') ? undefined : durationOf(variable);
 }
 
-function countOf(variable: Variable | undefined): number | undefined {
-  if (variable === undefined) return undefined;
+function countOf(variable: Variable): number {
   if (/^\d{1,9}$/.test(variable.value)) return Number(variable.value);
   throw new CheckError(`${variable.source}: "${variable.value}" is not a non-negative integer`);
 }
