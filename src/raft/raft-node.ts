@@ -502,7 +502,9 @@ export class RaftNode {
 
   #recordCommit(): void {
     const index = this.#core.durableCommitIndex;
-    if (index <= this.#recordedIndex) return;
+    // A new server records nothing until it has caught up. After a restart without a leader, it would otherwise serve
+    // the cluster's first entries as its state.
+    if (index <= this.#recordedIndex || !this.hasCommittedState) return;
     this.#recordedIndex = index;
     const term = this.#core.termOf(index);
     if (term !== undefined) this.#options.commitRecord?.update({ index, term });

@@ -10,6 +10,12 @@ import type { LeaderCommit, RaftCore } from './core/core.ts';
  * index every 100 ms. The limit is much higher, so that a burst of writes does not move all reads to the leader.
  */
 const lagMsMax = 2_000;
+/**
+ * After `silenceMs` without a request from the leader, the requests of the next `backlogMs` prove nothing. They may have
+ * been waiting in a socket buffer while this process was suspended or the network was down. Both values are in ms.
+ */
+const silenceMs = 1_000;
+const backlogMs = 100;
 
 type CoreView = Pick<RaftCore, 'role' | 'term' | 'leader' | 'leaderSeenMs' | 'leaderCommit' | 'safeUntilMs' | 'termOf'>;
 
@@ -25,6 +31,8 @@ export class StateFreshness {
   /** The time of the leader's first request since the state was last complete, in monotonic ms. */
   #lagSinceMs: number | undefined;
   #leaderSeenMs = Number.NEGATIVE_INFINITY;
+  /** Requests that arrived before this time may be old, in monotonic ms. */
+  #backlogEndMs = Number.NEGATIVE_INFINITY;
   #isBehind = true;
 
   constructor(core: CoreView, applier: { readonly appliedIndex: number }) {
@@ -60,6 +68,8 @@ export class StateFreshness {
     // The time without a leader is not lag, so an election alone does not make the followers forward their reads.
     if (core.leader === '') this.#lagSinceMs = undefined;
     if (core.leaderSeenMs > this.#leaderSeenMs) {
+      const endsSilence = this.wasComplete && core.leaderSeenMs - this.#leaderSeenMs > silenceMs;
+      if (endsSilence) this.#backlogEndMs = core.leaderSeenMs + backlogMs;
       this.#leaderSeenMs = core.leaderSeenMs;
       this.#lagSinceMs ??= core.leaderSeenMs;
       if (core.leaderSeenMs - this.#lagSinceMs > lagMsMax) this.#isBehind = true;
@@ -70,7 +80,8 @@ export class StateFreshness {
       this.#reached = commit;
       this.#awaited = undefined;
       // A new leader's commit index may be outdated until it has committed an entry of its own term.
-      if (core.termOf(commit.index) === commit.term) this.#markComplete(commit.atMs, nowMs);
+      const isOwnEntry = core.termOf(commit.index) === commit.term;
+      if (isOwnEntry && commit.atMs >= this.#backlogEndMs) this.#markComplete(commit.atMs, nowMs);
     }
   }
 
