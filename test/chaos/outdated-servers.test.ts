@@ -196,6 +196,9 @@ describeWith('a server that has missed a change of the membership', needs, ({ pr
   test('forwards reads if the cluster was recovered without it', { timeout: timeoutMs }, async () => {
     onTestFailed(() => cluster.keepLogs());
     const [recovered, returning, lost] = voters;
+    recovered.start();
+    await cluster.waitUntilFormed(voters);
+    await recovered.kill();
     for (const value of ['one', 'two']) await untilWritten(returning, '/v1/kv/lost', value);
     await expect.poll(async () => (await returning.request('GET', '/v1/kv/lost?raw&stale')).text).toBe('two');
     await lost.kill();

@@ -90,10 +90,12 @@ describe.each([3, 5])('%i servers', (expected) => {
     const frozen = cluster.leader!;
     cluster.freeze(frozen);
     const startMs = cluster.clock.monotonicMs();
-    const write = put(cluster, follower!, 'k', '2');
+    // Only one call at a time may advance the clock, so this one is started directly.
+    const DirEnt = { Key: 'k', Value: Buffer.from('2') };
+    const write = follower!.process!.server.caller.call('KVS.Apply', { Datacenter: 'dc1', Op: 'set', DirEnt });
     write.catch(() => undefined);
     expect(await get(cluster, follower!, 'k')).toBe('1');
-    await expect(write).rejects.toThrow('leadership lost');
+    await expect(cluster.within(write)).rejects.toThrow('leadership lost');
     expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(electionMs);
     await put(cluster, follower!, 'k', '3');
     cluster.thaw(frozen);

@@ -1,9 +1,8 @@
-// Runs the servers of one datacenter in one process on a virtual clock, without real sockets. Calls are encoded and
-// decoded as on the wire, disks lose unsynced data in a crash, and gossip is replaced by a member list that reports
+// Runs the servers of one datacenter in one process on a virtual clock, without real sockets. By default, calls are
+// encoded as on the wire, disks lose unsynced data in a crash, and gossip is replaced by a member list that reports
 // failures after a delay.
-import { decodeShape, encodeShape, type Shape } from '../../../src/codec/index.ts';
 import { consulServerTags } from '../../../src/gossip/index.ts';
-import { type Clock, sleep, type Stream, type Timer } from '../../../src/interfaces/index.ts';
+import type { Stream } from '../../../src/interfaces/index.ts';
 import {
   autopilotDefaults,
   CallError,
@@ -15,9 +14,14 @@ import {
   memberStatus,
   type MemberStatus,
 } from '../../../src/model/index.ts';
-import { openRaftDirectory, RaftNode, type RaftOptions } from '../../../src/raft/index.ts';
-import { RpcError, type RpcServerAddress, serveSnapshot } from '../../../src/rpc/index.ts';
-import { type CallServer, serverMethods } from '../../../src/rpc/server-methods.ts';
+import {
+  DiskErrorRetry,
+  openRaftDirectory,
+  RaftNode,
+  type RaftOptions,
+  type RaftTransport,
+} from '../../../src/raft/index.ts';
+import { type RpcServerAddress, serveSnapshot } from '../../../src/rpc/index.ts';
 import { createServer, LanServers, RaftLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { ReplicatedState, StateStore, writeSnapshot } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
@@ -26,6 +30,8 @@ import { RaftNetwork } from '../../helpers/sim/raft-network.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { drainUntilNextTick, VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
+import { ProcessClock } from './process-clock.ts';
+import { RpcNetwork } from './rpc-network.ts';
 
 /** The timing of `raft_multiplier: 1`. The disk and network latencies below are typical of one rack. */
 const timing: RaftOptions = {
@@ -47,27 +53,6 @@ export const electionMs = 8_000;
 
 const metrics = { count() {}, gauge() {}, sample() {} };
 
-/** A clock that stops with its process. */
-class ProcessClock implements Clock {
-  isDead = false;
-  readonly #clock: Clock;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-  monotonicMs(): number {
-    return this.#clock.monotonicMs();
-  }
-  wallMs(): number {
-    return this.#clock.wallMs();
-  }
-  after(ms: number, callback: () => void): Timer {
-    return this.#clock.after(ms, () => {
-      if (!this.isDead) callback();
-    });
-  }
-}
-
 export interface Machine {
   /** A test may change the name and the address while the process is down. */
   name: string;
@@ -77,8 +62,17 @@ export interface Machine {
   process: Process | undefined;
 }
 
-interface Process {
+interface ServerClusterOptions {
+  readonly seed: number;
+  readonly expect: number;
+  readonly server?: Partial<ServerOptions>;
+  readonly timing?: RaftOptions;
+  readonly encodesCalls?: boolean;
+}
+
+export interface Process {
   readonly clock: ProcessClock;
+  readonly log: RaftLog;
   readonly server: Server;
   readonly node: RaftNode;
   readonly store: StateStore;
@@ -98,21 +92,30 @@ export class ServerCluster {
   readonly events: string[] = [];
   readonly random: SeededRandom;
   readonly network: RaftNetwork;
+  readonly rpc: RpcNetwork;
+  readonly #timing: RaftOptions;
   readonly #options: Partial<ServerOptions>;
   readonly #expect: number;
   readonly #members = new Map<string, Member>();
-  readonly #frozen = new Set<string>();
   failure: Error | undefined;
+  /** Called after a fatal error in Raft, after which a real server exits. */
+  onFailure: (machine: Machine, error: Error) => void = (_, error) => (this.failure ??= error);
+  /** Called after any server has applied a command. */
+  onApplied: (store: StateStore, entry: { readonly Index: number; readonly Term: number }) => void = () => {};
+  onMember: (member: Member) => void = () => {};
 
-  constructor(options: { readonly seed: number; readonly expect: number; readonly server?: Partial<ServerOptions> }) {
+  constructor(options: ServerClusterOptions) {
     this.random = new SeededRandom(options.seed);
-    this.network = new RaftNetwork({ clock: this.clock, random: this.random.fork(), delayMs, timeoutMs: 500 });
+    this.#timing = options.timing ?? timing;
+    const timeoutMs = this.#timing.leaderLeaseMs;
+    this.network = new RaftNetwork({ clock: this.clock, random: this.random.fork(), delayMs, timeoutMs });
+    this.rpc = new RpcNetwork(this.clock, this.random.fork(), options.encodesCalls ?? true);
     this.#options = options.server ?? {};
     this.#expect = options.expect;
   }
 
   /** Starts `expect` servers at staggered times and resolves when a leader is ready. */
-  static async start(options: ConstructorParameters<typeof ServerCluster>[0]): Promise<ServerCluster> {
+  static async start(options: ServerClusterOptions): Promise<ServerCluster> {
     const cluster = new ServerCluster(options);
     for (let i = 0; i < options.expect; i++) {
       await cluster.join(cluster.machine());
@@ -139,37 +142,44 @@ export class ServerCluster {
   /** Starts the server of a machine and announces it to all members. */
   async join(machine: Machine): Promise<void> {
     const clock = new ProcessClock(this.clock);
-    const starting = this.#boot(machine, clock);
-    let process: Process | undefined;
-    void starting.then((booted) => (process = booted));
-    await this.clock.advanceUntil(() => process !== undefined, 10_000);
-    machine.process = process!;
-    this.#announce(machine, memberStatus.alive);
-    await process!.server.start();
+    const process = await this.within(this.#boot(machine, clock), 10_000);
+    machine.process = process;
+    this.rpc.listen({ address: machine.address, clock, handler: process.server.rpc.handler });
+    this.announce(machine, memberStatus.alive);
+    await process.server.start();
   }
 
   async #boot(machine: Machine, clock: ProcessClock): Promise<Process> {
     const { id, name, address } = machine;
     const disk = machine.disk.mount();
-    const stores = await openRaftDirectory({ disk, directory: 'raft', clock, logger: silentLogger });
+    const monitor = new DiskErrorRetry({ clock });
+    const stores = await openRaftDirectory({ disk, directory: 'raft', clock, logger: silentLogger, monitor });
     const lan = new LanServers('dc1');
     const store = new StateStore();
     const random = this.random.fork();
     const raftAddress = `${address}:8300`;
+    const stateMachine = new ReplicatedState(store);
+    const apply = stateMachine.apply.bind(stateMachine);
+    stateMachine.apply = (entry) => {
+      const result = apply(entry);
+      this.onApplied(store, entry);
+      return result;
+    };
     const node = await RaftNode.start({
       id,
       address: raftAddress,
-      timing,
+      timing: this.#timing,
       clock,
       random,
       logger: silentLogger,
       ...stores,
       addressOf: (peer) => lan.currentAddress(peer),
-      stateMachine: new ReplicatedState(store),
-      transport: this.network.transport(raftAddress),
+      stateMachine,
+      transport: whileRunning(this.network.transport(raftAddress), clock),
       speaksPreVote: () => true,
-      onFailure: (error) => (this.failure ??= error),
+      onFailure: (error) => this.onFailure(machine, error),
     });
+    const log = new RaftLog({ node, snapshots: stores.snapshots, clock, random, metrics });
     const server = createServer({
       datacenter: 'dc1',
       nodeName: name,
@@ -183,13 +193,13 @@ export class ServerCluster {
       metrics,
       store,
       lan,
-      log: new RaftLog({ node, snapshots: stores.snapshots, clock, random, metrics }),
+      log,
       bootstrapExpect: this.#expect,
       autopilot: autopilotDefaults,
       broadcastEvent: (event, payload) => this.events.push(`${event} ${Buffer.from(payload).toString()}`),
       cluster: {
-        members: () => [...this.#members.values()],
-        callServer: this.#callerFrom(machine, clock),
+        members: () => this.members,
+        callServer: this.rpc.callerOf({ address, clock }),
         dialSnapshot: (to) => this.#dialSnapshot(to, clock),
         // oxlint-disable-next-line require-await -- the gossip pool interface is async
         forceLeave: async (nodeName) => {
@@ -198,7 +208,7 @@ export class ServerCluster {
       },
       ...this.#options,
     });
-    return { clock, server, node, store };
+    return { clock, log, server, node, store };
   }
 
   /** Kills the process, which loses its unsynced data. */
@@ -208,6 +218,7 @@ export class ServerCluster {
     process.clock.isDead = true;
     machine.process = undefined;
     this.network.drop(`${machine.address}:8300`);
+    this.rpc.drop({ address: machine.address, clock: process.clock });
     machine.disk.crash();
     const member = this.#members.get(machine.name)!;
     this.clock.after(suspicionMs, () => {
@@ -216,22 +227,34 @@ export class ServerCluster {
     });
   }
 
-  /** Simulates a suspended process until `thaw`: the server stops responding, but its connections stay open. */
+  /** Suspends the process until `thaw`. The server stops responding, but its connections stay open. */
   freeze(machine: Machine): void {
-    this.#frozen.add(machine.address);
-    for (const other of this.machines) {
-      this.network.cut(`${machine.address}:8300`, `${other.address}:8300`);
-      this.network.cut(`${other.address}:8300`, `${machine.address}:8300`);
-    }
+    machine.process?.clock.freeze();
   }
 
   thaw(machine: Machine): void {
-    this.#frozen.delete(machine.address);
+    machine.process?.clock.thaw();
+  }
+
+  /** Drops the packets between two hosts until `heal`. Gossip does not notice, because it also uses indirect probes. */
+  cut(a: string, b: string): void {
+    this.rpc.cut(a, b);
+    this.network.cut(`${a}:8300`, `${b}:8300`);
+    this.network.cut(`${b}:8300`, `${a}:8300`);
+  }
+
+  heal(): void {
+    this.rpc.heal();
     this.network.heal();
   }
 
+  /** The members that gossip reports. */
+  get members(): readonly Member[] {
+    return [...this.#members.values()];
+  }
+
   get alive(): readonly Machine[] {
-    return this.machines.filter(({ process, address }) => process !== undefined && !this.#frozen.has(address));
+    return this.machines.filter(({ process }) => process?.clock.isRunning === true);
   }
 
   get leader(): Machine | undefined {
@@ -308,7 +331,8 @@ export class ServerCluster {
     return Buffer.concat([...writeSnapshot(machine.process!.store.snapshot(), new Map())]).toString('base64');
   }
 
-  #announce(machine: Machine, Status: MemberStatus): void {
+  /** Makes gossip report a status for the machine. */
+  announce(machine: Machine, Status: MemberStatus): void {
     const Tags = consulServerTags(
       {
         datacenter: 'dc1',
@@ -338,7 +362,8 @@ export class ServerCluster {
 
   #publish(member: Member): void {
     this.#members.set(member.Name, member);
-    for (const { process } of this.machines) process?.server.memberChanged(member);
+    for (const { process } of this.machines) process?.clock.run(() => process.server.memberChanged(member));
+    this.onMember(member);
   }
 
   /** Opens an in-memory connection to a server's snapshot handler. A timer moves the data. */
@@ -356,55 +381,27 @@ export class ServerCluster {
     void serveSnapshot(b, server.rpc.snapshotHandler, { clock: serverClock, logger: silentLogger });
     return a;
   }
-
-  /**
-   * Returns the function with which `from` calls other servers. It encodes and delays each call. A dead server closes
-   * the connection, and a frozen server does not respond.
-   */
-  #callerFrom(from: Machine, clock: ProcessClock): CallServer {
-    const call = async (
-      to: RpcServerAddress,
-      method: keyof typeof serverMethods,
-      request: unknown,
-      options: { readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
-    ): Promise<unknown> => {
-      const shape = serverMethods[method] as { request: Shape<unknown, unknown>; reply: Shape<unknown, unknown> };
-      const bytes = encodeShape(shape.request, request);
-      await sleep(clock, this.random.next() * delayMs);
-      const target = this.machines.findLast(({ address, process }) => address === to.address && process !== undefined);
-      if (target === undefined) throw new RpcError('connect', `dial tcp ${to.address}: connect: connection refused`);
-      const process = target.process!;
-      const respond = async (): Promise<Uint8Array> => {
-        while (this.#frozen.has(target.address)) await sleep(this.clock, delayMs);
-        const context = { remote: { address: from.address, port: 1 }, signal: options.signal ?? never };
-        try {
-          return encodeShape(
-            shape.reply,
-            await process.server.rpc.handler(method, decodeShape(shape.request, bytes), context),
-          );
-        } catch (error) {
-          throw new RpcError('server', (error as Error).message);
-        }
-      };
-      const progress = { isDone: false };
-      const lost = (async () => {
-        while (!progress.isDone && target.process === process) await sleep(this.clock, 50);
-        throw new RpcError('lost', 'EOF');
-      })();
-      const limits = new Promise<never>((_, reject) => {
-        const { signal, timeoutMs = 60_000 } = options;
-        clock.after(timeoutMs, () => reject(new RpcError('timeout', 'i/o deadline reached')));
-        signal?.addEventListener('abort', () => reject(new RpcError('aborted', 'aborted')), { once: true });
-      });
-      const reply = await Promise.race([respond(), lost, limits]).finally(() => (progress.isDone = true));
-      await sleep(clock, this.random.next() * delayMs);
-      return decodeShape(shape.reply, reply);
-    };
-    return call as CallServer;
-  }
 }
 
-const never = new AbortController().signal;
+/** Delays the Raft messages of a frozen process, and ends those of a dead one. */
+function whileRunning(transport: RaftTransport, clock: ProcessClock): RaftTransport {
+  const running = (): Promise<void> => new Promise((resolve) => clock.run(resolve));
+  return {
+    ...transport,
+    call: async (to, request, body) => {
+      if (!clock.isRunning) await running();
+      try {
+        return await transport.call(to, request, body);
+      } finally {
+        if (!clock.isRunning) await running();
+      }
+    },
+    serve: (handler) =>
+      transport.serve((request, body) =>
+        clock.isRunning ? handler(request, body) : running().then(() => handler(request, body)),
+      ),
+  };
+}
 
 /** Returns whether the error leaves the outcome of a write unknown. */
 export function isOutcomeUnknown(error: unknown): boolean {
