@@ -3,6 +3,8 @@
  * handled in order. The socket is not read while a query is handled, which applies backpressure to the sender.
  */
 import { createServer, type Socket } from 'node:net';
+import { pacer } from '../../interfaces/index.ts';
+import { ConnectionLimit } from '../../lib/index.ts';
 import type { Listener, ListenerDependencies } from './udp-listener.ts';
 
 /** The idle timeout before the first query of a connection. */
@@ -12,21 +14,28 @@ const idleMs = 8000;
 /** The timeout for writing a response. */
 const writeMs = 2000;
 const queriesPerConnectionMax = 128;
-/** The connection limit of one listener. Further connections are closed immediately. */
-const connectionsMax = 1024;
+/**
+ * The connection limits of one listener. One address may use the whole limit, because a forwarding resolver sends the
+ * queries of all its clients. It loses its oldest connections as soon as other addresses need them.
+ */
+const connectionsMax = { total: 1024, perAddress: 1024 };
 
 /** Rejects when the address cannot be bound. */
 export function listenTcp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
   const sockets = new Set<Socket>();
+  const limit = new ConnectionLimit(connectionsMax);
   // A client may half-close after its last query and still expect the responses.
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
+    socket.on(
+      'close',
+      limit.admit(socket.remoteAddress ?? '', () => socket.destroy()),
+    );
     socket.on('close', () => sockets.delete(socket));
     // A socket error only needs to be logged here, because it also ends the read loop in `serve`.
     socket.on('error', (error) => dependencies.logger.debug('DNS connection failed', { error: error.message }));
     void serve(socket, dependencies).catch(() => socket.destroy());
   });
-  server.maxConnections = connectionsMax;
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen({ host, port, ipv6Only: host.includes(':') }, () => {
@@ -56,6 +65,8 @@ async function serve(socket: Socket, dependencies: ListenerDependencies): Promis
   try {
     for await (const chunk of socket as AsyncIterable<Buffer>) {
       received = received.length === 0 ? chunk : Buffer.concat([received, chunk]);
+      // Pipelined queries share one time slice.
+      const pace = pacer(clock);
       while (received.length >= 2) {
         const end = 2 + received.readUInt16BE(0);
         if (received.length < end) break;
@@ -72,6 +83,7 @@ async function serve(socket: Socket, dependencies: ListenerDependencies): Promis
           return;
         }
         timer = limit(idleMs);
+        if (received.length > 0) await pace();
       }
     }
   } finally {

@@ -22,4 +22,6 @@ export interface FastPath {
    * request. Such a connection is not idle.
    */
   isWaiting(socket: Socket): boolean;
+  /** Returns whether the parser is known to be between two requests of this connection. */
+  isParserIdle(socket: Socket): boolean;
 }

@@ -96,6 +96,10 @@ export class CachingFastPath implements FastPath {
     return this.#connections.get(socket)?.isWaiting === true;
   }
 
+  isParserIdle(socket: Socket): boolean {
+    return this.#connections.get(socket)?.isParserIdle === true;
+  }
+
   /** Clears the cache after the options have changed. */
   reload(): void {
     this.#deps.cache.clear();
@@ -206,6 +210,10 @@ class FastPathConnection implements Waiter, BatchedConnection {
     if (this.#parsing === null || !matchesParsed(this.#parsing.text, incoming)) return;
     this.#cache.setRawRequest(incoming, this.#parsing);
     this.#parsed = incoming;
+  }
+
+  get isParserIdle(): boolean {
+    return this.#isParserIdle;
   }
 
   get isWaiting(): boolean {

@@ -1,8 +1,8 @@
-/** Enforces the connection limit per client and notifies subscribers when a client disconnects. */
+/** Enforces the connection limits and notifies subscribers when a client disconnects. */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+import { ConnectionLimit, hostPort } from '../../lib/index.ts';
 
 /** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;
@@ -20,6 +20,10 @@ const refusedMax = 64;
  * to receive the 429 response.
  */
 const refusedMs = 2_000;
+/**
+ * The maximum number of connections of all clients. It does not apply if the limit per client is higher or turned off.
+ */
+const connectionsMax = 20_000;
 /** The minimum interval between log warnings about the same client (ms). */
 const warningIntervalMs = 60_000;
 
@@ -42,6 +46,7 @@ export class Connections {
   /** The maximum number of connections per address, or 0 for no limit. After a reload it applies to new connections. */
   readonly perClientMax: () => number;
   readonly #clients = new Map<string, Client>();
+  readonly #total = new ConnectionLimit({ total: connectionsMax, perAddress: Infinity });
   /**
    * The over-limit connections. They are keyed by {@link remoteEndpointOf}, because a TLS socket is a different object
    * from its TCP socket.
@@ -65,7 +70,9 @@ export class Connections {
     const max = this.perClientMax();
     if (max > 0 && client.open >= max) return this.#refuse(socket, client, max);
     client.open++;
+    const release = max > 0 && max <= connectionsMax ? this.#total.admit(address, () => socket.destroy()) : undefined;
     socket.once('close', () => {
+      release?.();
       if (--client.open === 0) this.#clients.delete(address);
     });
   }

@@ -19,6 +19,7 @@ import { StreamQuota } from './http2/limits.ts';
 import { respondAndClose } from './lingering-close.ts';
 import { Pipelining } from './pipelining.ts';
 import { TlsAcceptor, type TlsOptions } from './tls-acceptor.ts';
+import { headerBytesMax, UnfinishedHeaders } from './unfinished-headers.ts';
 
 /** Where to listen. */
 export type HttpListener = (
@@ -33,8 +34,6 @@ export type HttpListener = (
 /** The error that Node.js emits for a malformed request. */
 export type HttpParseError = Error & { readonly code?: string; readonly rawPacket?: unknown };
 
-/** The maximum size of the request line and headers, which is Go's default. */
-const headerBytesMax = 1024 * 1024;
 /** The interval at which Node.js checks connections against `headersTimeoutMs` and `requestTimeoutMs`. */
 const timeoutCheckMs = 5_000;
 /** The idle time before TCP keep-alive probes start. */
@@ -47,6 +46,7 @@ export class Listeners {
   readonly #servers: Server[] = [];
   readonly #tlsAcceptors: TlsAcceptor[] = [];
   readonly #streamQuota: StreamQuota;
+  readonly #unfinishedHeaders: UnfinishedHeaders;
 
   #first: Server | null = null;
   #router: RequestListener = () => undefined;
@@ -65,6 +65,10 @@ export class Listeners {
   }) {
     this.#deps = deps;
     this.#streamQuota = new StreamQuota(deps.connections.perClientMax);
+    this.#unfinishedHeaders = new UnfinishedHeaders({
+      ...deps,
+      isParserIdle: (socket) => deps.fastPath.isParserIdle(socket),
+    });
   }
 
   /** Creates the first listener's server for fastify, which installs its own `clientError` handler on it. */
@@ -77,6 +81,7 @@ export class Listeners {
     this.#router = onRequest;
     this.#pipelining = pipelining;
     this.#onRequest = (incoming, response) => {
+      this.#unfinishedHeaders.onParsed(incoming);
       if (this.#deps.connections.isRefused(incoming.socket)) this.#rejectOverLimit(incoming, response);
       else {
         this.#deps.fastPath.onParsed(incoming, response);
@@ -181,6 +186,7 @@ export class Listeners {
       if (!this.#deps.fastPath.isWaiting(socket)) socket.destroy();
     });
     server.on('connection', (socket) => {
+      if (socket instanceof Socket) this.#unfinishedHeaders.add(socket);
       socket.once('end', () => {
         // If the client closes its side in the middle of a request, the error is reported here. Node's parser normally
         // reports it too, but not while the parser is paused because the client reads slowly.

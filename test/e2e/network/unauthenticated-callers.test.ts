@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { streamDecode, streamEncode } from 'dns-packet';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { callOnce, insecureMethods, selectors } from '../../../src/rpc/index.ts';
@@ -13,6 +14,7 @@ import { freePorts } from '../../helpers/free-ports.mjs';
 import { Http2Client } from '../../helpers/http2-client.ts';
 import { record } from '../../helpers/stream-pair.ts';
 import { waitUntil } from '../../helpers/wait.ts';
+import { openConnections } from '../support/idle-connections.ts';
 import { type ClusterSecrets, createSecureServer, dialTls, initCluster } from '../support/secure-server.ts';
 
 /** Makes SIGUSR2 advance the agent's wall clock by six years, which is beyond the end of its certificate. */
@@ -96,6 +98,29 @@ test.each([
   ['too many characters', inPem('0'.repeat(15_000)), 'the limit is 16384'],
 ])('a signing request with a token and %s is refused', async (_, csr, message) => {
   await expect(sign(csr, secrets.server.tokens.host.secret)).rejects.toThrow(message);
+});
+
+test('connections without a certificate do not lock out an agent with the same address', async () => {
+  await openConnections(agent.ports.server, 120);
+  await expect(sign('')).rejects.toThrow('Permission denied');
+});
+
+test('unfinished HTTP headers share one memory budget', async () => {
+  const sockets = await openConnections(agent.ports.http, 50);
+  for (const socket of sockets) socket.write(`GET / HTTP/1.1\r\nX: ${'x'.repeat(1_000_000)}`);
+  await expect.poll(() => sockets.filter(({ destroyed }) => !destroyed).length).toBeLessThan(40);
+  expect(agent.log).toContain('unfinished request headers exceed their memory budget');
+  expect((await agent.get('/v1/status/leader')).status).toBe(200);
+});
+
+test('idle DNS connections do not lock out other clients', async () => {
+  await Promise.all(Array.from({ length: 8 }, () => openConnections(agent.ports.dns, 130)));
+  const [socket] = await openConnections(agent.ports.dns, 1);
+  const received: Buffer[] = [];
+  socket!.on('data', (chunk: Buffer) => received.push(chunk));
+  socket!.end(streamEncode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'consul.service.consul' }] }));
+  await waitUntil('the end of the connection', () => socket!.destroyed);
+  expect(streamDecode(Buffer.concat(received))).toMatchObject({ id: 7 });
 });
 
 test('RPC and HTTPS connections end when their client certificate expires', async () => {
