@@ -64,6 +64,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     nodeName: config.nodeName,
     services: () => state.serviceRecords,
     caller: role.caller,
+    clock,
     random,
     logger,
     onRemoteExec: (event) => void remoteExec.handle(event),

@@ -6,13 +6,14 @@ import {
   compileGoRegexp,
   decodeUserEvent,
   encodeUserEvent,
+  type GoRegexpBudget,
   GoRegexpBudgetError,
   GoRegexpError,
   UserEventError,
 } from '../../codec/index.ts';
-import type { UserEventMessage } from '../../gossip/index.ts';
+import { FilterBudget, type UserEventMessage } from '../../gossip/index.ts';
 import type { EventApi } from '../../http/index.ts';
-import type { Logger, Random } from '../../interfaces/index.ts';
+import { type Clock, type Logger, type Random, rateLimitedLogger } from '../../interfaces/index.ts';
 import {
   CallError,
   type NamedCaller,
@@ -40,6 +41,7 @@ export class UserEvents implements EventApi {
   readonly #random: Random;
   readonly #logger: Logger;
   readonly #onRemoteExec: (event: UserEvent) => void;
+  readonly #filterBudget: FilterBudget;
   readonly #listeners = new Set<() => void>();
   #events: readonly UserEvent[] = [];
 
@@ -48,6 +50,7 @@ export class UserEvents implements EventApi {
     /** Returns this agent's services with their IDs. */
     readonly services: () => Iterable<readonly [id: string, service: NodeService]>;
     readonly caller: NamedCaller;
+    readonly clock: Clock;
     readonly random: Random;
     readonly logger: Logger;
     /** Receives remote execution events, which are not stored. By default they are ignored. */
@@ -57,7 +60,8 @@ export class UserEvents implements EventApi {
     this.#services = options.services;
     this.#caller = options.caller;
     this.#random = options.random;
-    this.#logger = options.logger;
+    this.#logger = rateLimitedLogger(options.logger, options.clock);
+    this.#filterBudget = new FilterBudget(options.clock, filterStepsMax);
     this.#onRemoteExec = options.onRemoteExec ?? (() => undefined);
   }
 
@@ -86,7 +90,7 @@ export class UserEvents implements EventApi {
     if (!name.startsWith(userEventPrefix)) return;
     try {
       const event: UserEvent = { ...decodeUserEvent(payload), LTime: lTime };
-      if (!this.#matchesFilters(event)) return;
+      if (!this.#filterBudget.spend((budget) => this.#matchesFilters(event, budget))) return;
       if (event.Name === remoteExecEvent) this.#onRemoteExec(event);
       else this.#store(event);
     } catch (error) {
@@ -106,9 +110,8 @@ export class UserEvents implements EventApi {
   }
 
   /** @throws GoRegexpError if a filter that the sending agent accepted is invalid here. */
-  #matchesFilters({ Version, NodeFilter, ServiceFilter, TagFilter }: UserEvent): boolean {
+  #matchesFilters({ Version, NodeFilter, ServiceFilter, TagFilter }: UserEvent, budget: GoRegexpBudget): boolean {
     if (Version > userEventVersion) return false;
-    const budget = { steps: filterStepsMax };
     if (NodeFilter !== '' && !compileGoRegexp(NodeFilter, budget)(this.#nodeName)) return false;
     if (ServiceFilter === '') return true;
     const matchesService = compileGoRegexp(ServiceFilter, budget);

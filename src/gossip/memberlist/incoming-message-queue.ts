@@ -3,9 +3,9 @@
  * Alive messages have priority because they keep a suspected member from being declared dead. A full queue drops new
  * messages. Each sender may fill only a share of each queue, so a flooding sender loses only its own messages.
  */
-import type { Clock, Timer } from '../../interfaces/index.ts';
+import { type Clock, sliceMsMax, type Timer } from '../../interfaces/index.ts';
 
-/** The number of messages handled before yielding to sockets and timers. */
+/** The number of messages that are taken from the queues together. */
 const batchSize = 256;
 /** The part of a batch reserved for low-priority messages, so that a flood of alive messages cannot starve them. */
 const lowPriorityBatchSize = batchSize / 4;
@@ -58,6 +58,8 @@ export class IncomingMessageQueue<T> {
   readonly #onDrop: (sender: string) => void;
   readonly #urgent = new FairQueue<T>();
   readonly #lowPriority = new FairQueue<T>();
+  /** The unhandled messages of the current batch, in reverse order. */
+  #batch: QueuedMessage<T>[] = [];
   #timer: Timer | undefined;
 
   /** @param depth The maximum number of messages per priority. */
@@ -74,7 +76,7 @@ export class IncomingMessageQueue<T> {
   }
 
   get length(): number {
-    return this.#urgent.length + this.#lowPriority.length;
+    return this.#batch.length + this.#urgent.length + this.#lowPriority.length;
   }
 
   push(message: T, sender: string, priority: 'urgent' | 'low'): void {
@@ -89,16 +91,23 @@ export class IncomingMessageQueue<T> {
   clear(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#batch = [];
     this.#urgent.clear();
     this.#lowPriority.clear();
   }
 
+  /** Handles one batch, or as much of it as fits into one time slice. */
   #drain(): void {
     this.#timer = undefined;
-    const urgent = this.#urgent.take(batchSize - Math.min(this.#lowPriority.length, lowPriorityBatchSize));
-    const lowPriority = this.#lowPriority.take(batchSize - urgent.length);
-    for (const { message, sender } of urgent) this.#handle(message, sender);
-    for (const { message, sender } of lowPriority) this.#handle(message, sender);
+    if (this.#batch.length === 0) {
+      const urgent = this.#urgent.take(batchSize - Math.min(this.#lowPriority.length, lowPriorityBatchSize));
+      this.#batch = [...urgent, ...this.#lowPriority.take(batchSize - urgent.length)].reverse();
+    }
+    const endMs = this.#clock.monotonicMs() + sliceMsMax;
+    for (let next = this.#batch.pop(); next !== undefined; next = this.#batch.pop()) {
+      this.#handle(next.message, next.sender);
+      if (this.#clock.monotonicMs() >= endMs) break;
+    }
     if (this.length > 0) this.#timer ??= this.#clock.after(0, () => this.#drain());
   }
 }

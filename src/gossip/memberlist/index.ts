@@ -11,5 +11,6 @@ export {
   type MemberlistMember,
   type MemberlistOptions,
   metaBytesMax,
+  nameBytesMax,
   type VersionRange,
 } from './types.ts';

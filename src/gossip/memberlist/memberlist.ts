@@ -99,7 +99,7 @@ class MemberlistNode implements Memberlist {
       logger,
       metrics,
     });
-    this.#pushPull = new PushPull({ transitions: this.#transitions, delegate: this.#delegate, logger, metrics });
+    this.#pushPull = new PushPull({ transitions: this.#transitions, delegate: this.#delegate, logger, metrics, clock });
     this.#streams = new StreamService({
       security: this.#security,
       timeoutMs: profile.streamTimeoutMs,
@@ -454,7 +454,7 @@ class MemberlistNode implements Memberlist {
       case 'pushPull':
         return {
           reply: this.#pushPull.localState(request.join),
-          afterReply: () => this.#pushPull.mergeIncoming(request, remote.address),
+          afterReply: () => void this.#pushPull.mergeIncoming(request, remote.address),
         };
       case 'ping': {
         const { Node, SeqNo } = request.ping;
@@ -502,7 +502,7 @@ class MemberlistNode implements Memberlist {
     if (this.#isShutDown) throw new Error('memberlist: shut down');
     if (reply.type !== 'pushPull') throw new Error(`received invalid msgType (${reply.type})`);
     // The merge counts as a join only if this node's request was a join. The join flag of the reply is ignored.
-    this.#pushPull.merge({ ...reply, join: isJoin });
+    await this.#pushPull.merge({ ...reply, join: isJoin });
   }
 
   async #resolve(text: string): Promise<readonly Endpoint[]> {

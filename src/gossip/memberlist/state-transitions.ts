@@ -8,7 +8,14 @@ import { BroadcastQueue } from './broadcast-queue.ts';
 import { MemberRecord, MemberTable, versionBytesOf } from './member-table.ts';
 import { Suspicion, suspicionTimes } from './suspicion.ts';
 import type { MemberlistProfile } from './timing-profiles.ts';
-import { type MemberlistDelegate, type MemberlistMember, type MemberState, metaBytesMax } from './types.ts';
+import {
+  type MemberlistDelegate,
+  type MemberlistMember,
+  type MemberState,
+  metaBytesMax,
+  nameBytesMax,
+  recordsMax,
+} from './types.ts';
 import { addressTextOf, isAddress, sameBytes } from './wire/address.ts';
 import {
   type Alive,
@@ -23,14 +30,9 @@ import {
 } from './wire/messages.ts';
 import { sameVersions, versionBytesLength, versionsOf } from './wire/versions.ts';
 
-/** The maximum length of a node name, in bytes. Host names have at most 253. */
-const nameBytesMax = 512;
-/** The maximum number of records. The largest known pools have fewer than half as many members. */
-const recordsMax = 65_536;
-/**
- * The highest incarnation number. A node refutes a suspect or dead message by announcing a higher number. That is
- * impossible for a message with this number, so the local node ignores such a message about itself.
- */
+/** The highest incarnation number that is plausible at the Unix epoch. A member needs one number per refutation. */
+const incarnationMaxAtEpoch = 2 ** 24;
+/** The highest incarnation number that the wire format can hold. */
 const incarnationMax = 0xffff_ffff;
 /**
  * The length limit of the broadcast queue. It equals the record limit because the queue holds at most one message per
@@ -61,6 +63,7 @@ export class StateTransitions {
   readonly #sendToAccuser: (accuser: MemberlistMember, message: Uint8Array) => void;
   #self: MemberRecord | undefined;
   #isLeaving = false;
+  #isStopped = false;
   /**
    * The number of alive messages that `#refuteDirectly` has sent or suppressed in the current rate limit window, and
    * the start of that window in monotonic ms. A window lasts one gossip interval.
@@ -111,6 +114,7 @@ export class StateTransitions {
 
   /** Cancels all suspicion timers. */
   stop(): void {
+    this.#isStopped = true;
     for (const record of this.table.all()) record.suspicion?.cancel();
   }
 
@@ -150,11 +154,14 @@ export class StateTransitions {
   /** @param sender The source address of the message, if it is known. */
   alive(message: Alive, sender?: string): void {
     const name = message.Node;
-    if (name === this.#selfName && this.#isLeaving) return;
+    if ((name === this.#selfName && this.#isLeaving) || this.#isImplausible(message)) return;
     const known = this.table.get(name);
     if (known !== undefined && known !== this.#self && isRedundant(message, known.member)) return;
     const reported = this.#memberOf(message, known?.member);
-    if (reported === undefined) return;
+    if (reported === undefined) {
+      this.#logger.warn('ignoring an alive message with invalid fields', { node: name.slice(0, nameBytesMax) });
+      return;
+    }
     if (sender !== undefined && !this.#isAllowed(sender)) {
       this.#logger.debug('dropping alive message from a network that is not allowed', { node: name, from: sender });
       return;
@@ -180,7 +187,7 @@ export class StateTransitions {
         reported.incarnation === known.member.incarnation &&
         sameBytes(reported.meta, known.member.meta) &&
         sameVersions(reported, known.member);
-      if (!isEcho) this.#refute(reported.incarnation, 'alive');
+      if (!isEcho) this.#refute(reported.incarnation);
       return;
     }
     if (!moved && reported.incarnation <= known.member.incarnation) return;
@@ -196,7 +203,7 @@ export class StateTransitions {
 
   suspect(message: Suspect): void {
     const record = this.table.get(message.Node);
-    if (record === undefined || this.#isOutdated(message, record)) return;
+    if (record === undefined || this.#isImplausible(message) || this.#isOutdated(message, record)) return;
     if (record.suspicion !== undefined && message.Incarnation === record.member.incarnation) {
       if (record.suspicion.confirm(message.From)) this.#broadcastSuspect(message);
       return;
@@ -204,7 +211,7 @@ export class StateTransitions {
     if (!record.isPresent) return;
     if (record === this.#self) {
       this.#logger.warn('refuting a suspect message', { from: message.From });
-      this.#refute(message.Incarnation, 'suspect');
+      this.#refute(message.Incarnation);
       this.#refuteDirectly(message.From);
       return;
     }
@@ -227,12 +234,12 @@ export class StateTransitions {
 
   dead(message: Dead): void {
     const record = this.table.get(message.Node);
-    if (record === undefined || this.#isOutdated(message, record)) return;
+    if (record === undefined || this.#isImplausible(message) || this.#isOutdated(message, record)) return;
     this.#endSuspicion(record);
     if (!record.isPresent) return;
     if (record === this.#self) {
       this.#logger.warn('refuting a dead message', { from: message.From });
-      this.#refute(message.Incarnation, 'dead');
+      this.#refute(message.Incarnation);
       this.#refuteDirectly(message.From);
       return;
     }
@@ -241,33 +248,38 @@ export class StateTransitions {
 
   /**
    * Converts the entries of a push/pull to members. Malformed entries, which could harm this node or its peers, are
-   * skipped.
+   * skipped. It yields after each entry.
    */
-  remoteMembers(nodes: readonly PushPullNode[]): MemberlistMember[] {
-    return nodes.flatMap((node) => {
+  *remoteMembers(nodes: readonly PushPullNode[]): Generator<void, readonly MemberlistMember[]> {
+    const members: MemberlistMember[] = [];
+    for (const node of nodes) {
       const state = states[node.State];
       const member = this.#memberOf({ ...node, Node: node.Name }, this.table.get(node.Name)?.member);
-      return member === undefined || state === undefined ? [] : [{ ...member, state }];
-    });
+      if (member !== undefined && state !== undefined) members.push({ ...member, state });
+      yield;
+    }
+    const count = nodes.length - members.length;
+    if (count > 0) this.#logger.warn('ignoring members with invalid fields in a push/pull', { count });
+    return members;
   }
 
-  /** Merges the member list of a peer. */
-  merge(members: readonly MemberlistMember[]): void {
-    for (const member of members) {
-      const { name: Node, incarnation: Incarnation } = member;
-      switch (member.state) {
-        case 'alive':
-          this.alive(aliveOf(member));
-          break;
-        case 'left':
-          this.dead({ Incarnation, Node, From: Node });
-          break;
-        // A member that the peer reports as dead is only marked suspect here, so that it has time to announce that it
-        // is alive.
-        case 'dead':
-        case 'suspect':
-          this.suspect({ Incarnation, Node, From: this.#selfName });
-      }
+  /** Merges one entry of a peer's member list. */
+  merge(member: MemberlistMember): void {
+    // A long list is merged in time slices, between which the node may have been shut down.
+    if (this.#isStopped) return;
+    const { name: Node, incarnation: Incarnation } = member;
+    switch (member.state) {
+      case 'alive':
+        this.alive(aliveOf(member));
+        break;
+      case 'left':
+        this.dead({ Incarnation, Node, From: Node });
+        break;
+      // A member that the peer reports as dead is only marked suspect here, so that it has time to announce that it is
+      // alive.
+      case 'dead':
+      case 'suspect':
+        this.suspect({ Incarnation, Node, From: this.#selfName });
     }
   }
 
@@ -284,6 +296,21 @@ export class StateTransitions {
     this.table.add(new MemberRecord(reported, this.#clock.monotonicMs()));
     this.#broadcastAlive(reported);
     this.#delegate.notifyJoin?.(reported);
+  }
+
+  /**
+   * Returns whether a message has an incarnation number that no member reaches by itself. The highest accepted number
+   * rises by one per second, so a member can always refute an accepted message. With a fixed limit, it could not refute
+   * a message at that limit.
+   */
+  #isImplausible({ Node, Incarnation }: Alive | Suspect | Dead): boolean {
+    if (Incarnation <= incarnationMaxAtEpoch) return false;
+    if (Incarnation <= Math.min(incarnationMaxAtEpoch + this.#clock.wallMs() / 1000, incarnationMax - 1)) return false;
+    this.#logger.warn('ignoring a message with an implausible incarnation number', {
+      node: Node.slice(0, nameBytesMax),
+      incarnation: Incarnation,
+    });
+    return true;
   }
 
   /**
@@ -312,13 +339,7 @@ export class StateTransitions {
   }
 
   /** Refutes a message that misreports this node's state by broadcasting an alive message with a higher incarnation. */
-  #refute(accusedIncarnation: number, statement: string): void {
-    if (accusedIncarnation >= incarnationMax) {
-      this.#logger.warn('cannot refute a message about this node: its incarnation number is at the maximum', {
-        message_type: statement,
-      });
-      return;
-    }
+  #refute(accusedIncarnation: number): void {
     const { member } = this.self;
     this.#awareness.apply(1);
     const refuted: MemberlistMember = {
@@ -405,9 +426,6 @@ export class StateTransitions {
     const { min, max } = versions.protocol;
     if (!isValid || min === 0 || max === 0 || min > max) {
       this.#metrics.count(['memberlist', 'msg', 'malformed']);
-      this.#logger.warn('ignoring an alive message with invalid fields', {
-        node: message.Node.slice(0, nameBytesMax),
-      });
       return undefined;
     }
     const sameAddress = known !== undefined && sameBytes(known.addressBytes, addressBytes);

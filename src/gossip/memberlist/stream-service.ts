@@ -1,13 +1,23 @@
 /**
  * Handles memberlist's TCP streams. Each stream carries one request and at most one reply. Every exchange ends at the
- * stream timeout regardless of the peer's behaviour, and the number of concurrent incoming streams is limited.
+ * stream timeout regardless of the peer's behaviour, and incoming streams are limited in number and in memory.
  */
 import type { Clock, Endpoint, Logger, Random, Stream, StreamNetwork } from '../../interfaces/index.ts';
+import { ConnectionLimit, messageOf, SharedMemoryBudget } from '../../lib/index.ts';
 import type { Security } from './wire/packet.ts';
 import { encodeStreamError, sealStream, type StreamMessage, StreamMessageReader } from './wire/stream-message.ts';
 
-/** The maximum number of concurrent incoming streams. It matches memberlist's limit on concurrent push/pulls. */
-const incomingStreamsMax = 127;
+/**
+ * The maximum number of incoming streams whose request has not arrived, and whose sender may not have the gossip key. A
+ * real peer sends its request at once, so the share of an address is enough for thousands of agents behind NAT.
+ */
+const unreadStreamsMax = { total: 1024, perAddress: 512 };
+/** The maximum number of streams that are sending a reply. It matches memberlist's limit on concurrent push/pulls. */
+const replyingStreamsMax = 127;
+/** The memory limit for all partially received requests, in bytes. It holds one request of the maximum size. */
+const unfinishedBytesMax = 24 * 1024 * 1024;
+/** The estimated memory for a buffered chunk in addition to its content, in bytes. */
+const chunkOverheadBytes = 128;
 
 export interface StreamServiceDeps {
   readonly security: Security;
@@ -27,7 +37,9 @@ export interface StreamServiceDeps {
 export class StreamService {
   readonly #deps: StreamServiceDeps;
   readonly #open = new Set<Stream>();
-  #incomingCount = 0;
+  readonly #unread = new ConnectionLimit(unreadStreamsMax);
+  readonly #replying = new ConnectionLimit({ total: replyingStreamsMax, perAddress: replyingStreamsMax });
+  readonly #unfinished = new SharedMemoryBudget(() => unfinishedBytesMax);
   #stopped = false;
 
   constructor(deps: StreamServiceDeps) {
@@ -43,31 +55,44 @@ export class StreamService {
   /** Serves a stream that a peer opened. */
   accept(stream: Stream): void {
     const { clock, logger, security, timeoutMs } = this.#deps;
-    if (this.#stopped || this.#incomingCount >= incomingStreamsMax) {
-      logger.warn('closing a stream because too many are open', {
-        from: stream.remote.address,
-        limit: incomingStreamsMax,
-      });
+    if (this.#stopped) {
       stream.destroy();
       return;
     }
-    this.#incomingCount++;
+    const from = stream.remote.address;
+    /** It is dropped when it is no longer needed, which frees its buffer. */
+    let reader: StreamMessageReader | undefined = new StreamMessageReader(security, { accepted: true });
+    let receivedBytes = 0;
+    const stopReading = (): void => {
+      reader = undefined;
+      reservation.resize(0);
+    };
+    const evict = (reason: string) => (): void => {
+      logger.warn(`closing a stream because ${reason}`, { from });
+      stopReading();
+      stream.destroy();
+    };
+    const reservation = this.#unfinished.reserve(from, evict('unfinished requests exceed their memory budget'));
+    let release = this.#unread.admit(from, evict('too many are open'));
     this.#open.add(stream);
     const deadline = clock.after(timeoutMs, () => stream.destroy());
-    const reader = new StreamMessageReader(security, { accepted: true });
-    let isDone = false;
     stream.subscribe({
       onData: (bytes) => {
-        if (isDone) return;
+        if (reader === undefined) return;
         try {
           const request = reader.push(bytes);
-          if (request === undefined) return;
-          isDone = true;
+          if (request === undefined) {
+            reservation.resize((receivedBytes += bytes.length + chunkOverheadBytes));
+            return;
+          }
+          stopReading();
+          release();
+          release = this.#replying.admit(from, evict('too many replies are unread'));
           this.#serve(stream, request);
         } catch (error) {
-          isDone = true;
-          const text = (error as Error).message;
-          logger.warn('failed to read a stream', { from: stream.remote.address, error: text });
+          stopReading();
+          const text = messageOf(error);
+          logger.warn('failed to read a stream', { from, error: text });
           stream.write(this.#seal(encodeStreamError(text), false));
           stream.end();
         }
@@ -76,7 +101,8 @@ export class StreamService {
       onDrain: () => {},
       onClose: () => {
         deadline.cancel();
-        this.#incomingCount--;
+        stopReading();
+        release();
         this.#open.delete(stream);
       },
     });

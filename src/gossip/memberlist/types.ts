@@ -42,6 +42,10 @@ export interface MemberlistMember {
 
 /** The maximum size of a member's metadata on the wire, in bytes. */
 export const metaBytesMax = 512;
+/** The maximum length of a node name, in bytes. Host names have at most 253. */
+export const nameBytesMax = 512;
+/** The maximum number of member records. The largest known pools have fewer than half as many members. */
+export const recordsMax = 65_536;
 
 /**
  * Hooks for the layer above. All methods are optional, are called synchronously and must not block. They may call back
@@ -60,7 +64,7 @@ export interface MemberlistDelegate {
   /** Returns the delegate's state for a push/pull exchange, or no bytes if it has none. */
   localState(isJoin: boolean): Uint8Array;
   /** Merges the state that a peer sent in a push/pull exchange. It is not called if the peer sent none. */
-  mergeRemoteState(state: Uint8Array, isJoin: boolean): void;
+  mergeRemoteState(state: Uint8Array, isJoin: boolean): void | Promise<void>;
   /** Called when a member joins or rejoins, including the local member. */
   notifyJoin(member: MemberlistMember): void;
   /** Called when a member has died or left. Its `state` distinguishes the two. */
@@ -70,7 +74,7 @@ export interface MemberlistDelegate {
   /** Called when a node at a different address claims the name of a member. `existing` keeps the name. */
   notifyConflict(existing: MemberlistMember, other: MemberlistMember): void;
   /** Validates the member list of a joining peer before it is merged. @returns The reason for rejecting it, or null. */
-  notifyMerge(peers: readonly MemberlistMember[]): string | null;
+  notifyMerge(peers: readonly MemberlistMember[]): string | null | Promise<string | null>;
   /** Validates a member before it is marked alive. @returns The reason for ignoring the message, or null. */
   notifyAlive(peer: MemberlistMember): string | null;
   /** Returns the payload that is attached to every ack, at most a few hundred bytes. */

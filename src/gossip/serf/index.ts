@@ -3,3 +3,4 @@ export { formatKeyringFile, type KeyResult, parseKeyringFile } from './key-rotat
 export { createSerf, type Serf, type SerfOptions } from './serf.ts';
 export { consulSettings, serfSettings } from './settings.ts';
 export { decodeTags, encodeTags, type Tags } from './tags.ts';
+export { FilterBudget } from './filter-budget.ts';

@@ -5,9 +5,9 @@
  */
 import { decodeShape } from '../../codec/index.ts';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
+import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist, nameBytesMax } from '../memberlist/index.ts';
 import { SerfError } from './events.ts';
-import { LamportClock, lamportNext } from './lamport-clock.ts';
+import { LamportClock } from './lamport-clock.ts';
 import type { Intent, MemberTable } from './member-table.ts';
 import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.ts';
 
@@ -18,7 +18,7 @@ import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.
 const directLeaveRecipientsMax = 64;
 
 export class JoinLeaveIntents {
-  readonly lamport = new LamportClock();
+  readonly lamport: LamportClock;
   readonly queue: BroadcastQueue;
   readonly #self: string;
   readonly #memberlist: Memberlist;
@@ -37,6 +37,7 @@ export class JoinLeaveIntents {
     readonly clock: Clock;
     readonly logger: Logger;
   }) {
+    this.lamport = new LamportClock(options.clock);
     this.queue = new BroadcastQueue(options.queue);
     this.#self = options.self;
     this.#memberlist = options.memberlist;
@@ -58,15 +59,20 @@ export class JoinLeaveIntents {
     if (this.#apply({ type: 'leave', node: Node, lTime: LTime, prune: Prune })) this.queue.queue(message);
   }
 
-  /** Merges the intents from a push/pull. They are not rebroadcast, because the peer gossips them itself. */
-  merge(statusTimes: Readonly<Record<string, number>>, leftMembers: readonly string[]): void {
+  /**
+   * Merges the intents from a push/pull, and yields after each. They are not rebroadcast, because the peer gossips them
+   * itself.
+   */
+  *merge(statusTimes: Readonly<Record<string, number>>, leftMembers: readonly string[]): Generator<void, void> {
     const left = new Set(leftMembers);
     for (const node of left) {
       const lTime = Object.hasOwn(statusTimes, node) ? statusTimes[node]! : 0;
-      this.#apply({ type: 'leave', node, lTime: lamportNext(lTime), prune: false });
+      this.#apply({ type: 'leave', node, lTime: lTime + 1, prune: false });
+      yield;
     }
-    for (const [node, lTime] of Object.entries(statusTimes)) {
-      if (!left.has(node)) this.#apply({ type: 'join', node, lTime, prune: false });
+    for (const node of Object.keys(statusTimes)) {
+      if (!left.has(node)) this.#apply({ type: 'join', node, lTime: statusTimes[node]!, prune: false });
+      yield;
     }
   }
 
@@ -102,7 +108,7 @@ export class JoinLeaveIntents {
 
   /** @returns Whether the intent should be rebroadcast. */
   #apply(intent: Intent): boolean {
-    this.lamport.witness(intent.lTime);
+    if (intent.node.length > nameBytesMax || !this.lamport.witness(intent.lTime)) return false;
     const effect = this.#table.intent(intent);
     if (effect === 'refute') {
       this.#logger.debug('serf: Refuting an older leave intent');

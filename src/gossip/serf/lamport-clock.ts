@@ -2,21 +2,27 @@
  * A Lamport clock, which orders events without synchronized time. Every message carries a counter, and receivers
  * advance their clock past it. Serf keeps separate clocks for intents, user events and queries.
  */
+import type { Clock } from '../../interfaces/index.ts';
+
+/** The highest Lamport time that is plausible at the Unix epoch. A pool needs 35 years for it at one message per ms. */
+const timeMaxAtEpoch = 2 ** 40;
 
 /**
- * The highest value of the clock. The wire field has 64 bits, but JavaScript numbers are exact only up to this value.
- * Reaching it takes 280,000 years at one message per millisecond, so only a malicious peer sends it. A clock that
- * reaches this value stops advancing, so that the node keeps working.
+ * Returns the highest Lamport time that is accepted from a peer or from the snapshot file. It rises by one per ms, so
+ * there is always a later time for the next message. With a fixed limit, one message could stop the clock. With a limit
+ * relative to the local Lamport time, repeated messages could move members so far apart that they ignore each other.
  */
-const lamportTimeMax = Number.MAX_SAFE_INTEGER;
-
-/** The time that follows `time`. */
-export function lamportNext(time: number): number {
-  return Math.min(time + 1, lamportTimeMax);
+export function lamportTimeMax(clock: Clock): number {
+  return timeMaxAtEpoch + Math.max(0, clock.wallMs());
 }
 
 export class LamportClock {
+  readonly #clock: Clock;
   #time = 1;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** The time that the next message carries. */
   get time(): number {
@@ -25,13 +31,17 @@ export class LamportClock {
 
   /** Returns the current time and increments the clock. */
   increment(): number {
-    const time = this.#time;
-    this.#time = lamportNext(time);
-    return time;
+    return this.#time++;
   }
 
-  /** Advances the clock past a time received from another member. */
-  witness(time: number): void {
-    if (time >= this.#time) this.#time = lamportNext(time);
+  /**
+   * Advances the clock past a time received from another member.
+   * @returns false if the time is implausible, in which case the message must be ignored.
+   */
+  witness(time: number): boolean {
+    if (time < this.#time) return true;
+    if (time > lamportTimeMax(this.#clock)) return false;
+    this.#time = time + 1;
+    return true;
   }
 }

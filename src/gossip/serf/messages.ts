@@ -2,7 +2,14 @@
  * Defines Serf's messages, each a type byte followed by a msgpack record. memberlist carries them as user messages or
  * in push/pull state. The field order matches the Go structs.
  */
-import { encodeShape, MsgpackReader, type Shape, type ShapeOf, shapes } from '../../codec/index.ts';
+import {
+  encodeShape,
+  MsgpackReader,
+  MsgpackStreamSplitter,
+  type Shape,
+  type ShapeOf,
+  shapes,
+} from '../../codec/index.ts';
 
 export const messageType = {
   leave: 0,
@@ -41,6 +48,18 @@ export const pushPull = shapes.struct({
   Events: shapes.fullList(shapes.nullable(userEventsOfTime)),
   QueryLTime: lTime,
 });
+
+/** The maximum number of list elements and map entries in a push/pull. It allows two for each of 65,536 members. */
+const pushPullElementsMax = 150_000;
+
+/** Decodes the state in a push/pull, and yields in between. @throws MsgpackError */
+export function* decodePushPull(body: Uint8Array): Generator<void, ShapeOf<typeof pushPull>> {
+  // The splitter counts the elements without allocating them.
+  const splitter = new MsgpackStreamSplitter(body.length, pushPullElementsMax);
+  splitter.push(body);
+  splitter.next();
+  return yield* pushPull.readSliced(new MsgpackReader(body));
+}
 
 /** Flags of a query. */
 export const queryFlag = { ack: 1, noBroadcast: 2 } as const;

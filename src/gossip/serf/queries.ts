@@ -17,6 +17,7 @@ import { type Member, memberStatus } from '../../model/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
 import { addressTextOf, isAddress } from '../memberlist/wire/address.ts';
 import { type QueryEvent, SerfError } from './events.ts';
+import { FilterBudget } from './filter-budget.ts';
 import { LamportClock } from './lamport-clock.ts';
 import type { MemberTable } from './member-table.ts';
 import {
@@ -48,8 +49,6 @@ const relayProtocol = 5;
 const relayFactorMax = 255;
 /** The maximum number of regular expression steps for the filters of one query, which take about 25 ms. */
 const filterStepsMax = 1_000_000;
-/** The maximum total size of the compiled filters of one query, in instructions. It bounds the compile time. */
-const filterInstructionsMax = 100_000;
 /** The name prefix of Serf's internal queries, which are never delivered to the application. */
 export const internalQueryPrefix = '_serf_';
 
@@ -96,7 +95,7 @@ export interface ReceivedQuery extends QueryEvent {
 }
 
 export class Queries {
-  readonly lamport = new LamportClock();
+  readonly lamport: LamportClock;
   readonly queue: BroadcastQueue;
   readonly #self: string;
   readonly #memberlist: Memberlist;
@@ -110,6 +109,7 @@ export class Queries {
   readonly #queryBytesMax: number;
   readonly #responseBytesMax: number;
   readonly #deliver: (received: ReceivedQuery) => void;
+  readonly #filterBudget: FilterBudget;
   readonly #recent = new MessageDeduplication<number>((a, b) => a === b);
   /** The open local queries, by Lamport time. */
   readonly #open = new Map<number, OpenQuery>();
@@ -130,6 +130,8 @@ export class Queries {
     readonly responseBytesMax: number;
     readonly deliver: (received: ReceivedQuery) => void;
   }) {
+    this.lamport = new LamportClock(options.clock);
+    this.#filterBudget = new FilterBudget(options.clock, filterStepsMax);
     this.queue = new BroadcastQueue(options.queue);
     this.#self = options.self;
     this.#memberlist = options.memberlist;
@@ -187,6 +189,7 @@ export class Queries {
     open.timer = this.#clock.after(timeoutMs, () => open.close());
     this.#open.set(message.LTime, open);
     void open.finished.then(() => this.#open.delete(message.LTime));
+    this.lamport.increment();
     this.#handleQuery(message);
     this.queue.queue(encoded);
     return open;
@@ -217,8 +220,7 @@ export class Queries {
   /** @returns Whether the query should be rebroadcast. */
   #handleQuery(message: QueryMessage): boolean {
     const { LTime, ID, Flags, Filters, Name } = message;
-    this.lamport.witness(LTime);
-    if (!this.#recent.add(LTime, ID, this.lamport.time)) return false;
+    if (!this.lamport.witness(LTime) || !this.#recent.add(LTime, ID, this.lamport.time)) return false;
     this.#metrics.count(['serf', 'queries']);
     if (this.#matchesFilters(Filters ?? [])) {
       if ((Flags & queryFlag.ack) !== 0) this.#reply(message, this.#response(message, ackFlag, null));
@@ -229,9 +231,10 @@ export class Queries {
   }
 
   #matchesFilters(filters: readonly (Uint8Array | null)[]): boolean {
-    const budget = { steps: filterStepsMax, instructions: filterInstructionsMax };
     try {
-      return filters.every((filter) => filter !== null && this.#accepts(filter, budget));
+      return this.#filterBudget.spend((budget) =>
+        filters.every((filter) => filter !== null && this.#accepts(filter, budget)),
+      );
     } catch (error) {
       if (error instanceof GoRegexpBudgetError) {
         this.#logger.warn('serf: ignoring a query whose filters are too expensive');

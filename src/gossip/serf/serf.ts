@@ -2,15 +2,18 @@
  * Assembles a Serf node on top of memberlist, which detects failures and transports messages. This file connects the
  * components and dispatches messages and events to them.
  */
-import { decodeShape, MsgpackError } from '../../codec/index.ts';
+import { MsgpackError } from '../../codec/index.ts';
 import {
   type AppendFile,
   type Clock,
   type DatagramNetwork,
   type Endpoint,
   type Logger,
+  mapSliced,
   type Metrics,
   type Random,
+  rateLimitedLogger,
+  runSliced,
   sleep,
   type StreamNetwork,
   type Timer,
@@ -29,7 +32,7 @@ import { type MemberEventType, type SerfEvent, SerfError } from './events.ts';
 import { JoinLeaveIntents } from './join-leave-intents.ts';
 import { handleKeyQuery, KeyRotation } from './key-rotation.ts';
 import { MemberTable, toMember } from './member-table.ts';
-import { encodeMessage, messageType, pushPull } from './messages.ts';
+import { decodePushPull, encodeMessage, messageType, pushPull } from './messages.ts';
 import { handleConflictQuery, conflictQuery, winsNameConflict } from './name-conflict.ts';
 import { PingDelegate } from './ping-delegate.ts';
 import { internalQueryPrefix, Queries, type QueryHandle, type QueryParameters, type ReceivedQuery } from './queries.ts';
@@ -194,7 +197,8 @@ class SerfNode implements Serf {
   #joining: Promise<unknown> = Promise.resolve();
 
   constructor(options: SerfOptions) {
-    const { nodeName, clock, random, logger, metrics, settings = serfSettings } = options;
+    const { nodeName, clock, random, metrics, settings = serfSettings } = options;
+    const logger = rateLimitedLogger(options.logger, clock);
     this.#options = options;
     this.#settings = settings;
     this.#clock = clock;
@@ -252,6 +256,7 @@ class SerfNode implements Serf {
     this.#userEvents = new UserEvents({
       queue,
       bytesMax: settings.userEventBytesMax,
+      clock,
       metrics,
       deliver: (event) => {
         this.#snapshot?.recordEvent(event.lTime);
@@ -420,7 +425,7 @@ class SerfNode implements Serf {
       notifyMessage: (message) => this.#onMessage(message),
       broadcasts: (overhead, limit) => this.#broadcasts(overhead, limit),
       localState: () => this.#localState(),
-      mergeRemoteState: (state, isJoin) => this.#mergeRemoteState(state, isJoin),
+      mergeRemoteState: (state, isJoin) => runSliced(this.#clock, this.#mergeRemoteState(state, isJoin)),
       notifyJoin: (node) => this.#table.joined(node),
       notifyLeave: (node) => this.#table.handleLeave(node),
       notifyUpdate: (node) => this.#table.handleUpdate(node),
@@ -428,7 +433,13 @@ class SerfNode implements Serf {
       ...(validateMerge === undefined
         ? {}
         : {
-            notifyMerge: (peers) => validateMerge(peers.map((peer) => toMember(peer, mergeStatus[peer.state]))),
+            notifyMerge: async (peers) =>
+              validateMerge(
+                await runSliced(
+                  this.#clock,
+                  mapSliced(peers, (peer) => toMember(peer, mergeStatus[peer.state])),
+                ),
+              ),
             notifyAlive: (peer) => {
               const member = toMember(peer, memberStatus.none);
               return validateMerge([member]) ?? validateMember?.(member) ?? null;
@@ -447,6 +458,11 @@ class SerfNode implements Serf {
     const type = message[0];
     const body = message.subarray(1);
     this.#metrics.sample(['serf', 'msgs', 'received'], message.length);
+    const bytesMax = this.#messageBytesMax(type);
+    if (message.length > bytesMax) {
+      this.#logger.warn('serf: ignoring a message that exceeds the size limit', { type, limit: bytesMax });
+      return;
+    }
     try {
       switch (type) {
         case messageType.join:
@@ -476,6 +492,13 @@ class SerfNode implements Serf {
     }
   }
 
+  /** Returns the size limit of a received message, which is the limit that its sender must observe. */
+  #messageBytesMax(type: number | undefined): number {
+    const { userEventBytesMax, queryBytesMax, queryResponseBytesMax } = this.#settings;
+    if (type === messageType.userEvent) return userEventBytesMax;
+    return type === messageType.queryResponse || type === messageType.relay ? queryResponseBytesMax : queryBytesMax;
+  }
+
   #broadcasts(overhead: number, limit: number): readonly Uint8Array[] {
     const messages: Uint8Array[] = [];
     let free = limit;
@@ -500,14 +523,14 @@ class SerfNode implements Serf {
     });
   }
 
-  #mergeRemoteState(state: Uint8Array, isJoin: boolean): void {
+  *#mergeRemoteState(state: Uint8Array, isJoin: boolean): Generator<void, void> {
     if (state[0] !== messageType.pushPull) {
       this.#logger.error('serf: Remote state has bad type prefix', { type: state[0] });
       return;
     }
     let remote;
     try {
-      remote = decodeShape(pushPull, state.subarray(1));
+      remote = yield* decodePushPull(state.subarray(1));
     } catch (error) {
       if (!(error instanceof MsgpackError)) throw error;
       this.#logger.error('serf: Failed to decode remote state', { error });
@@ -515,11 +538,11 @@ class SerfNode implements Serf {
     }
     // A peer sends the next value of each Lamport clock, so the last value that it used is one less.
     this.#intents.lamport.witness(remote.LTime - 1);
-    this.#userEvents.lamport.witness(remote.EventLTime - 1);
+    const isPlausible = this.#userEvents.lamport.witness(remote.EventLTime - 1);
     this.#queries.lamport.witness(remote.QueryLTime - 1);
-    this.#intents.merge(remote.StatusLTimes, remote.LeftMembers);
-    if (isJoin && this.#ignoresOldEvents) this.#userEvents.ignoreBefore(remote.EventLTime);
-    this.#userEvents.merge(remote.Events);
+    yield* this.#intents.merge(remote.StatusLTimes, remote.LeftMembers);
+    if (isJoin && this.#ignoresOldEvents && isPlausible) this.#userEvents.ignoreBefore(remote.EventLTime);
+    yield* this.#userEvents.merge(remote.Events);
   }
 
   async #onConflict(
@@ -602,7 +625,7 @@ class SerfNode implements Serf {
     const { snapshotFile: file, rejoinAfterLeave = false } = this.#options;
     if (file === undefined) return new Map();
     const text = await file.read();
-    const state = replaySnapshot(text, { rejoinAfterLeave });
+    const state = replaySnapshot(text, { rejoinAfterLeave, clock: this.#clock });
     this.#intents.lamport.witness(state.memberTime);
     this.#userEvents.lamport.witness(state.eventTime);
     this.#queries.lamport.witness(state.queryTime);

@@ -5,6 +5,7 @@
  * `rejoinAfterLeave` is set.
  */
 import type { AppendFile, Clock, Logger, Timer } from '../../interfaces/index.ts';
+import { lamportTimeMax } from './lamport-clock.ts';
 
 /** The interval at which the Lamport clock of join and leave messages is written to the file, in ms. */
 const clockIntervalMs = 500;
@@ -25,10 +26,14 @@ export interface SnapshotState {
   readonly queryTime: number;
 }
 
-/** Parses a snapshot. Unknown lines and lines truncated by a crash are skipped. */
-export function replaySnapshot(text: string, options: { readonly rejoinAfterLeave: boolean }): SnapshotState {
+/** Parses a snapshot. Unknown lines, lines truncated by a crash and implausible Lamport times are skipped. */
+export function replaySnapshot(
+  text: string,
+  options: { readonly rejoinAfterLeave: boolean; readonly clock: Clock },
+): SnapshotState {
   const alive = new Map<string, string>();
   const times = { clock: 0, 'event-clock': 0, 'query-clock': 0 };
+  const timeMax = lamportTimeMax(options.clock);
   // A last line without a newline is skipped, because the process died while writing it.
   for (const line of text.slice(0, text.lastIndexOf('\n') + 1).split('\n')) {
     const [, key = '', value = ''] = /^([a-z-]+)(?:: (.*))?$/.exec(line) ?? [];
@@ -47,7 +52,7 @@ export function replaySnapshot(text: string, options: { readonly rejoinAfterLeav
       case 'clock':
       case 'event-clock':
       case 'query-clock':
-        if (/^\d+$/.test(value) && Number.isSafeInteger(Number(value))) times[key] = Number(value);
+        if (/^\d+$/.test(value) && Number(value) <= timeMax) times[key] = Number(value);
         break;
       case 'leave':
         if (options.rejoinAfterLeave) break;

@@ -1,6 +1,6 @@
 /** Implements Serf's user events, which any member can broadcast and every member delivers once. */
 import { decodeShape, type ShapeOf } from '../../codec/index.ts';
-import type { Metrics } from '../../interfaces/index.ts';
+import type { Clock, Metrics } from '../../interfaces/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions } from '../memberlist/index.ts';
 import { SerfError, type UserEventMessage } from './events.ts';
 import { LamportClock } from './lamport-clock.ts';
@@ -9,6 +9,10 @@ import { MessageDeduplication } from './message-deduplication.ts';
 
 /** The hard size limit of a user event in bytes, regardless of settings. An event must fit in a packet. */
 const bytesHardMax = 9 * 1024;
+/** The size limit of the recent events in a push/pull, in bytes. It holds four events for each slot of the buffer. */
+const pushPullBytesMax = 1024 * 1024;
+/** The encoded size of an event in a push/pull without its name and payload, in bytes. */
+const eventOverheadBytes = 24;
 
 interface UserEvent {
   readonly Name: string;
@@ -19,7 +23,7 @@ interface UserEvent {
 type PushPullEvents = ShapeOf<typeof pushPull>['Events'];
 
 export class UserEvents {
-  readonly lamport = new LamportClock();
+  readonly lamport: LamportClock;
   readonly queue: BroadcastQueue;
   readonly #bytesMax: number;
   readonly #metrics: Metrics;
@@ -30,9 +34,11 @@ export class UserEvents {
     readonly queue: BroadcastQueueOptions;
     /** The size limit, applied both to name plus payload and to the encoded message. */
     readonly bytesMax: number;
+    readonly clock: Clock;
     readonly metrics: Metrics;
     readonly deliver: (event: UserEventMessage) => void;
   }) {
+    this.lamport = new LamportClock(options.clock);
     this.queue = new BroadcastQueue(options.queue);
     this.#bytesMax = options.bytesMax;
     this.#metrics = options.metrics;
@@ -61,23 +67,39 @@ export class UserEvents {
     this.#recent.ignoreBefore(lTime);
   }
 
-  /** Merges the recent events from a push/pull. They are not rebroadcast, because the peer gossips them itself. */
-  merge(events: PushPullEvents): void {
+  /**
+   * Merges the recent events from a push/pull, and yields after each. They are not rebroadcast, because the peer gossips
+   * them itself.
+   */
+  *merge(events: PushPullEvents): Generator<void, void> {
     for (const slot of events) {
-      for (const { Name, Payload } of slot?.Events ?? [])
+      for (const { Name, Payload } of slot?.Events ?? []) {
         this.#deliverIfNew({ LTime: slot!.LTime, Name, Payload, CC: false });
+        yield;
+      }
     }
   }
 
-  /** The recent events to send in a push/pull. */
+  /** The recent events to send in a push/pull. The oldest are omitted if all would exceed the size limit. */
   get pushPullEvents(): PushPullEvents {
-    return this.#recent.slots.map((slot) => (slot === null ? null : { LTime: slot.lTime, Events: slot.messages }));
+    const { slots } = this.#recent;
+    let bytes = 0;
+    let omittedUntil = -1;
+    for (const { lTime, messages } of slots.filter((slot) => slot !== null).sort((a, b) => b.lTime - a.lTime)) {
+      for (const event of messages) bytes += sizeOf(event) + eventOverheadBytes;
+      if (bytes <= pushPullBytesMax) continue;
+      omittedUntil = lTime;
+      break;
+    }
+    return slots.map((slot) =>
+      slot === null || slot.lTime <= omittedUntil ? null : { LTime: slot.lTime, Events: slot.messages },
+    );
   }
 
   /** @returns Whether the event is new. */
   #deliverIfNew(event: UserEvent & { readonly LTime: number; readonly CC: boolean }): boolean {
     const { LTime, Name, Payload, CC } = event;
-    this.lamport.witness(LTime);
+    if (sizeOf(event) > this.#bytesMax || !this.lamport.witness(LTime)) return false;
     if (!this.#recent.add(LTime, { Name, Payload }, this.lamport.time)) return false;
     this.#metrics.count(['serf', 'events']);
     this.#metrics.count(['serf', 'events', Name]);
@@ -92,6 +114,10 @@ export class UserEvents {
         throw new SerfError(`user event exceeds ${kind} limit of ${bytesMax} bytes ${when} encoding`);
     }
   }
+}
+
+function sizeOf({ Name, Payload }: UserEvent): number {
+  return Buffer.byteLength(Name) + (Payload?.length ?? 0);
 }
 
 function isSameEvent(a: UserEvent, b: UserEvent): boolean {

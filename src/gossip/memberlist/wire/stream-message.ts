@@ -7,6 +7,7 @@
  */
 import { MsgpackStreamSplitter } from '../../../codec/index.ts';
 import type { Random } from '../../../interfaces/index.ts';
+import { recordsMax } from '../types.ts';
 import { decrypt, encrypt, encryptionOverhead } from './encryption.ts';
 import { compressMessage, expandMessage, FramingError, labelHeader } from './framing.ts';
 import {
@@ -29,8 +30,13 @@ import type { Security } from './packet.ts';
 const streamPartBytesMax = 20 * 1024 * 1024;
 /** The maximum decompressed size of a message, in bytes. It matches newer memberlist versions. */
 const expandedBytesMax = 40 * 1024 * 1024;
-/** The maximum number of node records in one push/pull. It matches newer memberlist versions. */
-const pushPullNodesMax = 1_048_576;
+/**
+ * The size limit of a node record or another msgpack value, except for compressed data, in bytes. A valid record has at
+ * most about 1,100.
+ */
+const valueBytesMax = 4096;
+/** The maximum number of fields and list elements in such a value. A node record has seven fields. */
+const valueElementsMax = 64;
 
 const frameHeaderBytes = 5;
 const nonceBytes = 12;
@@ -185,7 +191,7 @@ class PlainReader {
   /** The number of enclosing compress layers. Real peers use one. */
   readonly #depth: number;
   #type: number | undefined;
-  readonly #values = new MsgpackStreamSplitter(streamPartBytesMax);
+  readonly #values = new MsgpackStreamSplitter(valueBytesMax, valueElementsMax);
   #header: { readonly join: boolean; readonly nodes: number; readonly rawBytes: number } | undefined;
   readonly #nodes: PushPullNode[] = [];
   #raw: Chunks | undefined;
@@ -205,7 +211,7 @@ class PlainReader {
     else this.#raw.push(rest);
     switch (this.#type) {
       case messageType.compress: {
-        const value = this.#values.next();
+        const value = this.#values.next(streamPartBytesMax);
         if (value === undefined) return undefined;
         if (this.#depth > 0) throw new FramingError('compressed messages cannot be nested');
         return parseComplete(expandMessage(value, expandedBytesMax), this.#depth + 1);
@@ -248,7 +254,7 @@ class PlainReader {
       if (value === undefined) return undefined;
       this.#header = readHeader(value);
       const { nodes, rawBytes } = this.#header;
-      if (nodes < 0 || nodes > pushPullNodesMax || rawBytes < 0 || rawBytes > streamPartBytesMax) {
+      if (nodes < 0 || nodes > recordsMax || rawBytes < 0 || rawBytes > streamPartBytesMax) {
         throw new FramingError(`a message of ${nodes} nodes and ${rawBytes} bytes exceeds the limits`);
       }
     }

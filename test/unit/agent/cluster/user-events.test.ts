@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { UserEvents, userEventsMax } from '../../../../src/agent/cluster/user-events.ts';
 import { CallError, type NodeService, type UserEvent } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { singleServer } from '../../server/single-server.ts';
 import { service } from '../../state/helpers.ts';
 
@@ -26,6 +27,7 @@ beforeEach(async () => {
     nodeName: 'node-a',
     services: () => services,
     caller: server.caller,
+    clock: new VirtualClock(),
     random: new SeededRandom(1),
     logger: silent,
   });
@@ -134,6 +136,7 @@ test('a remote execution event is passed to its handler and is not stored', asyn
     nodeName: 'node-a',
     services: () => services,
     caller: server.caller,
+    clock: new VirtualClock(),
     random: new SeededRandom(1),
     logger: silent,
     onRemoteExec: ({ Payload }) => jobs.push(Buffer.from(Payload!).toString()),

@@ -136,17 +136,17 @@ describe('a member under heavy load', () => {
     const attacker = pool.network.host('10.9.9.9');
     let closed = 0;
     const to = { address: a.address, port };
-    for (let i = 0; i < 200; i++) {
-      const stream = await pool.settle(attacker.streams.connect(to, { timeoutMs: 1_000 }));
-      stream.subscribe({ onData() {}, onEnd: () => closed++, onDrain() {}, onClose() {} });
+    for (let i = 0; i < 600; i++) {
+      void attacker.streams
+        .connect(to, { timeoutMs: 1_000 })
+        .then((stream) => stream.subscribe({ onData() {}, onEnd: () => closed++, onDrain() {}, onClose() {} }));
     }
     await pool.clock.advance(100);
-    expect(closed).toBe(200 - 127);
+    expect(closed).toBe(600 - 512);
     const b = await pool.add('b');
-    expect((await pool.join(b, a)).joined).toBe(0);
-    await pool.clock.advance(10_000);
-    expect(closed).toBe(200);
     expect((await pool.join(b, a)).joined).toBe(1);
+    await pool.clock.advance(10_000);
+    expect(closed).toBe(600);
   });
 
   test('a member under heavy load keeps responding to pings during a packet flood', async () => {

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { LamportClock } from '../../../../src/gossip/serf/lamport-clock.ts';
+import { LamportClock, lamportTimeMax } from '../../../../src/gossip/serf/lamport-clock.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 test('a Lamport clock advances on increment, and when it observes an equal or later time', () => {
-  const clock = new LamportClock();
+  const clock = new LamportClock(new VirtualClock());
   expect(clock.time).toBe(1);
   expect(clock.increment()).toBe(1);
   expect(clock.time).toBe(2);
@@ -14,9 +15,17 @@ test('a Lamport clock advances on increment, and when it observes an equal or la
   expect(clock.time).toBe(3);
 });
 
-test('a Lamport clock stops at the largest safe integer', () => {
-  const clock = new LamportClock();
-  clock.witness(Number.MAX_SAFE_INTEGER);
-  expect(clock.increment()).toBe(Number.MAX_SAFE_INTEGER);
-  expect(clock.time).toBe(Number.MAX_SAFE_INTEGER);
+test('a Lamport clock ignores an implausible time', () => {
+  const clock = new LamportClock(new VirtualClock());
+  expect(clock.witness(Number.MAX_SAFE_INTEGER)).toBe(false);
+  expect(clock.time).toBe(1);
+});
+
+test('after the highest plausible time, a new member accepts the next message one ms later', async () => {
+  const wall = new VirtualClock();
+  const [sender, receiver] = [new LamportClock(wall), new LamportClock(wall)];
+  expect(sender.witness(lamportTimeMax(wall))).toBe(true);
+  expect(sender.witness(sender.time)).toBe(false);
+  await wall.advance(1);
+  expect(receiver.witness(sender.increment())).toBe(true);
 });

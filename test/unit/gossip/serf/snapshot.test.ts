@@ -5,7 +5,7 @@ import { MemoryAppendFile } from '../../../helpers/sim/memory-append-file.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const replay = (text: string, rejoinAfterLeave = false) => {
-  const { alive, ...times } = replaySnapshot(text, { rejoinAfterLeave });
+  const { alive, ...times } = replaySnapshot(text, { rejoinAfterLeave, clock: new VirtualClock() });
   return { alive: Object.fromEntries(alive), ...times };
 };
 
