@@ -4,22 +4,27 @@ import type { LogFields, Logger } from './logger.ts';
 
 /** The length of one counting period, in ms. */
 const periodMs = 10_000;
-/** The number of warnings and errors that are logged in one period. */
-const linesPerPeriodMax = 50;
+/** The number of lines with the same message that are logged in one period. */
+const linesPerPeriodMax = 20;
+/** The number of messages that are counted separately. Further ones share a count, because some contain names. */
+const messagesMax = 32;
 
-/** Returns a logger that omits excess warnings and errors. The next line that is logged states their number. */
+/** Returns a logger that omits excess warnings and errors. The first line of the next period states their number. */
 export function rateLimitedLogger(logger: Logger, clock: Clock): Logger {
+  const counts = new Map<string, number>();
   let periodEndMs = Number.NEGATIVE_INFINITY;
-  let lines = 0;
   const log = (level: 'warn' | 'error', message: string, fields: LogFields | undefined): void => {
     const nowMs = clock.monotonicMs();
     let omitted = 0;
     if (nowMs >= periodEndMs) {
-      omitted = lines - linesPerPeriodMax;
+      for (const count of counts.values()) omitted += Math.max(0, count - linesPerPeriodMax);
+      counts.clear();
       periodEndMs = nowMs + periodMs;
-      lines = 0;
     }
-    if (++lines > linesPerPeriodMax) return;
+    const key = counts.has(message) || counts.size < messagesMax ? message : '';
+    const count = (counts.get(key) ?? 0) + 1;
+    counts.set(key, count);
+    if (count > linesPerPeriodMax) return;
     logger[level](message, omitted > 0 ? { ...fields, omitted_lines: omitted } : fields);
   };
   return {

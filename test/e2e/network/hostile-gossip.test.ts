@@ -28,7 +28,7 @@ afterAll(() => agent?.close());
 
 function event(LTime: number, Name: string, filters: object = {}): Uint8Array {
   const fields = { ID: Name, Name, Payload: null, NodeFilter: '', ServiceFilter: '', TagFilter: '', ...filters };
-  const Payload = encodeUserEvent({ ...fields, Version: 1, LTime: 0 });
+  const Payload = encodeUserEvent({ ...fields, Version: 1 });
   const message = { LTime, Name: `consul:event:${Name}`, Payload, CC: false };
   return userMessage(serf.encodeMessage(serf.messageType.userEvent, serf.userEvent, message));
 }
