@@ -11,6 +11,7 @@ import { ContainerSlots } from './container-slots.ts';
 import { IntervalCheck } from './interval-check.ts';
 import { outputBytesDefault, outputLimit } from './output-limit.ts';
 import type { CheckRunner } from './runner.ts';
+import { containerLookup } from './runners/container-lookup.ts';
 import { dockerRunner, dockerTimeoutMsDefault } from './runners/docker.ts';
 import { grpcRunner } from './runners/grpc.ts';
 import { h2pingRunner } from './runners/h2ping.ts';
@@ -89,6 +90,8 @@ interface InitialState {
   readonly runsEagerly?: boolean;
   /** The ID of the container that the check's service belongs to. */
   readonly container?: string | undefined;
+  /** Whether the container's labels define the check, which restricts the addresses that it may connect to. */
+  readonly isFromLabels?: boolean;
   /** The ACL token of the registration. An alias check reads another node with it. */
   readonly token?: string;
 }
@@ -234,7 +237,7 @@ class CheckManager implements Checks {
       return { kind: 'alias', check: new AliasCheck({ target, source, token, clock, outputBytesMax, onStatus }) };
     }
     const timeoutMs = timeoutMsOf(type, definition);
-    const runner = this.#runner(type, definition, timeoutMs, outputBytesMax);
+    const runner = this.#runner(type, definition, timeoutMs, outputBytesMax, initial.isFromLabels === true);
     if (runner === undefined) return { kind: 'none' };
     const configuredMs = definition.intervalMs ?? 0;
     const intervalMs = effectiveIntervalMs(configuredMs);
@@ -292,9 +295,11 @@ class CheckManager implements Checks {
     definition: CheckDefinition,
     timeoutMs: number,
     outputBytesMax: number,
+    isFromLabels: boolean,
   ): CheckRunner | undefined {
     const { clock, processRunner, engines, options = {} } = this.#deps;
     const argv = definition.scriptArgs ?? [];
+    const lookup = isFromLabels ? containerLookup(definition.mayResolveToLoopback === true) : undefined;
     const tls = {
       skipVerify: definition.tlsSkipVerify ?? false,
       serverName: definition.tlsServerName,
@@ -310,6 +315,8 @@ class CheckManager implements Checks {
           header: definition.header ?? {},
           body: definition.body ?? '',
           disableRedirects: definition.disableRedirects ?? false,
+          staysOnTarget: isFromLabels,
+          lookup,
           timeoutMs,
           outputBytesMax,
           ...tls,
@@ -318,12 +325,13 @@ class CheckManager implements Checks {
         return tcpRunner({
           target: definition.tcp ?? '',
           failOnClose: definition.tcpFailOnClose === true,
+          lookup,
           timeoutMs,
           clock,
           ...(definition.tcpUseTls === true && { secure: tls }),
         });
       case 'udp':
-        return udpRunner({ target: definition.udp ?? '', timeoutMs, clock });
+        return udpRunner({ target: definition.udp ?? '', timeoutMs, clock, lookup });
       case 'h2ping':
         return h2pingRunner({
           target: definition.h2ping ?? '',
@@ -342,6 +350,7 @@ class CheckManager implements Checks {
           target: definition.grpc ?? '',
           timeoutMs,
           useTls: definition.grpcUseTls ?? false,
+          lookup,
           ...tls,
         });
       case 'script':

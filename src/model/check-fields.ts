@@ -176,7 +176,7 @@ const table = {
     key: 'disable_redirects',
     label: 'DISABLE_REDIRECTS=true',
     labelFor: ['http', 'https'],
-    help: 'Prevents the HTTP check from following redirects.',
+    help: 'Prevents the HTTP check from following redirects. A redirect is then critical.',
   },
   tcpUseTls: {
     type: 'bool',
@@ -188,6 +188,11 @@ const table = {
     type: 'bool',
     json: 'TCPFailOnClose',
     help: 'Fails the TCP check if the peer closes the connection at once, as a proxy without a backend does.',
+  },
+  mayResolveToLoopback: {
+    type: 'bool',
+    json: 'MayResolveToLoopback',
+    help: "Lets a container's check connect if its host name resolves to a loopback address.",
   },
   udp: {
     type: 'string',

@@ -633,6 +633,7 @@ export class Registry {
       output: Output,
       runsEagerly: container !== undefined,
       container,
+      isFromLabels: container !== undefined && isContainerCheckId(id, check.ServiceID),
       token,
       ...(restored === undefined ? {} : { restored: true }),
       ...(restored?.expiresAtMs === undefined ? {} : { ttlExpiresAtMs: restored.expiresAtMs }),

@@ -2,11 +2,12 @@
  * gRPC checks call `grpc.health.v1.Health/Check`. The two messages have one field each and are encoded by hand. The
  * gRPC library is loaded lazily.
  */
-import { isIP, type Socket } from 'node:net';
+import type { LookupAddress } from 'node:dns';
+import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import type { Clock } from '../../interfaces/index.ts';
-import { splitHostPort } from '../../lib/index.ts';
+import { type Clock, withTimeout } from '../../interfaces/index.ts';
+import { hostPort, messageOf, splitHostPort } from '../../lib/index.ts';
 import type { CheckRunner } from '../runner.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
@@ -53,6 +54,8 @@ export function grpcRunner(options: {
   readonly userAgent: string;
   readonly tls: CheckTls;
   readonly clock: Clock;
+  /** Replaces the library's resolver. */
+  readonly lookup?: LookupFunction | undefined;
 }): CheckRunner {
   const { target, timeoutMs } = options;
   const slash = target.indexOf('/');
@@ -64,6 +67,13 @@ export function grpcRunner(options: {
       // The library is a CommonJS module, so in a bundle chunk its exports exist only under `default`.
       const { default: grpc } = await import('@grpc/grpc-js');
       signal.throwIfAborted();
+      let resolved: string | undefined;
+      try {
+        resolved = await resolveTarget(address, options, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        return report({ status: 'critical', output: `rpc error: code = Unavailable desc = ${messageOf(error)}` });
+      }
       const expectedName = options.serverName || (splitHostPort(address)?.host ?? address);
       const isAddress = isIP(expectedName) !== 0;
       const credentials = options.useTls
@@ -75,9 +85,10 @@ export function grpcRunner(options: {
               : {}),
           })
         : grpc.credentials.createInsecure();
-      const serverName = isAddress ? placeholderServerName : options.serverName;
+      const serverName = isAddress ? placeholderServerName : resolved === undefined ? options.serverName : expectedName;
       const destroySockets = trackSockets(credentials);
-      const client = new grpc.Client(address, credentials, {
+      const client = new grpc.Client(resolved ?? address, credentials, {
+        ...(resolved !== undefined && { 'grpc.default_authority': address }),
         'grpc.primary_user_agent': options.userAgent,
         'grpc.max_receive_message_length': responseBytesMax,
         // Each run opens its own connection, because a shared one would hide that new connections fail.
@@ -126,6 +137,28 @@ export function grpcRunner(options: {
       }
     },
   };
+}
+
+/**
+ * Resolves a host name with `lookup`, because the library accepts no such function. A target of the library has one IP
+ * family, so IPv4 is preferred.
+ * @returns a target that lists the addresses, or undefined if the library can use `address` itself.
+ */
+async function resolveTarget(
+  address: string,
+  { lookup, clock, timeoutMs }: Parameters<typeof grpcRunner>[0],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { host = '', port = 0 } = splitHostPort(address) ?? {};
+  if (lookup === undefined || isIP(host) !== 0) return undefined;
+  const resolve = (): Promise<LookupAddress[]> =>
+    new Promise((done, fail) =>
+      lookup(host, { all: true }, (error, all) => (error === null ? done(all as LookupAddress[]) : fail(error))),
+    );
+  const found = await withTimeout(clock, timeoutMs, () => new Error(`lookup ${host}: i/o timeout`), signal, resolve);
+  const family = found.some((each) => each.family === 4) ? 4 : 6;
+  const targets = found.filter((each) => each.family === family).map((each) => hostPort(each.address, port));
+  return `ipv${family}:${targets.join(',')}`;
 }
 
 /**

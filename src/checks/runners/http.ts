@@ -1,7 +1,8 @@
 /**
  * HTTP checks open a new connection for each run and follow redirects. Status 2xx is passing, 429 is warning and any
  * other is critical. The output is the end of the body. The request headers match Consul's, because servers log and
- * filter by them.
+ * filter by them. The check of a container follows redirects only within its own host and port, because the container
+ * chooses the redirect and the output is published.
  */
 import {
   request as httpRequest,
@@ -11,7 +12,7 @@ import {
   type RequestOptions,
 } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { connect } from 'node:net';
+import { connect, type LookupFunction } from 'node:net';
 import type { Duplex, Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Clock } from '../../interfaces/index.ts';
@@ -25,6 +26,8 @@ import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options
 
 export const userAgentDefault = 'Consul Health Check';
 const redirectsMax = 10;
+/** The length at which the origin of a redirect is cut in the output, in characters. A DNS name has at most 253. */
+const originLengthMax = 300;
 /**
  * Reading stops after this many bytes of the decompressed body, so that an endless response does not occupy the CPU.
  */
@@ -37,6 +40,10 @@ export interface HttpCheckOptions {
   readonly body: string;
   /** Treats a redirect as the final response. */
   readonly disableRedirects?: boolean;
+  /** Treats a redirect to another host or port as a passing response. */
+  readonly staysOnTarget?: boolean;
+  /** Replaces the system's resolver. */
+  readonly lookup?: LookupFunction | undefined;
   readonly timeoutMs: number;
   readonly outputBytesMax: number;
   readonly skipVerify: boolean;
@@ -54,6 +61,8 @@ export interface HttpCheckOptions {
 interface Run {
   request?: ClientRequest;
   isEnded: boolean;
+  /** The origin of a redirect that `staysOnTarget` has stopped. */
+  stoppedAt?: string;
 }
 
 export function httpRunner(options: HttpCheckOptions): CheckRunner {
@@ -66,6 +75,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
   return {
     run(report, signal) {
       const tail = new TailBuffer(options.outputBytesMax);
+      const run: Run = { isEnded: false };
       let response: IncomingMessage | undefined;
       // Once the headers have arrived, the status code determines the check's status, even if the body times out.
       const result = (): CheckResult => {
@@ -73,14 +83,17 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
           return failure('context deadline exceeded (Client.Timeout exceeded while awaiting headers)');
         }
         const { statusCode = 0, statusMessage = '' } = response;
+        const summary = `HTTP ${method} ${url}: ${statusCode} ${statusMessage}`;
+        if (run.stoppedAt !== undefined) {
+          return { status: 'passing', output: `${summary} (the redirect to ${run.stoppedAt} was not followed)` };
+        }
         const body = tailText(tail.bytes(), tail.bytesTotal);
         return {
           status: statusOf(statusCode),
-          output: `HTTP ${method} ${url}: ${statusCode} ${statusMessage} Output: ${body}`,
+          output: `${summary} Output: ${body}`,
         };
       };
       return runProbe({ ...options, onTimeout: result, report, signal }, (end) => {
-        const run: Run = { isEnded: false };
         const exchange = async (): Promise<void> => {
           response = await requestWithRedirects(options, run);
           await readTail(response, tail);
@@ -113,13 +126,24 @@ async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promis
     const location = [301, 302, 303, 307, 308].includes(code) ? response.headers.location : undefined;
     if (location === undefined || options.disableRedirects === true || run.isEnded) return response;
     response.destroy();
-    url = parseUrl(new URL(location, url).href);
+    const next = new URL(location, url);
+    if (options.staysOnTarget === true && !isSameTarget(next, first)) {
+      run.stoppedAt = `${next.protocol}//${next.host}`.slice(0, originLengthMax);
+      return response;
+    }
+    url = parseUrl(next.href);
     if (code < 307) {
       method = method === 'HEAD' ? 'HEAD' : 'GET';
       body = '';
     }
   }
   throw new Error(`stopped after ${redirectsMax} redirects`);
+}
+
+const portOf = (url: URL): number => Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+
+function isSameTarget(a: URL, b: URL): boolean {
+  return a.hostname === b.hostname && portOf(a) === portOf(b);
 }
 
 function parseUrl(text: string): URL {
@@ -131,11 +155,12 @@ function parseUrl(text: string): URL {
 function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run): Promise<IncomingMessage> {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const secure = url.protocol === 'https:';
-  const port = url.port === '' ? (secure ? 443 : 80) : Number(url.port);
+  const port = portOf(url);
   return new Promise((resolve, reject) => {
     const target: RequestOptions = {
       host,
       port,
+      lookup: options.lookup,
       path: `${url.pathname}${url.search}`,
       method: options.method,
       headers: headersOf(options, url, sameHost),
@@ -164,7 +189,8 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run):
  * Sends a plain HTTP request on a directly opened socket. Setting up a connection pool for one request wastes CPU time.
  */
 function requestOverTcp(target: RequestOptions, host: string, port: number): ClientRequest {
-  return httpRequest({ ...target, createConnection: () => connect({ host, port, noDelay: true }) });
+  const { lookup } = target;
+  return httpRequest({ ...target, createConnection: () => connect({ host, port, lookup, noDelay: true }) });
 }
 
 function requestOverTls(target: RequestOptions, host: string, options: HttpCheckOptions): ClientRequest {

@@ -1,6 +1,6 @@
 /** Opens the connection of a TCP, HTTP/2 or gRPC check. The check owns the socket, so it can always destroy it. */
 import type { ClientHttp2Session } from 'node:http2';
-import { connect, type Socket } from 'node:net';
+import { connect, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hostPort } from '../../lib/index.ts';
 import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options.ts';
@@ -9,6 +9,8 @@ export interface TargetAddress {
   /** An empty host means localhost, as in Go. */
   readonly host: string;
   readonly port: number;
+  /** Replaces the system's resolver. */
+  readonly lookup?: LookupFunction | undefined;
 }
 
 export interface TargetTls {
@@ -18,7 +20,12 @@ export interface TargetTls {
 }
 
 export function connectToTarget(address: TargetAddress, secure: TargetTls | undefined, protocol?: string): Socket {
-  const target = { host: address.host || 'localhost', port: address.port, autoSelectFamily: true };
+  const target = {
+    host: address.host || 'localhost',
+    port: address.port,
+    lookup: address.lookup,
+    autoSelectFamily: true,
+  };
   if (secure === undefined) return connect(target);
   return connectTls({
     ...target,

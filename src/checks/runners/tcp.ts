@@ -1,4 +1,5 @@
 /** TCP checks connect, optionally with TLS, and close the connection at once. */
+import type { LookupFunction } from 'node:net';
 import type { Clock, Timer } from '../../interfaces/index.ts';
 import { splitHostPort } from '../../lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
@@ -19,6 +20,7 @@ export function tcpRunner(options: {
   readonly target: string;
   readonly timeoutMs: number;
   readonly clock: Clock;
+  readonly lookup?: LookupFunction | undefined;
   /** If set, the TLS handshake must succeed too. */
   readonly secure?: TargetTls;
   /** Whether the check fails if the target closes the connection immediately without sending data. */
@@ -34,7 +36,7 @@ export function tcpRunner(options: {
       }
       const onTimeout = (): CheckResult => ({ status: 'critical', output: `dial tcp ${target}: i/o timeout` });
       return runProbe({ ...options, onTimeout, report, signal }, (end) => {
-        const socket = connectToTarget(address, secure);
+        const socket = connectToTarget({ ...address, lookup: options.lookup }, secure);
         const kind = secure === undefined ? 'TCP' : 'TCP+TLS';
         const pass = (): void => end({ status: 'passing', output: `${kind} connect ${target}: Success` });
         let closeTimer: Timer | undefined;

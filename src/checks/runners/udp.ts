@@ -4,6 +4,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns';
+import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../interfaces/index.ts';
 import { splitHostPort } from '../../lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
@@ -14,6 +15,7 @@ export function udpRunner(options: {
   readonly target: string;
   readonly timeoutMs: number;
   readonly clock: Clock;
+  readonly lookup?: LookupFunction | undefined;
 }): CheckRunner {
   const { target } = options;
   return {
@@ -33,8 +35,9 @@ export function udpRunner(options: {
         const fail = (error: Error): void => {
           end({ status: 'critical', output: dialErrorText(error, target).replace(/^dial tcp/, 'dial udp') });
         };
+        const resolve: LookupFunction = (isIP(address.host) === 0 && options.lookup) || lookup;
         // An empty host means localhost, as in Go.
-        lookup(address.host || 'localhost', (error, ip, family) => {
+        resolve(address.host || 'localhost', {}, (error, ip, family) => {
           if (isFinished) return;
           if (error !== null) {
             fail(error);
@@ -55,7 +58,7 @@ export function udpRunner(options: {
             socket.send('');
           });
           try {
-            socket.connect(address.port, ip);
+            socket.connect(address.port, ip as string);
           } catch (invalid) {
             // `connect` throws synchronously for port 0, which is reported as a failed check.
             fail(invalid as Error);

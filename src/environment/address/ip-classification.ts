@@ -63,3 +63,22 @@ export function whyNotAdvertisable(address: string): string | undefined {
   if (check(linkLocal(), address)) return `${address} is link-local`;
   return undefined;
 }
+
+/** A connection to an unspecified address reaches the loopback interface. */
+const unspecified = lazyBlockList(['0.0.0.0/8', '::/128']);
+/** The IPv6 range of the metadata services of AWS. Their IPv4 addresses are link-local. */
+const awsMetadataIpv6 = lazyBlockList(['fd00:ec2::/32']);
+
+/**
+ * Classifies the addresses that the agent can reach but a container normally cannot. It returns undefined for a host
+ * name and for all other addresses.
+ */
+export function restrictedRangeOf(address: string): 'loopback' | 'link-local' | undefined {
+  if (isLoopbackLiteral(address) || check(unspecified(), address)) return 'loopback';
+  return check(linkLocal(), address) || check(awsMetadataIpv6(), address) ? 'link-local' : undefined;
+}
+
+/** Returns whether `/etc/hosts` or the resolver maps this lowercase name to loopback on every host. */
+export function isLoopbackName(name: string): boolean {
+  return /^localhost[46]?(?:\.localdomain[46]?)?$|\.localhost$|^ip6-(?:localhost|loopback)$/.test(name);
+}

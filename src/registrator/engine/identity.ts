@@ -14,6 +14,8 @@ export interface EngineIdentity {
   readonly ownContainerId?: string | undefined;
   /** The address of the engine's host, if that is not the agent's host. */
   readonly remoteAddress?: string | undefined;
+  /** The TCP port on which the agent reaches the engine, unless it uses a socket. */
+  readonly apiPort?: number | undefined;
   /** The address of the agent's ECS task. It is set only if the containers come from that task's metadata. */
   readonly taskAddress?: TaskAddress;
 }

@@ -100,6 +100,7 @@ export class EngineInspector {
       podman,
       ownContainerId: this.#ownContainerId,
       remoteAddress: await this.#remoteAddress(),
+      apiPort: Number(/^(?:tcp|https?):\/\/[^/]*:(\d+)(?:\/|$)/.exec(this.endpoint)?.[1]) || undefined,
     };
   }
 

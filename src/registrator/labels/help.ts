@@ -61,5 +61,5 @@ export const checkOptionHelp: Readonly<Record<string, string>> = {
     'Set the headers of the HTTP request.',
   'SERVICE_CHECK_GRPC_SERVICE=name': 'Selects the gRPC service to check.',
   'SERVICE_CHECK_SHELL=/bin/bash':
-    'Sets the shell for a command inside the container. `false` runs the command without a shell.',
+    'Sets the shell for a command inside the container. By default, `/bin/sh` runs a command that has shell syntax, or that starts with `NAME=value`, `!` or a built-in such as `cd`. `false` runs the command without a shell.',
 };

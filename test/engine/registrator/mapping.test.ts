@@ -669,6 +669,26 @@ const rows: readonly Row[] = [
     services: [{ name: 'one', at: 'host:8066', checks: [{ type: 'docker', status: 'passing', output: 'on-stderr' }] }],
   },
   {
+    title: 'CHECK_DOCKER runs a command that starts with an assignment or a negation',
+    run: '-p 8167:80 acme/one',
+    env: [
+      'SERVICE_CHECK_DOCKER=PGPASSWORD=example true',
+      'SERVICE_CHECK_INTERVAL=1s',
+      'SERVICE_CHECK_2_DOCKER=! test -f /tmp/drain',
+      'SERVICE_CHECK_2_INTERVAL=1s',
+    ],
+    services: [
+      {
+        name: 'one',
+        at: 'host:8167',
+        checks: [
+          { type: 'docker', status: 'passing' },
+          { type: 'docker', status: 'passing' },
+        ],
+      },
+    ],
+  },
+  {
     title: 'CHECK_EXEC works in an image that has no shell',
     run: '-p 8067:80 acme/bare',
     env: ['SERVICE_CHECK_EXEC=/true', 'SERVICE_CHECK_INTERVAL=1s'],

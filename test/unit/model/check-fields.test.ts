@@ -41,7 +41,7 @@ async function store(definition: CheckDefinition): Promise<{ file: string; resto
 
 test('a check in a configuration file is loaded with all its fields', () => {
   fc.assert(
-    fc.property(checksWithout('tcpFailOnClose'), (definition) => {
+    fc.property(checksWithout('tcpFailOnClose', 'mayResolveToLoopback'), (definition) => {
       const keys = checkFields.map(([name, { key, type }]) => {
         const value = definition[name];
         return [key, type === 'duration' && value !== undefined ? `${Number(value)}ms` : value] as const;
@@ -59,7 +59,7 @@ test('a check in a configuration file is loaded with all its fields', () => {
 
 test('the HTTP API decodes the checks that the API client sends', () => {
   fc.assert(
-    fc.property(checksWithout('tcpFailOnClose', 'serviceId', 'token'), (definition) => {
+    fc.property(checksWithout('tcpFailOnClose', 'mayResolveToLoopback', 'serviceId', 'token'), (definition) => {
       const body = Buffer.from(serviceRegistrationBody({ name: 'web', checks: [definition] }));
       expect(decodeBody(body, serviceDefinitionBody).checks).toEqual([definition]);
     }),

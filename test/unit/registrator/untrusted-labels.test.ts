@@ -123,8 +123,19 @@ describe('check targets', () => {
     'a@127.0.0.1',
     '127.0.0.1:8500/#',
     '169.254.0.9',
+    'fe80::9',
   ])('a TCP check is not created if SERVICE_IP is the loopback, link-local or own-host address %s', (address) => {
     expect(targetOf(isolated(address))).toBeUndefined();
+  });
+
+  test('a check may connect to a port of the Docker API only if the container itself has that port', () => {
+    for (const SERVICE_IP of ['docker-proxy', '172.17.0.1']) {
+      expect(
+        targetOf({ mode: 'none', labels: { SERVICE_IP, SERVICE_PORT: '2375' } }, { loopback: true }),
+      ).toBeUndefined();
+    }
+    expect(targetOf({ publish: { '2375': ['2375'] } })).toMatch(/:2375$/);
+    expect(targetOf({ expose: ['2375'], labels: { SERVICE_INTERNAL: 'true' } })).toMatch(/:2375$/);
   });
 
   test('a check may not connect to loopback if the port is bound to another address or is not published', () => {

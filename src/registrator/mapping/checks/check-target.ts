@@ -1,8 +1,10 @@
 /**
  * Chooses the target of a service's network checks. The agent runs these checks and publishes the response, so labels
- * must not direct them to endpoints that only the agent can reach, such as its API on loopback.
+ * must not direct them to endpoints that only the agent can reach, such as its API on loopback or a Docker proxy.
+ * The check runner applies the same rule to the addresses of a host name, and follows no redirect to another target.
  */
-import { BlockList, isIP } from 'node:net';
+import { isIP } from 'node:net';
+import { isLoopbackName, restrictedRangeOf } from '../../../environment/index.ts';
 import { hostPort, isUnspecified } from '../../../lib/index.ts';
 import { type ContainerFacts, networkModeOf } from '../../engine/container-facts.ts';
 import type { Settings } from '../../option-validation.ts';
@@ -21,41 +23,48 @@ export interface Endpoint {
   readonly containerAddress: string | undefined;
 }
 
-/** The addresses that reach the loopback interface, including the unspecified address. */
-const loopback = new BlockList();
-loopback.addSubnet('127.0.0.0', 8);
-loopback.addSubnet('0.0.0.0', 8);
-loopback.addAddress('::1', 'ipv6');
-loopback.addAddress('::', 'ipv6');
-const linkLocal = new BlockList();
-linkLocal.addSubnet('169.254.0.0', 16);
-/** Names that `/etc/hosts` or the resolver maps to loopback. */
-const loopbackName = /^localhost[46]?(?:\.localdomain[46]?)?$|\.localhost$|^ip6-(?:localhost|loopback)$/;
+export interface CheckTarget {
+  /** `host:port`. */
+  readonly address: string;
+  /** Whether the host is a name, and the check may connect if it resolves to a loopback address. */
+  readonly mayResolveToLoopback: boolean;
+}
 
-/** Returns `host:port`, or the reason why a check over this protocol is not allowed. */
+/** The registered ports of the Docker API. A socket proxy in a container normally listens on one of them. */
+const dockerPorts: readonly number[] = [2375, 2376];
+
+/** Returns the target, or the reason why a check over this protocol is not allowed. */
 export function checkTargetOf(
   endpoint: Endpoint,
   protocol: 'tcp' | 'udp',
   settings: Settings,
-): string | { readonly refused: string } {
+): CheckTarget | { readonly refused: string } {
   if (endpoint.location.port === 0) return { refused: 'the service has no port to connect to' };
   const { address, port } = chooseTarget(endpoint, settings);
-  if (address === endpoint.containerAddress) return hostPort(address, port);
+  const target = hostPort(address, port);
+  if (address === endpoint.containerAddress) return { address: target, mayResolveToLoopback: false };
   const host = canonicalHost(address);
   if (host === undefined) return { refused: 'the address of the service is neither an IP address nor a host name' };
-  if (isIn(linkLocal, host) && !isContainerPort(endpoint, host, protocol, false)) {
+  const range = restrictedRangeOf(host);
+  if (range === 'link-local' && !isContainerPort(endpoint, host, protocol, false)) {
     return { refused: `a check may not connect to the link-local address ${address}` };
   }
-  const isLoopback = isIn(loopback, host) || loopbackName.test(host) || host === settings.hostname.toLowerCase();
-  const isAllowed = settings.loopback || sharesAgentNetwork(endpoint.facts, settings);
-  if (isLoopback && !isAllowed && !isContainerPort(endpoint, host, protocol, true)) {
+  const sharesNetwork = sharesAgentNetwork(endpoint.facts, settings);
+  // A proxy has many names and addresses, so the port identifies it.
+  const isDockerPort = protocol === 'tcp' && (dockerPorts.includes(port) || port === settings.engine.apiPort);
+  if (isDockerPort && !sharesNetwork && !usesHostNetwork(endpoint) && !publishesPort(endpoint, port)) {
+    return { refused: `a check may not connect to ${target}, because that may be the Docker API` };
+  }
+  const allowsLoopback = settings.loopback || sharesNetwork || isContainerPort(endpoint, host, protocol, true);
+  const isLoopback = range === 'loopback' || isLoopbackName(host) || host === settings.hostname.toLowerCase();
+  if (isLoopback && !allowsLoopback) {
     return {
       refused:
-        `${hostPort(address, port)} is on the agent's loopback interface and is not a port of this container; ` +
+        `${target} is on the agent's loopback interface and is not a port of this container; ` +
         'publish the port, or set registrator.loopback = true',
     };
   }
-  return hostPort(address, port);
+  return { address: target, mayResolveToLoopback: allowsLoopback && isIP(host) === 0 };
 }
 
 function chooseTarget(
@@ -69,13 +78,21 @@ function chooseTarget(
 
 /** Returns whether the engine confirms that the container listens on the target. A label is not sufficient evidence. */
 function isContainerPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
-  const { facts, candidate, binding, location } = endpoint;
+  const { candidate, binding, location } = endpoint;
   // A container on the host's network can reach the loopback interface by itself, so a check of that interface exposes
   // nothing new to it.
-  if (isLoopback && networkModeOf(facts.owner ?? facts.inspect) === 'host') return true;
+  if (isLoopback && usesHostNetwork(endpoint)) return true;
   if (candidate?.protocol !== protocol) return false;
   const bound = isIP(host) === 6 ? binding?.ipv6 : binding?.ipv4;
   return bound?.port === location.port && (bound.address === host || (isLoopback && isUnspecified(bound.address)));
+}
+
+function publishesPort({ candidate, binding }: Endpoint, port: number): boolean {
+  return candidate?.protocol === 'tcp' && (binding?.ipv4?.port === port || binding?.ipv6?.port === port);
+}
+
+function usesHostNetwork({ facts }: Endpoint): boolean {
+  return networkModeOf(facts.owner ?? facts.inspect) === 'host';
 }
 
 function sharesAgentNetwork({ inspect, owner }: ContainerFacts, settings: Settings): boolean {
@@ -92,9 +109,4 @@ function canonicalHost(address: string): string | undefined {
   if (!isIpv6 && !/^[\w.-]+$/.test(address)) return undefined;
   const url = `http://${isIpv6 ? `[${bare}]` : address}/`;
   return URL.canParse(url) ? new URL(url).hostname.replaceAll(/^\[|[\].]$/g, '') : undefined;
-}
-
-function isIn(list: BlockList, host: string): boolean {
-  const family = isIP(host);
-  return family !== 0 && list.check(host, family === 6 ? 'ipv6' : 'ipv4');
 }

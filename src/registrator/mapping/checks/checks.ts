@@ -27,6 +27,7 @@ import { mirrorHealth } from './health-mirror.ts';
 import { truncateToBytes } from '../meta.ts';
 import { printable } from '../container-notes.ts';
 import { hidden, withoutUrlPasswords } from '../secret-redaction.ts';
+import type { CheckTarget } from './check-target.ts';
 
 /** A check whose status the registrator sets, with its current status and output. */
 export interface ManagedCheck {
@@ -54,7 +55,7 @@ export interface CheckSubject {
   /** The port inside the container. */
   readonly containerPort: number;
   /** Returns the `host:port` that a network check connects to, or the reason why that is not allowed. */
-  readonly target: (protocol: 'tcp' | 'udp') => string | { readonly refused: string };
+  readonly target: (protocol: 'tcp' | 'udp') => CheckTarget | { readonly refused: string };
   /** The reason why the service is critical regardless of its checks. */
   readonly note: string | undefined;
   /** Messages about the service's unrecognized labels. */
@@ -250,7 +251,7 @@ const defaultCheckVariable: Variable = {
  */
 function needsDefaultCheck(subject: CheckSubject, applied: EffectiveVariables, settings: Settings): boolean {
   if (settings.defaultCheck !== 'tcp' || subject.protocol !== 'tcp') return false;
-  return applied.nonEmpty('check_tcp') === undefined && typeof subject.target('tcp') === 'string';
+  return applied.nonEmpty('check_tcp') === undefined && 'address' in subject.target('tcp');
 }
 
 /**
@@ -314,7 +315,7 @@ function buildCheck(
       const path = httpPathOf(variable);
       return {
         ...timed,
-        http: `${kind}://${target(variable, subject, 'tcp')}${path}`,
+        ...withTarget(variable, subject.target('tcp'), (address) => ({ http: `${kind}://${address}${path}` })),
         ...optional('method', (option(`${kind}_method`) ?? option('method'))?.value.toUpperCase()),
         ...optional('header', headersOf(number, applied)),
       };
@@ -322,15 +323,15 @@ function buildCheck(
     case 'tcp':
       return {
         ...timed,
-        tcp: target(variable, subject, 'tcp'),
+        ...withTarget(variable, subject.target('tcp'), (tcp) => ({ tcp })),
         ...(variable === defaultCheckVariable ? { tcpFailOnClose: true } : {}),
       };
     case 'udp':
-      return { ...timed, udp: target(variable, subject, 'udp') };
+      return { ...timed, ...withTarget(variable, subject.target('udp'), (udp) => ({ udp })) };
     case 'grpc': {
       const service = option('grpc_service')?.value ?? (variable.value.startsWith('/') ? variable.value.slice(1) : '');
-      const address = target(variable, subject, 'tcp');
-      return { ...timed, grpc: service === '' ? address : `${address}/${service}` };
+      const suffix = service === '' ? '' : `/${service}`;
+      return { ...timed, ...withTarget(variable, subject.target('tcp'), (address) => ({ grpc: address + suffix })) };
     }
     case 'cmd':
     case 'script': {
@@ -406,11 +407,14 @@ function placeholders({ value: text, source }: Variable, subject: CheckSubject):
   );
 }
 
-/** Returns the address and port that the check connects to. */
-function target(variable: Variable, subject: CheckSubject, protocol: 'tcp' | 'udp'): string {
-  const found = subject.target(protocol);
-  if (typeof found !== 'string') throw new CheckError(`${variable.source}: ${found.refused}`);
-  return found;
+/** Returns the fields of a network check. @param fieldsOf builds those that contain the target's `host:port`. */
+function withTarget(
+  variable: Variable,
+  found: ReturnType<CheckSubject['target']>,
+  fieldsOf: (address: string) => CheckDefinition,
+): CheckDefinition {
+  if ('refused' in found) throw new CheckError(`${variable.source}: ${found.refused}`);
+  return { ...fieldsOf(found.address), ...(found.mayResolveToLoopback && { mayResolveToLoopback: true }) };
 }
 
 /** Reads the fields whose row in the table of check fields names a label for this kind of check. */
