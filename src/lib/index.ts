@@ -2,6 +2,7 @@ export { type ByteString, byteStringFromUtf8, byteStringOf, byteStringToUtf8 } f
 export { ByteQueue } from './collections/byte-queue.ts';
 export { nodeTlsVersions, opensslCipherSuite } from './tls-name-mapping.ts';
 export { ChangeIndex, type Indexed } from './change-index.ts';
+export { drainReason, isDrainReason, isObsoleteDrain } from './drain-reason.ts';
 export { editDistance } from './edit-distance.ts';
 export { isIssuedInFuture } from './future-certificate.ts';
 export { goQuote } from './go-quote.ts';

@@ -3,7 +3,6 @@ export type { CatalogInstance, RegisteredService, IdOwners, RegistrationBackend 
 export { groupByCause, type Cause, causeKey, compare, type Comparison, type Difference } from './compare/compare.ts';
 export { managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from './mapping/checks/checks.ts';
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
-export { drainReason, isDrainReason, isObsoleteDrain } from './drain-reason.ts';
 export type { ContainerFacts } from './engine/container-facts.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {

@@ -12,7 +12,13 @@ import {
   noClusterLeader,
   type ServerIdentity,
 } from '../model/index.ts';
-import { type CallServer, type InsecureCallName, rpcHoldTimeoutMs } from '../rpc/index.ts';
+import {
+  type CallServer,
+  type InsecureCallName,
+  type RpcHandler,
+  rpcHoldTimeoutMs,
+  type SnapshotHandler,
+} from '../rpc/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
 import { AclResolver, aclSettingsOff, type Authorizer } from './acl/index.ts';
@@ -38,12 +44,21 @@ import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallNam
 import { describePrimaryFailure } from './primary/errors.ts';
 import { resolutionFailure, createPrimaryTokenResolver } from './primary/token-resolver.ts';
 import { Replication } from './replication/index.ts';
-import type { ServerRpc } from './rpc-port-handlers.ts';
 import type { ServerOptions } from './server-options.ts';
 import { ServerSnapshots, type Snapshots } from './snapshots.ts';
 import { standaloneMembers } from './standalone-members.ts';
 
 export type { ServerOptions };
+
+/** The handlers of the RPC port (8300), which are passed to `createRpcServer` and `serveSnapshot`. */
+interface ServerRpc {
+  /** Handles the RPC methods on ordinary connections, whether plain (first byte 0) or multiplexed (first byte 4). */
+  readonly handler: RpcHandler;
+  /** Handles the RPC methods for clients that have no certificate yet (connections whose first byte is 7). */
+  readonly insecureHandler: RpcHandler;
+  /** Handles snapshot saves and restores (connections whose first byte is 5). */
+  readonly snapshotHandler: SnapshotHandler;
+}
 
 export interface Server {
   readonly caller: NamedCaller;

@@ -19,8 +19,9 @@ import type {
   TlsClient,
   TlsServer,
 } from '../../interfaces/index.ts';
-import { hostPort, splitServerAddress } from '../../lib/index.ts';
+import { hostPort, nsPerMs, splitServerAddress } from '../../lib/index.ts';
 import {
+  autopilotDefaults,
   type ConfigEntryBody,
   type Member,
   memberStatus,
@@ -44,7 +45,6 @@ import { aclOptions, remoteAclSettings } from '../security/acl-settings.ts';
 import { requireServerCertificate } from '../security/raft-peer-verification.ts';
 import { connectCaSettings } from '../security/ca-config-validation.ts';
 import { serverNameOf } from '../security/server-name.ts';
-import { autopilotSettings } from './autopilot-config.ts';
 import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
 import { type LogBacking, openRaftBacking } from './open-raft-log.ts';
@@ -323,4 +323,16 @@ function validCaSettings(config: Config, logger: Logger): Config['connect']['caC
 
 function hasOtherAliveMembers(members: readonly Member[], self: string): boolean {
   return members.some(({ Name, Status }) => Name !== self && Status === memberStatus.alive);
+}
+
+/** Converts the Autopilot settings from the agent configuration to the format that servers store through Raft. */
+function autopilotSettings({ autopilot }: Config): typeof autopilotDefaults {
+  return {
+    ...autopilotDefaults,
+    CleanupDeadServers: autopilot.cleanupDeadServers,
+    LastContactThreshold: autopilot.lastContactThresholdMs * nsPerMs,
+    MaxTrailingLogs: autopilot.maxTrailingLogs,
+    MinQuorum: autopilot.minQuorum,
+    ServerStabilizationTime: autopilot.serverStabilizationTimeMs * nsPerMs,
+  };
 }

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { CheckTypeError, type Checks } from '../../checks/index.ts';
 import { AgentRequestError } from '../../http/index.ts';
 import { type Clock, runSliced, type Logger, pacer, type Timer, forEachSliced } from '../../interfaces/index.ts';
-import { ShardedSet } from '../../lib/index.ts';
+import { isDrainReason, ShardedSet } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -24,7 +24,7 @@ import {
   serviceMaintenanceCheckPrefix,
   taggedAddressesProblem,
 } from '../../model/index.ts';
-import { isContainerCheckId, isDrainReason, ownershipOf } from '../../registrator/index.ts';
+import { isContainerCheckId, ownershipOf } from '../../registrator/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { PersistedDefaultTokens } from './persisted-default-tokens.ts';

@@ -1,14 +1,9 @@
 /** The steps of `portolan drain` for a set of containers on one agent. */
 import type { AgentClient } from '../../api-client/index.ts';
 import type { Clock } from '../../interfaces/index.ts';
+import { drainReason, isDrainReason, isObsoleteDrain } from '../../lib/index.ts';
 import type { NodeService } from '../../model/index.ts';
-import {
-  catalogInstanceOf,
-  drainReason,
-  isDrainReason,
-  isObsoleteDrain,
-  reportsInferredState,
-} from '../../registrator/index.ts';
+import { catalogInstanceOf, reportsInferredState } from '../../registrator/index.ts';
 import { count } from '../../views/index.ts';
 import { attempt, CliError } from '../command.ts';
 import { printable } from '../host-view/index.ts';

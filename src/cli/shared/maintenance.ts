@@ -1,8 +1,8 @@
 /** Reads and changes the maintenance mode of the local agent's services, for `drain` and `maint`. */
 import type { AgentClient } from '../../api-client/index.ts';
 import { encodeGoJson } from '../../codec/index.ts';
+import { isDrainReason } from '../../lib/index.ts';
 import { type HealthCheck, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
-import { isDrainReason } from '../../registrator/index.ts';
 
 export type AgentChecks = Readonly<Record<string, HealthCheck>>;
 

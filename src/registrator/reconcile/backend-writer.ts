@@ -4,7 +4,7 @@
  * which container may write.
  */
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
-import { ConcurrencyLimiter } from '../../lib/index.ts';
+import { ConcurrencyLimiter, isObsoleteDrain } from '../../lib/index.ts';
 import {
   type CheckStatus,
   checkStatuses,
@@ -12,7 +12,6 @@ import {
   serviceMaintenanceCheckPrefix,
 } from '../../model/index.ts';
 import type { CatalogInstance, RegisteredService, IdOwners, RegistrationBackend } from '../backend-interface.ts';
-import { isObsoleteDrain } from '../drain-reason.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import { isStateCheckId } from '../state-check.ts';

@@ -1,11 +1,7 @@
-/** Reads and writes the notes of maintenance checks. A drain is a maintenance mode whose notes have a fixed format. */
+/** Reads the notes of maintenance checks. A drain is a maintenance mode whose notes have a fixed format. */
+import { isDrainReason } from '../../../lib/index.ts';
 import type { HealthCheck } from '../../../model/index.ts';
 
-/**
- * The start of a drain's notes. It must match the format in `src/registrator/drain-reason.ts`, because the registrator
- * reads the notes to end a drain when the container restarts.
- */
-const drainPrefix = 'Drained with "portolan drain" at ';
 /** The agent stores this text if no reason is given. */
 const defaultNotes = /^Maintenance mode is enabled for this \w+, but no reason was provided/;
 
@@ -15,16 +11,12 @@ export interface Maintenance {
   readonly reason: string;
 }
 
-export function drainNotes(atMs: number, reason: string): string {
-  return `${drainPrefix}${new Date(atMs).toISOString()}${reason === '' ? '' : `: ${reason}`}`;
-}
-
 /** Returns the kind and reason of the maintenance that a check represents, or undefined for an ordinary check. */
 export function maintenanceOf({ CheckID, Notes }: Pick<HealthCheck, 'CheckID' | 'Notes'>): Maintenance | undefined {
   const reason = defaultNotes.test(Notes) ? '' : Notes;
   if (CheckID === '_node_maintenance') return { kind: 'node', reason };
   if (!CheckID.startsWith('_service_maintenance:')) return undefined;
-  if (!Notes.startsWith(drainPrefix)) return { kind: 'service', reason };
+  if (!isDrainReason(Notes)) return { kind: 'service', reason };
   return { kind: 'drain', reason: Notes.split(': ').slice(1).join(': ') };
 }
 

@@ -4,6 +4,7 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { drainReason } from '../../../lib/index.ts';
 import type { CheckServiceNode, HealthCheck, NodeService } from '../../../model/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
 import { Denied } from '../../components/data-states.tsx';
@@ -13,7 +14,7 @@ import { apiRequest } from '../../data/api-client.ts';
 import { useLive } from '../../data/live-query.ts';
 import { useCanWrite } from '../../data/permissions.ts';
 import { containerIdOf } from '../catalog/instance-accessors.ts';
-import { drainNotes, serviceMaintenanceIn } from '../catalog/maintenance-notes.ts';
+import { serviceMaintenanceIn } from '../catalog/maintenance-notes.ts';
 import { drainHelp, maintenanceHelp, ReasonField } from './reason-field.tsx';
 
 /** @param notes The reason, or undefined to end the maintenance mode. */
@@ -61,7 +62,7 @@ export function LocalMaintenance(props: {
   const drain = async (): Promise<void> => {
     // The agent ends a drain if the container started after the drain's timestamp. A browser clock that is behind could
     // thus end the drain at once. To prevent that, the timestamp is never earlier than the container's start time.
-    const notes = drainNotes(Math.max(Date.now(), Date.parse(props.startedAt) || 0), reason.trim());
+    const notes = drainReason(Math.max(Date.now(), Date.parse(props.startedAt) || 0), reason.trim());
     for (const id of await containerServiceIds(service)) await setMaintenance(id, notes);
   };
   const end = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 // The rules by which an instance that is stopping or drained leaves DNS while another instance takes its traffic.
 import { describe, expect, test } from 'vitest';
-import { drainReason, type RegistratorOptions } from '../../../../src/registrator/index.ts';
+import { drainReason } from '../../../../src/lib/index.ts';
+import type { RegistratorOptions } from '../../../../src/registrator/index.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { type AgentOnHost, agentOnHost } from './agent-on-host.ts';
 

@@ -1,10 +1,10 @@
 // Tests the logic that the service, instance and node pages share.
 import { expect, test } from 'vitest';
+import { drainReason } from '../../../../src/lib/index.ts';
 import type { HealthCheck, NodeService } from '../../../../src/model/index.ts';
-import { drainReason } from '../../../../src/registrator/index.ts';
 import { type HeldRow, holdOrder, removedRowsMax } from '../../../../src/ui/pages/catalog/stable-row-order.ts';
 import { healthOf } from '../../../../src/ui/pages/catalog/instance-health.ts';
-import { drainNotes, maintenanceOf } from '../../../../src/ui/pages/catalog/maintenance-notes.ts';
+import { maintenanceOf } from '../../../../src/ui/pages/catalog/maintenance-notes.ts';
 import { serviceUrl } from '../../../../src/ui/pages/catalog/service-url.ts';
 
 const check = (fields: Partial<HealthCheck>): HealthCheck =>
@@ -13,13 +13,9 @@ const agent = (Status: string): HealthCheck => check({ CheckID: 'serfHealth', Se
 const maintenance = (Notes: string): HealthCheck =>
   check({ CheckID: '_service_maintenance:web', Status: 'critical', Notes });
 
-test.each(['', 'ticket 42: slow disk'])(
-  'the UI and the registrator write the same maintenance note for a drain with the reason "%s"',
-  (reason) => {
-    expect(drainNotes(1_000, reason)).toBe(drainReason(1_000, reason));
-    expect(maintenanceOf(maintenance(drainReason(1_000, reason)))).toEqual({ kind: 'drain', reason });
-  },
-);
+test.each(['', 'ticket 42: slow disk'])('the UI recognizes a drain with the reason "%s"', (reason) => {
+  expect(maintenanceOf(maintenance(drainReason(1_000, reason)))).toEqual({ kind: 'drain', reason });
+});
 
 test.each([
   ['no check', [agent('passing')]],

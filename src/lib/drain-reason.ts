@@ -1,13 +1,13 @@
 /**
- * Defines the maintenance reason that `portolan drain` sets. The reason includes the time of the drain, so that the
- * registrator can end the maintenance mode when the container restarts or another container takes over the service ID.
+ * Defines the maintenance reason that `portolan drain` and the web UI set. The reason includes the time of the drain,
+ * so that the registrator can end the maintenance mode when the container restarts or another container takes over the
+ * service ID.
  */
 
 const prefix = 'Drained with "portolan drain" at ';
 
 /**
- * Formats the maintenance reason of a drain. The web UI writes the same format
- * (`src/ui/pages/catalog/maintenance-notes.ts`).
+ * Formats the maintenance reason of a drain.
  * @param note The operator's reason, or "".
  */
 export function drainReason(atMs: number, note = ''): string {
