@@ -3,6 +3,7 @@
  * key on all members, makes it primary on all members and then removes the old key, so members can always decrypt each
  * other's messages.
  */
+import { sameBytes } from './wire/address.ts';
 
 /** Key sizes in bytes: AES-128, AES-192, AES-256. */
 const keySizes: readonly number[] = [16, 24, 32];
@@ -59,8 +60,4 @@ export class Keyring {
     if (sameBytes(key, this.primary)) throw new KeyringError('Removing the primary key is not allowed');
     this.#keys = this.#keys.filter((known) => !sameBytes(known, key));
   }
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

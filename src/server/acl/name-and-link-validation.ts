@@ -29,11 +29,8 @@ export function requireName(kind: 'Policy' | 'Role' | 'Auth Method', name: strin
     throw new CallError(`Invalid ${kind}: invalid Name. ${validCharacters}`);
 }
 
-export function isServiceIdentityName(name: string): boolean {
-  return name.length <= longNameMax && /^[a-z0-9](?:[a-z0-9_-]*[a-z0-9])?$/.test(name);
-}
-
-export function isNodeIdentityName(name: string): boolean {
+/** Returns whether a service identity or a node identity may have this name. */
+export function isIdentityName(name: string): boolean {
   return name.length <= longNameMax && /^[a-z0-9](?:[a-z0-9_-]*[a-z0-9])?$/.test(name);
 }
 
@@ -90,14 +87,14 @@ export function requireIdentities(
     if (local && Datacenters !== null && Datacenters.length > 0) {
       throw new CallError(`Service identity "${ServiceName}" cannot specify a list of datacenters on a local token`);
     }
-    if (!isServiceIdentityName(ServiceName)) {
+    if (!isIdentityName(ServiceName)) {
       throw new CallError(`Service identity "${ServiceName}" has an invalid name. ${validCharacters}`);
     }
   }
   for (const { NodeName, Datacenter } of NodeIdentities ?? []) {
     if (NodeName === '') throw new CallError(`Node identity is missing the node name field on this ${kind}`);
     if (Datacenter === '') throw new CallError(`Node identity is missing the datacenter field on this ${kind}`);
-    if (!isNodeIdentityName(NodeName)) throw new CallError(`Node identity has an invalid name. ${validCharacters}`);
+    if (!isIdentityName(NodeName)) throw new CallError(`Node identity has an invalid name. ${validCharacters}`);
   }
   return {
     ServiceIdentities: ServiceIdentities && mergedServices(ServiceIdentities),

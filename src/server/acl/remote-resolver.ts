@@ -20,7 +20,7 @@ import type { ServersCaller } from '../../rpc/index.ts';
 import { boundedKey } from '../bounded-cache-key.ts';
 import { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
 import { AuthorizerCache, policyIdsOf } from './policy/authorizer-cache.ts';
-import { UnsupportedGrantLog } from './policy/unsupported-grants.ts';
+import { UnsupportedGrantLog } from './policy/unsupported-grant-log.ts';
 import { expiryMs, rootDenied, rootSecrets, tokenNotFound } from './resolver.ts';
 
 /** The maximum number of entries in each of the token, role and policy caches. The oldest entries are evicted first. */

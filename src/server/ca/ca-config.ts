@@ -5,7 +5,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import {
   CertificateError,
-  formatGoDuration,
+  formatGoDurationMs,
   GoDurationError,
   parseGoDurationMs,
   requireSigningKey,
@@ -90,8 +90,9 @@ export function requireValidCaSettings(settings: StoredCaSettings): void {
     throw providerError(`error decoding config: ${lines.length} error(s) decoding:\n\n${lines.join('\n')}`);
   }
   const leaf = durations.get('LeafCertTTL') ?? leafTtlMsDefault;
-  if (leaf < leafTtlMsMin) throw providerError(`leaf cert TTL must be greater or equal than ${formatMs(leafTtlMsMin)}`);
-  if (leaf > leafTtlMsMax) throw providerError(`leaf cert TTL must be less than ${formatMs(leafTtlMsMax)}`);
+  if (leaf < leafTtlMsMin)
+    throw providerError(`leaf cert TTL must be greater or equal than ${formatGoDurationMs(leafTtlMsMin)}`);
+  if (leaf > leafTtlMsMax) throw providerError(`leaf cert TTL must be less than ${formatGoDurationMs(leafTtlMsMax)}`);
   if ((durations.get('IntermediateCertTTL') ?? Infinity) < intermediateTtlMsMin) {
     throw providerError('Intermediate Cert TTL must be greater or equal than 3h');
   }
@@ -213,8 +214,4 @@ function unconvertible(key: string, type: string, given: unknown): string {
 
 function providerError(text: string): CallError {
   return new CallError(`error configuring provider: ${text}`);
-}
-
-function formatMs(ms: number): string {
-  return formatGoDuration(ms * nsPerMs);
 }

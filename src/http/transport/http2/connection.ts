@@ -14,7 +14,7 @@ import {
   tooManyConnectionsMessage,
 } from '../connections.ts';
 import { connectionWindowBytes, ResetLimit, sessionOptions, type StreamQuota } from './limits.ts';
-import { StreamSocket } from './stream-messages.ts';
+import { StreamSocket } from './stream-socket.ts';
 
 /**
  * The time that a client has to read a GOAWAY frame or a rejection before the agent closes the connection or stream.

@@ -12,7 +12,7 @@ import {
   CallError,
 } from '../../../model/index.ts';
 import type { AclEndpoint } from '../endpoint-context.ts';
-import { isNodeIdentityName, isPolicyName, isRoleName, isServiceIdentityName } from '../name-and-link-validation.ts';
+import { isIdentityName, isPolicyName, isRoleName } from '../name-and-link-validation.ts';
 import { requireTemplate } from '../policy/templated-policies.ts';
 import { permissionDenied } from '../resolver.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
@@ -26,8 +26,8 @@ const templatedPolicyType = 'templated-policy';
  * `templated-policy` is not such a type.
  */
 const bindNames: ReadonlyMap<string, (name: string) => boolean> = new Map([
-  ['service', isServiceIdentityName],
-  ['node', isNodeIdentityName],
+  ['service', isIdentityName],
+  ['node', isIdentityName],
   ['role', isRoleName],
   ['policy', isPolicyName],
 ]);

@@ -18,7 +18,7 @@ import { Authorizer, type DefaultPolicy } from './authorizer.ts';
 import { nodeIdentityRules, serviceIdentityRules } from './identity-rules.ts';
 import { parseStoredRulesSliced, type PolicyRules } from './rule-parser.ts';
 import { templatedRules } from './templated-policies.ts';
-import type { UnsupportedGrantLog } from './unsupported-grants.ts';
+import type { UnsupportedGrantLog } from './unsupported-grant-log.ts';
 
 /** The maximum number of cached authorizers. The cache is cleared when it is full. */
 const authorizersMax = 1024;

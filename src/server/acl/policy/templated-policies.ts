@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { type ACLPolicy, type ACLTemplatedPolicy, CallError, emptyPolicy } from '../../../model/index.ts';
-import { isServiceIdentityName } from '../name-and-link-validation.ts';
+import { isIdentityName } from '../name-and-link-validation.ts';
 import { wildcardRules, nodeIdentityRules, exactRule, rules, serviceIdentityRules } from './identity-rules.ts';
 import type { PolicyRules } from './rule-parser.ts';
 
@@ -125,7 +125,7 @@ export function requireTemplate(templateName: string, variable: string): string 
 function templateFor(templateName: string, variable: string): Template {
   const template = templates.find(({ name }) => name === templateName);
   if (template === undefined) throw new CallError(`Invalid templated policy Name: ${templateName}`);
-  if (template.needsName && !isServiceIdentityName(variable)) {
+  if (template.needsName && !isIdentityName(variable)) {
     throw new CallError(
       `Invalid name ${JSON.stringify(variable)} for ${templateName}: a name is required and may contain only lowercase letters, digits, '-' and '_'`,
     );
