@@ -4,7 +4,7 @@
  */
 import { decodeShape, MsgpackStreamSplitter, type Shape, type ShapeInput, type ShapeOf } from '../codec/index.ts';
 import type { Clock, Stream } from '../interfaces/index.ts';
-import { messageOf, PeerMemoryBudget } from '../lib/index.ts';
+import { messageOf, nsPerMs, PeerMemoryBudget } from '../lib/index.ts';
 import type { RpcServerAddress } from './dial.ts';
 import {
   decodeErrorReply,
@@ -107,7 +107,7 @@ export function callTimeoutMs(request: unknown): number {
     readonly MaxQueryTime?: number;
   };
   if (!(MinQueryIndex > 0)) return callTimeoutMsDefault;
-  const requestedWaitMs = MaxQueryTime > 0 ? MaxQueryTime / 1e6 : queryTimeMsDefault;
+  const requestedWaitMs = MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : queryTimeMsDefault;
   return requestedWaitMs * (1 + jitterFraction) + callTimeoutMsDefault;
 }
 

@@ -13,6 +13,7 @@ import {
   MsgpackError,
 } from '../../codec/index.ts';
 import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
 import { addressTextOf, isAddress } from '../memberlist/wire/address.ts';
@@ -177,7 +178,7 @@ export class Queries {
       Filters: encodeFilters(parameters),
       Flags: wantsAcks ? queryFlag.ack : 0,
       RelayFactor: relayFactor,
-      Timeout: Math.round(timeoutMs * 1e6),
+      Timeout: Math.round(timeoutMs * nsPerMs),
       Name: name,
       Payload: payload.length === 0 ? null : payload,
     };
@@ -264,7 +265,7 @@ export class Queries {
 
   #toReceivedQuery(message: QueryMessage): ReceivedQuery {
     const { LTime, ID, Name, Payload, SourceNode, Timeout } = message;
-    const deadlineMs = this.#clock.monotonicMs() + Timeout / 1e6;
+    const deadlineMs = this.#clock.monotonicMs() + Timeout / nsPerMs;
     let hasResponded = false;
     return {
       type: 'query',

@@ -8,6 +8,7 @@
 import { readdirSync } from 'node:fs';
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import type { Metrics } from '../../interfaces/index.ts';
+import { nsPerMs } from '../../lib/index.ts';
 
 /**
  * The sampling interval of the event loop delay, in ms. At 20 ms, sampling would cause most of an idle agent's CPU
@@ -48,8 +49,8 @@ export function startRuntimeMetrics(): RuntimeMetrics {
   const observer = new PerformanceObserver((list) => {
     for (const { duration } of list.getEntries()) {
       collections++;
-      pauseNs += duration * 1e6;
-      recentPausesNs.push(duration * 1e6);
+      pauseNs += duration * nsPerMs;
+      recentPausesNs.push(duration * nsPerMs);
     }
   });
   observer.observe({ entryTypes: ['gc'] });
@@ -65,7 +66,7 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       recentPausesNs = [];
       // Each histogram value includes the sampling interval, which is subtracted to get the delay. The NaN that the
       // histogram returns before its first sample is treated as 0.
-      const lateMs = (ns: number): number => Math.max(0, (Number.isFinite(ns) ? ns : 0) / 1e6 - loopDelayResolutionMs);
+      const lateMs = (ns: number): number => Math.max(0, (Number.isFinite(ns) ? ns : 0) / nsPerMs - loopDelayResolutionMs);
       metrics.gauge(['runtime', 'event_loop_late_p99_ms'], lateMs(loopDelay.percentile(99)));
       metrics.gauge(['runtime', 'event_loop_late_max_ms'], lateMs(loopDelay.max));
       loopDelay.reset();

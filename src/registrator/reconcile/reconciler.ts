@@ -10,7 +10,7 @@
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { Backoff, type Clock, EngineError, type EngineEvent, type Logger, type Timer } from '../../interfaces/index.ts';
-import { ChangeIndex, ConcurrencyLimiter } from '../../lib/index.ts';
+import { ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';
@@ -287,7 +287,7 @@ class Reconciler implements Registrator {
     const record = this.#records.get(ID);
     if (record !== undefined && (action === 'die' || action === 'start')) {
       const exitCode = Number(attributes['exitCode'] ?? 0);
-      record.pendingExit = action === 'die' ? { exitCode, atMs: Number(event.timeNano) / 1e6 } : undefined;
+      record.pendingExit = action === 'die' ? { exitCode, atMs: Number(event.timeNano) / nsPerMs } : undefined;
       if (action === 'die') record.lifecycle.signals.clear();
     }
     this.#enqueue(ID, true, event);
@@ -301,7 +301,7 @@ class Reconciler implements Registrator {
     if (signal === undefined) return this.#enqueueLater(record, killRecheckMs);
     const { signals } = record.lifecycle;
     const nowMs = this.#clock.monotonicMs();
-    signals.record(signal, Number(event.timeNano) / 1e6, nowMs);
+    signals.record(signal, Number(event.timeNano) / nsPerMs, nowMs);
     const stopping = record.inspect && signals.stopping(record.inspect, nowMs);
     // A signal that does not stop the container, such as SIGHUP, needs no reconciliation.
     if (record.inspect !== undefined && stopping === undefined) return;
@@ -461,7 +461,7 @@ class Reconciler implements Registrator {
     const record = this.#recordOf(id);
     // The next step reuses the last inspect response only if all its triggers allow that.
     record.reusesInspect = reusesInspect && (record.reusesInspect || !record.needsAnotherStep);
-    if (event !== undefined) record.eventMs ??= Number(event.timeNano) / 1e6;
+    if (event !== undefined) record.eventMs ??= Number(event.timeNano) / nsPerMs;
     record.needsAnotherStep = true;
     record.worker ??= this.#limiter.run(() => this.#work(record), { urgent });
   }
