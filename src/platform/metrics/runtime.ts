@@ -66,7 +66,8 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       recentPausesNs = [];
       // Each histogram value includes the sampling interval, which is subtracted to get the delay. The NaN that the
       // histogram returns before its first sample is treated as 0.
-      const lateMs = (ns: number): number => Math.max(0, (Number.isFinite(ns) ? ns : 0) / nsPerMs - loopDelayResolutionMs);
+      const lateMs = (ns: number): number =>
+        Math.max(0, (Number.isFinite(ns) ? ns : 0) / nsPerMs - loopDelayResolutionMs);
       metrics.gauge(['runtime', 'event_loop_late_p99_ms'], lateMs(loopDelay.percentile(99)));
       metrics.gauge(['runtime', 'event_loop_late_max_ms'], lateMs(loopDelay.max));
       loopDelay.reset();
