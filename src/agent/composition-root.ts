@@ -78,7 +78,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     if (!(error instanceof ConfigError)) throw error;
     io.stderr.write(`==> ${error.message}\n`);
     // The hint appears only on a terminal, so that scripts get Consul's exact message.
-    if (io.isTTY && error.message === 'data_dir cannot be empty') {
+    if (io.isTTY && error.code === 'missing-data-dir') {
       io.stderr.write('    Use -dev to try the agent without storing data, or -data-dir=DIRECTORY to store data.\n');
     }
     return 1;

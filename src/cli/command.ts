@@ -278,7 +278,7 @@ const shortHelpLinesMax = 60;
 /** Formats a flag error as Go's message, followed by the usage and a "Did you mean" hint. */
 export function formatFlagError(error: FlagError, help: string, flags: readonly string[]): string {
   const lines = help.replace('Usage:', ' ').split('\n');
-  const name = /^flag provided but not defined: -(.+)$/.exec(error.message)?.[1];
+  const name = error.unknownFlag;
   const suggested = name === undefined ? undefined : suggestion(name, flags);
   const isLong = lines.length > shortHelpLinesMax;
   const more = isLong

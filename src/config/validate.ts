@@ -46,7 +46,7 @@ export function validateSettings(settings: Settings, config: NodeConfig, host: C
       'datacenter',
     );
   }
-  if (dataDir === null && !devMode) throw new ConfigError('data_dir cannot be empty', 'data_dir');
+  if (dataDir === null && !devMode) throw new ConfigError('data_dir cannot be empty', 'data_dir', 'missing-data-dir');
   if (dataDir !== null && host.isOtherThanDirectory?.(dataDir) === true) {
     throw new ConfigError(`data_dir ${JSON.stringify(dataDir)} is not a directory`, 'data_dir');
   }

@@ -52,7 +52,7 @@ function readFiles(paths: readonly string[], flags: AgentFlags): LoadedConfig {
   try {
     return readConfig(flags, paths);
   } catch (error) {
-    if (!(error instanceof ConfigError) || error.key !== 'data_dir' || !/cannot be empty/.test(error.message))
+    if (!(error instanceof ConfigError) || error.code !== 'missing-data-dir')
       throw error;
     const loaded = readConfig({ ...flags, 'data-dir': '/' }, paths);
     const note =

@@ -59,11 +59,14 @@ export type Raw<S extends Schema> = { readonly [K in keyof S]?: RawOf<S[K]> };
 export class ConfigError extends Error {
   /** The path of the affected setting, such as `ports.http` or `services[2]`, used to add its source location. */
   readonly key: string | undefined;
+  /** Identifies an error that a caller handles specially. */
+  readonly code: 'missing-data-dir' | undefined;
 
-  constructor(message: string, key?: string) {
+  constructor(message: string, key?: string, code?: ConfigError['code']) {
     super(message);
     this.name = 'ConfigError';
     this.key = key;
+    this.code = code;
   }
 }
 

@@ -45,8 +45,12 @@ export interface ParsedFlags<T extends FlagTable> {
 
 /** An invalid command line, with Go's message. The caller prints it with the usage and exits with 1. */
 export class FlagError extends Error {
-  constructor(message: string) {
+  /** The name of the flag, if the error is that it does not exist. */
+  readonly unknownFlag: string | undefined;
+
+  constructor(message: string, unknownFlag?: string) {
     super(message);
+    this.unknownFlag = unknownFlag;
     this.name = 'FlagError';
   }
 }
@@ -86,7 +90,7 @@ export function parseFlags<const T extends FlagTable>(table: T, argv: readonly s
         help = true;
         break;
       }
-      throw new FlagError(`flag provided but not defined: -${name}`);
+      throw new FlagError(`flag provided but not defined: -${name}`, name);
     }
     let text = inline;
     if (text === undefined) {

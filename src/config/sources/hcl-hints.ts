@@ -37,14 +37,18 @@ export function describeUnquotedSecret(text: string, { line, column }: HclError)
   return undefined;
 }
 
+const codeHints = {
+  'unterminated-string': 'a closing " is missing',
+  'missing-brace': 'a } is missing',
+  'extra-brace': 'there is an extra }',
+  'missing-comma': 'a comma is missing before it',
+};
+
 /** Returns a message suffix such as `: put it in quotes: "dc1"`, or "" if there is no likely fix. */
-export function hclHint(text: string, { line, column, message }: HclError): string {
+export function hclHint(text: string, { line, column, code }: HclError): string {
   const lines = text.split('\n');
   const [before = '', here = ''] = [lines[line - 2], lines[line - 1]];
-  if (message.endsWith('literal not terminated')) return ': a closing " is missing';
-  if (message.endsWith('closing RBRACE got: EOF')) return ': a } is missing';
-  if (message.endsWith('unexpected token: RBRACE')) return ': there is an extra }';
-  if (message.includes('expected comma or list end')) return ': a comma is missing before it';
+  if (code !== undefined) return `: ${codeHints[code]}`;
   const character = here[column - 1];
   if (character === "'") return ': strings must use double quotes';
   if (character === ':') return ': use = between the key and the value';

@@ -55,7 +55,8 @@ describe('parseFlags', () => {
     [['-wait=5'], 'invalid value "5" for flag -wait: time: missing unit in duration "5"'],
     [['-meta=k'], 'invalid value "k" for flag -meta: Missing "=" value in argument: k'],
   ])("%j is rejected with Go's message", (argv, message) => {
-    expect(() => parseFlags(table, argv)).toThrow(new FlagError(message));
+    const unknownFlag = /not defined: -(.+)/.exec(message)?.[1];
+    expect(() => parseFlags(table, argv)).toThrow(new FlagError(message, unknownFlag));
   });
 
   test.each(['-h', '-help', '--help'])('the argument %s requests help', (word) => {
