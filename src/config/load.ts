@@ -106,5 +106,7 @@ export function withLocation(
 ): ConfigError {
   const location = error.key === undefined ? '' : locationOf(error.key);
   const message = redact(error.message);
-  return location === '' ? new ConfigError(message, error.key, error.code) : new ConfigError(`${message}\n  ${location}`);
+  return location === ''
+    ? new ConfigError(message, error.key, error.code)
+    : new ConfigError(`${message}\n  ${location}`);
 }

@@ -51,7 +51,7 @@ const table = {
     key: 'name',
     stored: 'always',
     label: 'NAME=text',
-    help: 'The name of the check. Required for node checks.',
+    help: 'A human-readable name. Only a check without a service needs one.',
   },
   status: {
     type: 'string',

@@ -22,9 +22,9 @@ export function validateRegistratorOptions(options: RegistratorOptions): readonl
   if (options.resyncMs < resyncMsMin) {
     problems.push(`-resync must be at least ${resyncMsMin / 1000} s, not ${options.resyncMs / 1000} s.`);
   }
-  if (!/^[a-z0-9]+([.-][a-z0-9]+)*$/.test(options.namespace)) {
+  if (!/^[a-z0-9]+([.-][a-z0-9]+)*$/.test(options.labelNamespace)) {
     problems.push(
-      `The label namespace "${options.namespace}" must consist of lowercase words separated by dots, such as "portolan".`,
+      `The label namespace "${options.labelNamespace}" must consist of lowercase words separated by dots, such as "portolan".`,
     );
   }
   const compile = (what: string, text: string): void => {
@@ -49,7 +49,7 @@ export function validateRegistratorOptions(options: RegistratorOptions): readonl
       );
     }
   }
-  if (options.flapsMax < 0 || !Number.isInteger(options.flapsMax)) {
+  if (options.flapCount < 0 || !Number.isInteger(options.flapCount)) {
     problems.push('The restart loop threshold must be a non-negative integer; 0 disables the detection.');
   }
   return problems;

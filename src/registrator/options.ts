@@ -48,8 +48,6 @@ interface ConfiguredOptions extends Omit<RegistratorConfig, ConvertedSetting> {
   /** Label selector terms (see `labels/selector.ts`). A container must match all of them. */
   readonly labelSelector: readonly string[];
   readonly onStop: StopReaction;
-  readonly namespace: string;
-  readonly flapsMax: number;
 }
 type ConvertedSetting =
   | 'deregister'
@@ -57,9 +55,7 @@ type ConvertedSetting =
   | 'nameFrom'
   | 'labelSelector'
   | 'drainOnStop'
-  | 'deregisterOnStop'
-  | 'labelNamespace'
-  | 'flapCount';
+  | 'deregisterOnStop';
 
 export interface RegistratorOptions extends ConfiguredOptions {
   /**
@@ -118,8 +114,6 @@ export function optionsOfSettings(settings: RegistratorConfig): ConfiguredOption
   const { deregister, keepCriticalMs, nameFrom, labelSelector, drainOnStop, deregisterOnStop, ...others } = settings;
   return {
     ...others,
-    namespace: settings.labelNamespace,
-    flapsMax: settings.flapCount,
     deregister: keepCriticalMs > 0 ? { kind: 'keep-critical', keepMs: keepCriticalMs } : { kind: deregister },
     nameFrom: nameFrom === 'orchestrator' ? orchestrators : [nameFrom],
     labelSelector: splitSelector(labelSelector),

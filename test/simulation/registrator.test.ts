@@ -58,7 +58,7 @@ class HostSimulation {
     const registrator = createRegistrator({
       engine: this.engine,
       backend: this.backend,
-      options: optionsOf({ flapsMax: 0, resyncMs: this.resyncMs }),
+      options: optionsOf({ flapCount: 0, resyncMs: this.resyncMs }),
       clock: this.clock,
       random: this.random.fork(),
       logger: silentLogger,

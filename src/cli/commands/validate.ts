@@ -52,8 +52,7 @@ function readFiles(paths: readonly string[], flags: AgentFlags): LoadedConfig {
   try {
     return readConfig(flags, paths);
   } catch (error) {
-    if (!(error instanceof ConfigError) || error.code !== 'missing-data-dir')
-      throw error;
+    if (!(error instanceof ConfigError) || error.code !== 'missing-data-dir') throw error;
     const loaded = readConfig({ ...flags, 'data-dir': '/' }, paths);
     const note =
       'data_dir is not set in these files; set it in another file, or start the agent with -data-dir or -dev';

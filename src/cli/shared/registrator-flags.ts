@@ -162,7 +162,7 @@ export async function createRegistratorContext(
       nameFrom:
         values['name-from']?.map((text) => oneOf('name-from', text, nameSources)!) ??
         (isTask ? ['ecs-family'] : configured.nameFrom),
-      namespace: values.namespace ?? configured.namespace,
+      labelNamespace: values.namespace ?? configured.labelNamespace,
       labelSelector: values['label-selector']?.flatMap(splitSelectorFlag) ?? [],
       onStop: oneOf('on-stop', values['on-stop'], stopReactions) ?? (isTask ? 'deregister' : configured.onStop),
     }),

@@ -113,11 +113,12 @@ function* parseSliced(
       throw new ConfigError(`failed to parse ${path}: ${problem}`);
     }
     if (error instanceof GoJsonError || error instanceof YamlFileError) {
-      const hint = error instanceof GoJsonError && error.code === 'trailing-text'
-        ? '. All settings must be inside a single { … }'
-        : format === 'json' && /^\s*\w+\s*[={]/.test(text)
-          ? '. The content looks like HCL: give the file the extension .hcl'
-          : '';
+      const hint =
+        error instanceof GoJsonError && error.code === 'trailing-text'
+          ? '. All settings must be inside a single { … }'
+          : format === 'json' && /^\s*\w+\s*[={]/.test(text)
+            ? '. The content looks like HCL: give the file the extension .hcl'
+            : '';
       const position = `(line ${error.line}, column ${error.column})`;
       throw new ConfigError(`failed to parse ${path}: ${error.message} ${position}${hint}`);
     }

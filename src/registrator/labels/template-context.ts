@@ -15,7 +15,7 @@ import type { TemplateValue } from './go-template.ts';
 import { zeroTime } from './go-time.ts';
 import { publishedEnvOf, variablePrefix } from './parse.ts';
 
-type DocumentOptions = Pick<RegistratorOptions, 'envAllow' | 'hostMeta' | 'hostname' | 'namespace'>;
+type DocumentOptions = Pick<RegistratorOptions, 'envAllow' | 'hostMeta' | 'hostname' | 'labelNamespace'>;
 
 export function templateDocumentOf(
   inspect: ContainerInspect,
@@ -25,16 +25,18 @@ export function templateDocumentOf(
   const { Config: config, State: state, HostConfig: host, NetworkSettings: settings } = inspect;
   const image = config?.Image ?? '';
   const imageName = image.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
-  const published = publishedEnvOf(inspect, options.namespace);
+  const published = publishedEnvOf(inspect, options.labelNamespace);
   const env = (config?.Env ?? []).filter((entry) => {
     const name = entry.split('=', 1)[0]!;
     if (published.has(name) || options.envAllow.includes(name)) return true;
     const value = entry.slice(name.length + 1);
-    return value.length <= valueLengthMax && !looksSecret(name, value) && !isPrivate(name, value, options.namespace);
+    return (
+      value.length <= valueLengthMax && !looksSecret(name, value) && !isPrivate(name, value, options.labelNamespace)
+    );
   });
   const labels = new Map<string, string>();
   for (const [name, value] of Object.entries(config?.Labels ?? {})) {
-    if (!isPrivate(name, value, options.namespace)) labels.set(name, withoutUrlPasswords(value));
+    if (!isPrivate(name, value, options.labelNamespace)) labels.set(name, withoutUrlPasswords(value));
   }
   return {
     ID: inspect.Id,

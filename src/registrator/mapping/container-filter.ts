@@ -81,7 +81,7 @@ export function oneOffSkipReason(inspect: ContainerInspect, applied: EffectiveVa
 export function podInfraSkipReason(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
   const isInfra = settings.engine.podman && !inspect.Config?.Image && containerName(inspect).endsWith('-infra');
   const isName = (label: string): boolean =>
-    /^SERVICE_(.+_)?NAME$/.test(label) || (label.startsWith(`${settings.namespace}.`) && label.endsWith('.name'));
+    /^SERVICE_(.+_)?NAME$/.test(label) || (label.startsWith(`${settings.labelNamespace}.`) && label.endsWith('.name'));
   if (!isInfra || Object.keys(labelsOf(inspect)).some(isName)) return undefined;
   return {
     port: '',

@@ -45,7 +45,7 @@ export function ecsFamilyName(
  */
 function usesDefaultName(inspect: ContainerInspect, settings: Settings): boolean {
   if (containerSkipReason(inspect, settings) !== undefined) return false;
-  const variables = runSync(readVariablesSliced(inspect, settings.namespace, new ContainerNotes()));
+  const variables = runSync(readVariablesSliced(inspect, settings.labelNamespace, new ContainerNotes()));
   const general = variables.for(undefined);
   const isUnnamed = (applied: EffectiveVariables): boolean =>
     !isIgnored(applied) && applied.nonEmpty('name') === undefined;

@@ -78,7 +78,7 @@ function withServiceLabels(facts: ContainerFacts): ContainerFacts {
 function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const { inspect } = facts;
   const notes = new ContainerNotes();
-  const variables = yield* readVariablesSliced(inspect, settings.namespace, notes);
+  const variables = yield* readVariablesSliced(inspect, settings.labelNamespace, notes);
   const general = variables.for(undefined);
   const isUnnamed = settings.explicit && !variables.all().some(({ key }) => key === 'name' || key === 'port');
   const ignored = isIgnored(general) || isUnnamed ? { isIgnored: true as const } : {};

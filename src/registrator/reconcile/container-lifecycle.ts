@@ -31,7 +31,7 @@ export type Verdict = {
   | { readonly kind: 'absent' }
 );
 
-type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'namespace' | 'flapsMax' | 'flapWindowMs'>;
+type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'labelNamespace' | 'flapCount' | 'flapWindowMs'>;
 
 /**
  * The delay after which a container that is being removed or restarted is inspected again even if no event arrives, in
@@ -61,7 +61,7 @@ const signalExitBase = 128;
 
 export class ContainerLifecycle {
   readonly signals = new StopSignals();
-  /** The times of the most recent starts, oldest first. At most `flapsMax` are kept. */
+  /** The times of the most recent starts, oldest first. At most `flapCount` are kept. */
   readonly #starts: number[] = [];
   #startedAt = '';
   /** Whether the current run is known not to be part of a restart loop. */
@@ -96,7 +96,7 @@ export class ContainerLifecycle {
       this.#endedAtMs ??= nowMs;
     }
     if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
-    while (this.#starts.length > policy.flapsMax) this.#starts.shift();
+    while (this.#starts.length > policy.flapCount) this.#starts.shift();
   }
 
   /** Ends a restart loop for the current run. The earlier starts still count if the container exits again. */
@@ -152,7 +152,7 @@ export class ContainerLifecycle {
     const restarting = inspect?.State?.Restarting === true;
     // A container that waits for a restart is inspected repeatedly. A long wait shows that the container was already in
     // a restart loop before the registrator started.
-    const mayBeLooping = restarting && policy.flapsMax > 0 && (inspect.RestartCount ?? 0) >= policy.flapsMax;
+    const mayBeLooping = restarting && policy.flapCount > 0 && (inspect.RestartCount ?? 0) >= policy.flapCount;
     const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
     switch (policy.deregister.kind) {
       case 'always':
@@ -186,12 +186,12 @@ export class ContainerLifecycle {
   }
 
   /**
-   * Returns a note if the container is in a restart loop, which means `flapsMax` starts within `flapWindowMs`. The loop
+   * Returns a note if the container is in a restart loop, which means `flapCount` starts within `flapWindowMs`. The loop
    * counts as over `flapWindowMs` after the first of those starts. If a restart is pending, the last start is used
    * instead. This keeps the loop active while the engine delays the restart, which can take a minute.
    */
   #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
-    if (policy.flapsMax === 0 || this.#starts.length < policy.flapsMax) return undefined;
+    if (policy.flapCount === 0 || this.#starts.length < policy.flapCount) return undefined;
     const [first, last] = [this.#starts[0]!, this.#starts.at(-1)!];
     if (last - first >= policy.flapWindowMs) return undefined;
     const remainingMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;

@@ -130,10 +130,10 @@ export class StopSignals {
 export function stopReactionOf(
   inspect: ContainerInspect,
   serviceLabels: Readonly<Record<string, string>> | undefined,
-  { onStop, namespace }: Pick<RegistratorOptions, 'onStop' | 'namespace'>,
+  { onStop, labelNamespace }: Pick<RegistratorOptions, 'onStop' | 'labelNamespace'>,
 ): RegistratorOptions['onStop'] {
   const Config = { ...inspect.Config, Labels: { ...serviceLabels, ...inspect.Config?.Labels } };
-  const variables = runSync(readVariablesSliced({ ...inspect, Config }, namespace, new ContainerNotes()));
+  const variables = runSync(readVariablesSliced({ ...inspect, Config }, labelNamespace, new ContainerNotes()));
   const drains = variables.for(undefined).flag('drain_on_stop')?.value;
   if (drains === undefined) return onStop;
   if (!drains) return 'none';

@@ -49,6 +49,33 @@ describe('empty strings', () => {
     expect(dev({ 'c.hcl': 'node_name = "a"' }, '-node=').nodeName).toBe('box');
   });
 
+  test('an empty string does not override the identity, gossip key or default policy of a cluster secret', () => {
+    const token = { accessor: 'a', secret: 's' };
+    const secret = {
+      kind: 'host',
+      datacenter: 'eu',
+      domain: 'consul',
+      gossipKey: 'AAAA',
+      ca: '',
+      join: [],
+      token,
+      nodeName: 'h1',
+    } as const;
+    const text = JSON.stringify({ node_name: '', primary_datacenter: '', encrypt: '', acl: { default_policy: '' } });
+    const { config } = loadConfig({
+      flags: { 'data-dir': '/d' },
+      files: [{ path: 'c.json', text, format: 'json' }],
+      secret,
+      host,
+    });
+    expect(config).toMatchObject({
+      nodeName: 'h1',
+      primaryDatacenter: 'eu',
+      gossip: { encrypt: 'AAAA' },
+      acl: { defaultPolicy: 'deny' },
+    });
+  });
+
   test('an empty key does not hide its old name', () => {
     const config = devJson({
       primary_datacenter: '',

@@ -185,7 +185,7 @@ describe('features that gliderlabs/registrator lacks', () => {
   test('portolan.* labels support the same keys as SERVICE_* variables, and parse booleans', () => {
     expect(names({ publish, labels: { 'portolan.name': 'a' } })).toEqual(['a']);
     expect(names({ publish, labels: { 'portolan.80.name': 'p', 'portolan.name': 'a' } })).toEqual(['p']);
-    expect(names({ publish, labels: { 'disco.name': 'a' } }, { namespace: 'disco' })).toEqual(['a']);
+    expect(names({ publish, labels: { 'disco.name': 'a' } }, { labelNamespace: 'disco' })).toEqual(['a']);
     for (const value of ['false', '0', 'no', '']) {
       expect(names({ publish, labels: { 'portolan.ignore': value } })).toEqual(['one']);
     }
