@@ -3,7 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { Cluster, type HttpResponse, type Member, ports } from '../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -211,5 +212,32 @@ describeWith('a server that has missed a change of the membership', needs, ({ pr
     returning.start();
     await waitUntil('the conflict', () => hasProblem(returning, 'clusters_joined'), 60_000);
     await expect.poll(() => addressesOfWeb(returning)).toEqual(['192.0.2.2']);
+  });
+});
+
+describeWith('a follower of a Consul 1.8.7 leader', needs, ({ prerequisites }) => {
+  test('is current, also after a restore', { timeout: timeoutMs }, async () => {
+    const cluster = new Cluster({ network: new Network(), consul: prerequisites.consul });
+    onTestFinished(() => cluster.close());
+    const leader = cluster.add({ name: 'consul', kind: 'consul', server: true, config: { bootstrap: true } });
+    const config = { registrator: { enabled: false } };
+    const follower = cluster.add({ name: 'portolan', kind: 'portolan', server: true, config });
+    await cluster.startAll();
+    // A forwarded read has the leader's age, which is 0.
+    const servesRecentState = async (): Promise<boolean> => {
+      const { headers } = await follower.request('GET', '/v1/catalog/nodes?stale');
+      const ageMs = Number(headers['x-consul-lastcontact']);
+      return ageMs > 0 && ageMs < 1000;
+    };
+    await expect.poll(servesRecentState).toBe(true);
+
+    const file = join(cluster.network.directory, 'state.snap');
+    await cluster.cli(leader, 'portolan', ['snapshot', 'save', file]);
+    await untilWritten(leader, '/v1/kv/later', 'value');
+    expect(await cluster.cli(leader, 'portolan', ['snapshot', 'restore', file])).toMatchObject({ code: 0 });
+    await expect.poll(async () => (await follower.request('GET', '/v1/kv/later?stale')).status).toBe(404);
+    // A follower that had stopped receiving updates would exceed the age limit in this time.
+    await sleep(1500);
+    await expect.poll(servesRecentState).toBe(true);
   });
 });
