@@ -4,7 +4,7 @@
  */
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import { nsPerMs, splitServerAddress } from '../lib/index.ts';
-import { CallError, noClusterLeader, noPathToDatacenter, type QueryOptions } from '../model/index.ts';
+import { CallError, noClusterLeader, noPathToDatacenter, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import {
   type AnyCallName,
   type AnyCallReply,
@@ -132,7 +132,7 @@ export class Forwarding {
   /** Whether another server is the leader and this server's state does not keep up with it. */
   get isBehind(): boolean {
     const log = this.#log;
-    return !log.isCurrent && log.leaderAddress !== '' && !log.isLeader;
+    return !log.isLeader && log.leaderAddress !== '' && !log.isCurrent;
   }
 
   /** A state that is not current serves stale reads only while there is no leader to forward them to. */
@@ -162,15 +162,16 @@ export class Forwarding {
     let hasLeaderFailed = false;
     for (let request = original; ; request = this.#withRemainingWait(original, startMs)) {
       const attemptMs = this.#clock.monotonicMs();
+      const onLeader = request === original ? callOnce : resumeQuery;
       let failure: Error;
       try {
         if (this.#isReady()) {
           if (RequireConsistent === true) await this.#verify();
-          return await handleLocally(request, signal);
+          return await onLeader(request, (sent) => handleLocally(sent, signal));
         }
         if (isStaleRead && (hasLeaderFailed || this.#servesStaleReads)) return await handleLocally(request, signal);
         const leader = this.#leader();
-        if (leader !== undefined) return await this.#toLeader(leader, method, request, signal);
+        if (leader !== undefined) return await onLeader(request, (sent) => this.#toLeader(leader, method, sent, signal));
         const isSettling = this.#log.isLeader && RequireConsistent === true;
         failure = isSettling ? new CallError('Not ready to serve consistent reads') : noLeaderError(this.#log);
       } catch (error) {
@@ -378,6 +379,19 @@ export class Forwarding {
       throw new RpcError('lost', 'the server is not responding');
     }
   }
+}
+
+function callOnce<Request, Reply>(request: Request, call: (request: Request) => Promise<Reply>): Promise<Reply> {
+  return call(request);
+}
+
+/**
+ * Continues a blocking query on the leader, unless the index has changed. A lower index means that a snapshot was
+ * restored while the query waited elsewhere, and the leader would not wake the query for that.
+ */
+async function resumeQuery<Request, Reply>(request: Request, call: (request: Request) => Promise<Reply>): Promise<Reply> {
+  const reply = await call({ ...request, MinQueryIndex: 0 });
+  return (reply as QueryMeta).Index === (request as QueryOptions).MinQueryIndex ? await call(request) : reply;
 }
 
 /** Returns whether a cross-datacenter call was never sent because gossip lists no live server there. */

@@ -3,6 +3,7 @@ import { sleep } from '../../../src/interfaces/index.ts';
 import { CallError } from '../../../src/model/index.ts';
 import { RpcError, type RpcServerAddress } from '../../../src/rpc/index.ts';
 import type { CallServer } from '../../../src/rpc/server-methods.ts';
+import { QueryInterrupted } from '../../../src/server/blocking-queries.ts';
 import { Forwarding } from '../../../src/server/forwarding.ts';
 import type { Cluster, Consensus, Wan } from '../../../src/server/index.ts';
 import { LanServers } from '../../../src/server/lan-servers.ts';
@@ -23,6 +24,8 @@ let changeLeader: (to: string) => void;
 /** The calls sent to other servers, as server name and method. `respond` supplies their responses. */
 let calls: string[];
 let respond: (server: string, attempt: number, signal: AbortSignal | undefined) => Promise<unknown>;
+/** The request of the latest call to another server. */
+let lastRequest: object;
 let verifyLeader: () => Promise<void>;
 let forwarding: Forwarding;
 let wan: Wan | undefined;
@@ -73,6 +76,7 @@ beforeEach(() => {
     options: { signal?: AbortSignal },
   ) => {
     calls.push(`${to.name} ${method}${request.Token === undefined ? '' : ` ${request.Token}`}`);
+    lastRequest = request;
     return await respond(to.name, calls.length, options.signal);
   };
   const cluster = {
@@ -276,6 +280,32 @@ describe('a follower', () => {
     respond = async (server) => await new Promise((resolve) => clock.after(3000, () => resolve(`from ${server}`)));
     clock.after(2000, () => changeLeader(third));
     expect((await timed(put())).outcome).toBe('from s2');
+  });
+});
+
+describe('a blocking query on a server that falls behind', () => {
+  const interruptedAfter = (ms: number) =>
+    forwarding.route(
+      'KVS.Get',
+      { Datacenter: 'dc1', Key: 'k', AllowStale: true, MinQueryIndex: 20 },
+      async () => {
+        await sleep(clock, ms);
+        state.isCurrent = false;
+        throw new QueryInterrupted();
+      },
+      undefined,
+    );
+
+  test('continues on the leader for the rest of its wait time', async () => {
+    respond = async (_, attempt) => ({ Index: attempt === 1 ? 20 : 21 });
+    expect((await timed(interruptedAfter(100_000))).outcome).toEqual({ Index: 21 });
+    expect(lastRequest).toMatchObject({ MinQueryIndex: 20, MaxQueryTime: (waitMs - 100_000) * 1e6 });
+  });
+
+  test('returns at once if the leader has restored a snapshot with a lower index', async () => {
+    respond = async () => ({ Index: 7 });
+    expect((await timed(interruptedAfter(1000))).outcome).toEqual({ Index: 7 });
+    expect(lastRequest).toMatchObject({ MinQueryIndex: 0 });
   });
 });
 
