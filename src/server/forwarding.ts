@@ -171,7 +171,8 @@ export class Forwarding {
         }
         if (isStaleRead && (hasLeaderFailed || this.#servesStaleReads)) return await handleLocally(request, signal);
         const leader = this.#leader();
-        if (leader !== undefined) return await onLeader(request, (sent) => this.#toLeader(leader, method, sent, signal));
+        if (leader !== undefined)
+          return await onLeader(request, (sent) => this.#toLeader(leader, method, sent, signal));
         const isSettling = this.#log.isLeader && RequireConsistent === true;
         failure = isSettling ? new CallError('Not ready to serve consistent reads') : noLeaderError(this.#log);
       } catch (error) {
@@ -389,7 +390,10 @@ function callOnce<Request, Reply>(request: Request, call: (request: Request) => 
  * Continues a blocking query on the leader, unless the index has changed. A lower index means that a snapshot was
  * restored while the query waited elsewhere, and the leader would not wake the query for that.
  */
-async function resumeQuery<Request, Reply>(request: Request, call: (request: Request) => Promise<Reply>): Promise<Reply> {
+async function resumeQuery<Request, Reply>(
+  request: Request,
+  call: (request: Request) => Promise<Reply>,
+): Promise<Reply> {
   const reply = await call({ ...request, MinQueryIndex: 0 });
   return (reply as QueryMeta).Index === (request as QueryOptions).MinQueryIndex ? await call(request) : reply;
 }

@@ -46,6 +46,8 @@ const timing: RaftOptions = {
 };
 const delayMs = 5;
 const diskLatencyMs = 2;
+/** Log files are small, because a server notices a full disk only when it has used up its preallocated file. */
+const segmentBytes = 1024;
 /** How long gossip takes to detect a failure. */
 export const suspicionMs = 4_000;
 /** The upper bound of the outage that a client sees during an election. */
@@ -153,7 +155,14 @@ export class ServerCluster {
     const { id, name, address } = machine;
     const disk = machine.disk.mount();
     const monitor = new DiskErrorRetry({ clock });
-    const stores = await openRaftDirectory({ disk, directory: 'raft', clock, logger: silentLogger, monitor });
+    const stores = await openRaftDirectory({
+      disk,
+      directory: 'raft',
+      clock,
+      logger: silentLogger,
+      monitor,
+      segmentBytes,
+    });
     const lan = new LanServers('dc1');
     const store = new StateStore();
     const random = this.random.fork();

@@ -102,10 +102,9 @@ export class Faults {
     return `${address} from ${servers.map(({ name }) => name).join()}`;
   }
 
-  /** The log preallocates its file, so the writes of a run would not fill it. Failing syncs stop it at once instead. */
   fillDisk(): string {
     const machine = this.#server();
-    machine.disk.fault = this.#pick(['full', 'failing', 'hung'] as const);
+    machine.disk.fault = this.#pick(['full', 'full', 'failing', 'hung'] as const);
     return `${machine.name} ${machine.disk.fault}`;
   }
 
