@@ -21,6 +21,10 @@ class ListedAuthorizer extends Authorizer {
   override maySingle(right: string): boolean {
     return this.#has(right);
   }
+  /** Guards use this only to skip work for a caller that `may` would deny in any case. */
+  override mayAny(): boolean {
+    return true;
+  }
   override mayAll(right: string): boolean {
     return this.#has(`${right} (all)`);
   }
