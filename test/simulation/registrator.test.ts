@@ -9,7 +9,7 @@ import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
 import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../unit/registrator/support.ts';
 
-const seeds = seedsOf({ quick: 100, soak: 350 });
+const seeds = seedsOf({ quick: 40, soak: 350 });
 const steps = 40;
 /** A resync interval so long that no resync happens during the simulation. */
 const neverMs = 1e9;

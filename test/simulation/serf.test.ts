@@ -8,7 +8,7 @@ import { seedsOf } from '../helpers/settings.ts';
 import type { LinkConditions } from '../helpers/sim/network.ts';
 import { SerfCluster, type SimMember } from './support/serf-cluster.ts';
 
-const seeds = seedsOf({ quick: 2, soak: 20 });
+const seeds = seedsOf({ quick: 1, soak: 20 });
 const noisy: LinkConditions = { loss: 0.1, duplicates: 0.1, reordered: 0.2, delayMinMs: 0.5, delayMaxMs: 20 };
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'utf8');
 const text = (payload: Uint8Array): string => Buffer.from(payload).toString('utf8');

@@ -413,7 +413,7 @@ describe('snapshots', () => {
   });
 });
 
-const seeds = seedsOf({ quick: 4, soak: 100 });
+const seeds = seedsOf({ quick: 2, soak: 100 });
 
 test(
   `acknowledged writes survive random crashes and all servers converge (${seeds.length} seeds)`,

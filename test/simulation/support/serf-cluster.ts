@@ -13,7 +13,7 @@ import { recordingLogger } from '../../helpers/logger.ts';
 import { MemoryAppendFile } from '../../helpers/sim/memory-append-file.ts';
 import { type LinkConditions, type SimHost, SimNetwork } from '../../helpers/sim/network.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
+import { drainUntilNextTick, VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const port = 7946;
 /** The maximum time for any change to reach all members, in virtual ms. */
@@ -31,7 +31,7 @@ export interface SimMember {
 }
 
 export class SerfCluster {
-  readonly clock = new VirtualClock();
+  readonly clock = new VirtualClock({ drain: drainUntilNextTick });
   readonly random: SeededRandom;
   readonly network: SimNetwork;
   readonly members = new Map<string, SimMember>();

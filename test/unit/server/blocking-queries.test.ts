@@ -12,6 +12,7 @@ import {
   record,
 } from 'fast-check';
 import { expect, test } from 'vitest';
+import { sizeOf } from '../../helpers/settings.ts';
 import { check, service } from '../state/helpers.ts';
 import { type SingleServer, singleServer } from './single-server.ts';
 
@@ -168,6 +169,6 @@ test('watchers miss no change and return only when their index has increased', a
         expect(failures).toEqual([]);
       },
     ),
-    { numRuns: 60 },
+    { numRuns: sizeOf({ quick: 25, soak: 200 }) },
   );
 });

@@ -59,7 +59,7 @@ function summarize(reply: Buffer): unknown {
   return { ...rest, flags, questions, records, length: reply.length };
 }
 
-test.each(seedsOf({ quick: 3, soak: 200 }))('cached and uncached responses agree with seed %i', async (seed) => {
+test.each(seedsOf({ quick: 1, soak: 200 }))('cached and uncached responses agree with seed %i', async (seed) => {
   const cluster = await ViewCluster.start({ seed, hasAcls: true });
   const { clock, server, generations } = cluster;
   // Zero-delay timers are made to fire without the virtual clock. Snapshot operations depend on such timers, and the

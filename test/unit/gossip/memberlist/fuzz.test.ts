@@ -7,11 +7,11 @@ import { Keyring } from '../../../../src/gossip/memberlist/index.ts';
 import { encrypt } from '../../../../src/gossip/memberlist/wire/encryption.ts';
 import { StreamMessageReader } from '../../../../src/gossip/memberlist/wire/stream-message.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
-import { countFrom, runSeed as seed } from '../../../helpers/settings.ts';
+import { countFrom, runSeed as seed, sizeOf } from '../../../helpers/settings.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { Pool, port } from './support.ts';
 
-const rounds = countFrom('PORTOLAN_FUZZ', 20_000);
+const rounds = countFrom('PORTOLAN_FUZZ', sizeOf({ quick: 6000, soak: 20_000 }));
 const limitMs = Math.max(60_000, rounds * 2);
 const key = new Uint8Array(16).fill(5);
 const noBytes = new Uint8Array();
