@@ -63,15 +63,10 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
     },
   });
   const ttl = (pattern: RouteWith<'PUT'>, status: CheckStatus): Endpoint =>
-    put(pattern, async (request) =>
-      agent.registry.updateTtlCheck(
-        request.name,
-        status,
-        request.query.get('note'),
-        'api',
-        await authorize(api, request),
-      ),
-    );
+    put(pattern, async (request) => {
+      const { origin, authorizer } = await requesterOf(api, request);
+      await agent.registry.updateTtlCheck(request.name, status, request.query.get('note'), origin, authorizer);
+    });
   return [
     get('/v1/agent/self', async (request) => jsonBody(await agentSelfBody(await agent.self(), request))),
     get('/v1/agent/host', async (request) => json(request, await collectHostInfo(api.clock))),
@@ -95,7 +90,8 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
     put('/v1/agent/service/register', (request) => registerService(api, request)),
     put('/v1/agent/service/deregister/', async (request) => {
       if (request.name === '') throw new HttpError(500, 'ServiceID missing');
-      await agent.registry.deregisterService(request.name, 'api', await authorize(api, request));
+      const { origin, authorizer } = await requesterOf(api, request);
+      await agent.registry.deregisterService(request.name, origin, authorizer);
     }),
     put('/v1/agent/service/maintenance/', async (request) => {
       if (request.name === '') throw new HttpError(400, 'Missing service ID');
@@ -106,7 +102,8 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
     put('/v1/agent/check/register', (request) => registerCheck(api, request)),
     put('/v1/agent/check/deregister/', async (request) => {
       if (request.name === '') throw new HttpError(500, 'CheckID missing');
-      await agent.registry.deregisterCheck(request.name, await authorize(api, request));
+      const { authorizer } = await requesterOf(api, request);
+      await agent.registry.deregisterCheck(request.name, authorizer);
     }),
     ttl('/v1/agent/check/pass/', 'passing'),
     ttl('/v1/agent/check/warn/', 'warning'),
@@ -392,7 +389,8 @@ async function updateCheck(api: EndpointContext, request: ApiRequest): Promise<v
   // The ACL check runs again, because the token's permissions or the service that owns the check may have changed while
   // the request body was being received.
   await guardOf(api, { pattern: '/v1/agent/check/update/', methods: {} })?.(request);
-  await api.agent.registry.updateTtlCheck(request.name, Status, Output, 'api', await authorize(api, request));
+  const { origin, authorizer } = await requesterOf(api, request);
+  await api.agent.registry.updateTtlCheck(request.name, Status, Output, origin, authorizer);
 }
 
 /** Returns whether the parameter is present with any value other than false. */
