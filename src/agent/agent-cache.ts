@@ -9,33 +9,19 @@
  * blocking read resolves it again after waiting. A prepared query can store its own token, which only the servers know,
  * so its result is fetched again after the token TTL.
  */
-import type { Clock, Metrics, Timer } from '../interfaces/index.ts';
-import { nsPerMs } from '../lib/index.ts';
-import {
-  type CacheControl,
-  type CachedCall,
-  type CachedCaller,
-  type CachedReply,
-  CallError,
-  type CallName,
-  type CallReply,
-  type CallRequest,
-  failedWith,
-  type NamedCaller,
-  queryNotFound,
-  type QueryOptions,
-} from '../model/index.ts';
+import type { Config } from '../config/index.ts';
+import { type Clock, type Metrics, type Timer, waitAtMost } from '../interfaces/index.ts';
+import { CallError, failedWith, queryNotFound } from '../model/index.ts';
+import type { CacheControl, CachedCall, CachedCaller, CachedReply } from '../model/index.ts';
+import type { CallName, CallReply, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
 import { ReadHistory } from './read-store/read-history.ts';
 import type { ReadStore } from './read-store/read-store.ts';
 import { ReadTable } from './read-store/read-table.ts';
-import { agedMeta, maxStaleMsOf, StoredRead } from './read-store/stored-read.ts';
-import type { WatchPolicy } from './read-store/watch-loop.ts';
+import { agedMeta, maxStaleMsOf, requestKey, StoredRead } from './read-store/stored-read.ts';
 
 /** Whether an entry refreshes in the background or keeps the value that was last fetched. */
-type Kind = 'refreshed' | 'kept';
-
-const kinds: Readonly<Record<CachedCall, Kind>> = {
+const kinds: Readonly<Record<CachedCall, 'refreshed' | 'kept'>> = {
   'Catalog.ListDatacenters': 'kept',
   'Catalog.ListServices': 'refreshed',
   'Catalog.NodeServices': 'refreshed',
@@ -47,33 +33,20 @@ const kinds: Readonly<Record<CachedCall, Kind>> = {
   'PreparedQuery.Execute': 'kept',
 };
 
-/**
- * The maximum number of entries; the least recently read one is evicted. Each refreshing entry holds a blocking query.
- */
+/** The maximum number of entries. The least recently read one is evicted. */
 export const cacheEntriesMax = 10_000;
-/**
- * The maximum length of a cache key, in characters. Requests with a longer key are not cached, which limits the memory
- * that the keys use.
- */
+/** Requests with a longer key than this, in characters, are not cached. This limits the memory of the keys. */
 const keyLengthMax = 2048;
 /** An entry is evicted if it has not been read for this long, in ms. */
 export const cacheUnusedMs = 72 * 3_600_000;
 /** The interval of the scan for unused entries, in ms. */
 const sweepMs = 3_600_000;
 /** A refreshed entry is watched until it is evicted, with the longest wait time that servers allow. */
-const watchPolicy: WatchPolicy<Entry> = { waitMs: 600_000, afterQuery: () => 0 };
-/**
- * The time that a read waits for the servers to update a cached result, in ms. It is shorter than the timeout of a DNS
- * client, so that the client still gets the cached result during an outage.
- */
+const watchPolicy = { waitMs: 600_000, afterQuery: () => 0 };
+/** How long a read waits for the update of a cached result, in ms. It is shorter than a DNS client's timeout. */
 const updateWaitMs = 1_000;
-
-/** The limits from the `cache` block of the configuration. A reload may change them. */
-interface AgentCacheLimits {
-  /** The maximum fetches per second of one entry, or Infinity for no limit. */
-  readonly entryFetchRate: number;
-  readonly entryFetchMaxBurst: number;
-}
+const stopped = new CallError('the agent is shutting down');
+const permissionsChanged = new CallError('the permissions of the token have changed');
 
 export interface AgentCacheOptions {
   readonly store: ReadStore;
@@ -83,23 +56,11 @@ export interface AgentCacheOptions {
   readonly tokenTtlMs: number;
   readonly clock: Clock;
   readonly metrics: Metrics;
-  readonly limits: () => AgentCacheLimits;
-  /** The default and the maximum wait time of a blocking read, in ms. */
-  readonly defaultQueryTimeMs: number;
-  readonly maxQueryTimeMs: number;
+  readonly limits: () => Config['cache'];
 }
 
 /** The result of any cached call. The entry's method determines the actual type of the reply. */
 type Result = CachedReply<CachedCall>;
-
-/**
- * The permissions of a token. The value is `unresolved` if this datacenter rejects the token, for example after its
- * deletion.
- */
-type Permissions = Authorizer | null | 'unresolved';
-
-/** The error that interrupts the readers of an entry when the permissions of the entry's token have changed. */
-class PermissionsChanged extends Error {}
 
 class Entry extends StoredRead<CachedCall> {
   /** The permissions that the entry was fetched with. */
@@ -123,7 +84,7 @@ export class AgentCache implements CachedCaller {
       entriesMax: cacheEntriesMax,
       sharedFetchMs: Infinity,
       delayMs: (entry) => this.#rateLimitDelayMs(entry),
-      authorize: ({ key, method, token }) => (this.#isChecked(method) ? this.#revalidate(key, token) : undefined),
+      authorize: ({ key, method, token }) => this.#revalidate(key, method, token),
     });
   }
 
@@ -131,23 +92,35 @@ export class AgentCache implements CachedCaller {
     return this.#entries.size;
   }
 
+  /**
+   * The request bypasses the cache if the token's permissions change during the read. It also does so if this
+   * datacenter cannot resolve the token, because the token may be valid in another datacenter.
+   */
   async read<M extends CachedCall>(
     method: M,
     request: CallRequest<M>,
     control: CacheControl = {},
     signal?: AbortSignal,
   ): Promise<CachedReply<M>> {
-    if (this.#stopped) throw stopped();
-    const key = keyOf(method, request);
-    if (key.length > keyLengthMax) {
-      return { reply: await this.#options.store.call(method, request, signal), hit: false, ageMs: 0 };
+    const { store, metrics } = this.#options;
+    const { Token = '' }: QueryOptions = request;
+    const key = requestKey(method, request);
+    const rights = await this.#revalidate(key, method, Token);
+    if (this.#stopped) throw stopped;
+    const entry =
+      rights === undefined || key.length > keyLengthMax ? undefined : this.#entryOf(key, method, request, rights);
+    let result: Result | undefined;
+    try {
+      if (entry !== undefined && kinds[method] === 'kept') result = await this.#readKept(entry, request, control);
+      else if (entry !== undefined) result = await this.#readRefreshed(entry, request, signal);
+    } catch (error) {
+      if (entry!.reply === undefined) this.#entries.drop(entry!, error as Error);
+      if (entry!.dropReason !== permissionsChanged) throw error;
     }
-    const result = this.#isChecked(method)
-      ? await this.#readAuthorized(key, method, request, control, signal)
-      : await this.#readEntry(this.#entryOf(key, method, request, null), request, control, signal);
-    this.#options.metrics.count(['cache', method, result.hit ? 'hit' : 'miss']);
-    // The reply has the type of this method's reply, because the method name is part of the cache key.
-    return { ...result, reply: result.reply };
+    const sent = entry === undefined ? request : { ...request, MinQueryIndex: undefined };
+    const { reply, hit, ageMs } = result ?? { reply: await store.call(method, sent, signal), hit: false, ageMs: 0 };
+    metrics.count(['cache', method, hit ? 'hit' : 'miss']);
+    return { reply: reply as CallReply<M>, hit, ageMs };
   }
 
   /**
@@ -155,61 +128,18 @@ export class AgentCache implements CachedCaller {
    * @param maxAgeMs the maximum age of entries that do not refresh in the background, or 0 for no limit.
    */
   asCaller(maxAgeMs: () => number): NamedCaller {
-    return {
-      call: async <M extends CallName>(
-        method: M,
-        request: CallRequest<M>,
-        signal?: AbortSignal,
-      ): Promise<CallReply<M>> => {
-        if (!isCached(method)) return await this.#options.store.call(method, request, signal);
-        const limit = maxAgeMs();
-        const { reply } = await this.read(
-          method,
-          request as CallRequest<never>,
-          limit > 0 ? { maxAgeMs: limit } : {},
-          signal,
-        );
-        return reply;
-      },
+    const call = async (method: CallName, request: never, signal?: AbortSignal): Promise<unknown> => {
+      if (!Object.hasOwn(kinds, method)) return await this.#options.store.call(method, request, signal);
+      return (await this.read(method as CachedCall, request, { maxAgeMs: maxAgeMs() || Infinity }, signal)).reply;
     };
+    return { call } as NamedCaller;
   }
 
   /** Aborts all open queries and rejects the waiting readers. */
   stop(): void {
     this.#stopped = true;
     this.#sweep?.cancel();
-    for (const entry of this.#entries.entries()) this.#entries.drop(entry, stopped());
-  }
-
-  /**
-   * Reads an entry with the permissions of the request's token. The request bypasses the cache if those permissions
-   * change during the read. It also bypasses the cache if this datacenter cannot resolve the token, because the token
-   * may be valid in another datacenter.
-   */
-  async #readAuthorized<M extends CachedCall>(
-    key: string,
-    method: M,
-    request: CallRequest<M>,
-    control: CacheControl,
-    signal: AbortSignal | undefined,
-  ): Promise<Result> {
-    const { Token = '', MinQueryIndex = 0 }: QueryOptions = request;
-    const uncached = async (sent: CallRequest<M>): Promise<Result> => {
-      const reply = (await this.#options.store.call(method, sent, signal)) as Result['reply'];
-      return { reply, hit: false, ageMs: 0 };
-    };
-    const rights = await this.#revalidate(key, Token);
-    if (rights === 'unresolved') return await uncached(request);
-    const entry = this.#entryOf(key, method, request, rights);
-    try {
-      const result = await this.#readEntry(entry, request, control, signal);
-      if (result.hit || MinQueryIndex === 0) return result;
-      await this.#revalidate(key, Token);
-      if (entry.dropReason === undefined) return result;
-    } catch (error) {
-      if (!(entry.dropReason instanceof PermissionsChanged)) throw error;
-    }
-    return await uncached({ ...request, MinQueryIndex: undefined });
+    for (const entry of this.#entries.entries()) this.#entries.drop(entry, stopped);
   }
 
   #isChecked(method: CachedCall): boolean {
@@ -217,27 +147,25 @@ export class AgentCache implements CachedCaller {
   }
 
   /**
-   * Resolves the token again and evicts the cache entry if the token's permissions have changed. The permissions are
-   * compared by identity, because the resolver returns the same object while they are unchanged.
+   * Returns the token's permissions, or undefined if this datacenter rejects it, and evicts the entry if they have
+   * changed. They are compared by identity, because the resolver returns the same object while they are unchanged.
    */
-  async #revalidate(key: string, token: string): Promise<Permissions> {
-    const rights = (await this.#options.resolveToken?.(token).catch((): Permissions => 'unresolved')) ?? null;
-    if (this.#stopped) throw stopped();
+  async #revalidate(key: string, method: CachedCall, token: string): Promise<Authorizer | null | undefined> {
+    const rights = this.#isChecked(method) ? await this.#options.resolveToken!(token).catch(() => undefined) : null;
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.rights === rights) return rights;
-    if (rights !== 'unresolved' && isUnrestricted(rights)) entry.rights = rights;
-    else this.#entries.drop(entry, new PermissionsChanged());
+    if (rights !== undefined && isUnrestricted(rights)) entry.rights = rights;
+    else this.#entries.drop(entry, permissionsChanged);
     return rights;
   }
 
-  #entryOf<M extends CachedCall>(key: string, method: M, request: CallRequest<M>, rights: Authorizer | null): Entry {
+  #entryOf(key: string, method: CachedCall, request: CallRequest<CachedCall>, rights: Authorizer | null): Entry {
     const { store, clock } = this.#options;
     let entry = this.#entries.get(key);
     if (entry === undefined) {
       const { MinQueryIndex: _, MaxQueryTime: __, RequireConsistent: ___, ...base } = request;
-      const isKept = kinds[method] === 'kept';
-      const history = isKept ? undefined : (store.historyOf(method, request) ?? new ReadHistory(clock));
-      entry = new Entry(key, method, (isKept ? base : { ...base, AllowStale: true }) as never, history);
+      const fetched = kinds[method] === 'kept' ? base : { ...base, AllowStale: true };
+      entry = new Entry(key, method, fetched, store.historyOf(method, request) ?? new ReadHistory());
       entry.rights = rights;
       this.#sweep ??= clock.after(sweepMs, () => this.#dropUnused());
     }
@@ -246,105 +174,72 @@ export class AgentCache implements CachedCaller {
   }
 
   #dropUnused(): void {
-    const usedSinceMs = this.#options.clock.monotonicMs() - cacheUnusedMs;
+    const { clock } = this.#options;
     const expired = new CallError('the cache entry expired because it was not read');
-    for (const entry of this.#entries.entries())
-      if (entry.lastReadMs <= usedSinceMs) this.#entries.drop(entry, expired);
-    this.#sweep = this.#entries.size === 0 ? null : this.#options.clock.after(sweepMs, () => this.#dropUnused());
-  }
-
-  async #readEntry(
-    entry: Entry,
-    request: QueryOptions,
-    control: CacheControl,
-    signal: AbortSignal | undefined,
-  ): Promise<Result> {
-    try {
-      return await (kinds[entry.method] === 'kept'
-        ? this.#readKept(entry, request, control)
-        : this.#readRefreshed(entry, request, signal));
-    } catch (error) {
-      if (entry.reply === undefined) this.#entries.drop(entry, error as Error);
-      throw error;
-    }
+    const unused = this.#entries
+      .entries()
+      .filter(({ lastReadMs }) => clock.monotonicMs() - lastReadMs >= cacheUnusedMs);
+    for (const entry of unused) this.#entries.drop(entry, expired);
+    this.#sweep = this.#entries.size === 0 ? null : clock.after(sweepMs, () => this.#dropUnused());
   }
 
   async #readKept(entry: Entry, request: QueryOptions, control: CacheControl): Promise<Result> {
     const { clock, tokenTtlMs } = this.#options;
     const ageMs = clock.monotonicMs() - entry.fetchedMs;
     const maxAgeMs = Math.min(control.maxAgeMs ?? Infinity, maxStaleMsOf(request));
-    if (entry.reply !== undefined && control.mustRevalidate !== true && maxAgeMs > 0 && ageMs <= maxAgeMs) {
-      // The token that is stored in a prepared query may have been revoked. If the servers fail or do not respond in
-      // time, the result stays valid for another token TTL.
-      if (this.#isChecked(entry.method) && Math.min(ageMs, clock.monotonicMs() - entry.reauthorizedMs) > tokenTtlMs) {
-        await this.#tryToUpdate(entry);
-        entry.reauthorizedMs = clock.monotonicMs();
+    if (entry.reply === undefined || control.mustRevalidate === true || maxAgeMs === 0 || ageMs > maxAgeMs) {
+      try {
+        await this.#entries.fetch(entry);
+        return this.#result(entry, false, 0, true);
+      } catch (error) {
+        if (ageMs >= (control.staleIfErrorMs ?? 0)) throw error;
+        return this.#result(entry, true, ageMs, false);
       }
-      return this.#hit(entry, clock.monotonicMs() - entry.fetchedMs, true);
     }
-    try {
-      await this.#fetch(entry);
-      return { reply: entry.reply!, hit: false, ageMs: 0 };
-    } catch (error) {
-      if (entry.dropReason === undefined && ageMs < (control.staleIfErrorMs ?? 0))
-        return this.#hit(entry, ageMs, false);
-      throw error;
+    // The token in a prepared query may have been revoked. If the servers fail, the result is valid for another TTL.
+    if (this.#isChecked(entry.method) && Math.min(ageMs, clock.monotonicMs() - entry.reauthorizedMs) > tokenTtlMs) {
+      await this.#tryToUpdate(entry);
+      entry.reauthorizedMs = clock.monotonicMs();
     }
+    return this.#result(entry, true, clock.monotonicMs() - entry.fetchedMs, true);
   }
 
-  async #readRefreshed(entry: Entry, request: QueryOptions, signal: AbortSignal | undefined): Promise<Result> {
-    const { clock, store, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
-    const { MinQueryIndex = 0, MaxQueryTime = 0 } = request;
-    const startMs = clock.monotonicMs();
-    const isMissing = entry.reply === undefined || startMs - entry.currentMs > maxStaleMsOf(request);
-    if (isMissing) await this.#fetch(entry);
-    this.#entries.watch(entry, watchPolicy);
-    const deadlineMs =
-      startMs + Math.min(MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : defaultQueryTimeMs, maxQueryTimeMs);
-    const startIndex = entry.index;
-    const mustWait = (): boolean => Math.max(1, entry.index) <= MinQueryIndex && entry.index >= startIndex;
-    const hit = !isMissing && !mustWait();
-    while (mustWait() && entry.dropReason === undefined && clock.monotonicMs() < deadlineMs) {
-      await entry.waitForChange(clock, deadlineMs - clock.monotonicMs(), signal);
-    }
-    if (entry.isSuperseded && store.options.source.isCurrent()) await this.#tryToUpdate(entry);
-    if (entry.dropReason !== undefined) throw entry.dropReason;
-    if (isMissing && MinQueryIndex === 0) return { reply: entry.reply!, hit, ageMs: 0 };
-    const nowMs = clock.monotonicMs();
-    const { isHealthy } = entry.watch!;
-    entry.watch!.confirmIfDue(nowMs);
-    return { ...this.#hit(entry, isHealthy ? 0 : nowMs - entry.currentMs, isHealthy), hit };
-  }
-
-  /** Returns the stored reply with its true age in the metadata. */
-  #hit({ reply, currentMs }: Entry, ageMs: number, hasContact: boolean): Result {
-    if (!('LastContact' in reply!)) return { reply: reply!, hit: true, ageMs };
-    const { LastContact } = agedMeta(this.#options.clock.monotonicMs() - currentMs, hasContact);
-    return { reply: { ...reply, KnownLeader: reply.KnownLeader && hasContact, LastContact }, hit: true, ageMs };
-  }
-
-  /** @throws also if the entry was dropped during the fetch. */
-  async #fetch(entry: Entry): Promise<void> {
-    await this.#entries.fetch(entry);
-    if (entry.dropReason !== undefined) throw entry.dropReason;
-  }
-
-  /**
-   * Fetches an entry, but keeps its reply if the servers fail or are slow.
-   * @throws if they reject the token or the prepared query no longer exists.
-   */
-  async #tryToUpdate(entry: Entry): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const timer = this.#options.clock.after(updateWaitMs, resolve);
-      void this.#entries
-        .fetch(entry)
-        .catch((error: Error) => failedWith(error, queryNotFound) && this.#entries.drop(entry, error))
-        .then(() => {
-          timer.cancel();
-          resolve();
-        });
+  #readRefreshed(entry: Entry, request: QueryOptions, signal: AbortSignal | undefined): Promise<Result> {
+    const { clock, store } = this.#options;
+    return store.block(entry, request, signal, async (hasWaited) => {
+      if (hasWaited) await this.#revalidate(entry.key, entry.method, entry.token);
+      this.#entries.catchUp(entry);
+      const isMissing = entry.reply === undefined || clock.monotonicMs() - entry.currentMs > maxStaleMsOf(request);
+      if (isMissing) await this.#entries.fetch(entry);
+      else if (entry.isSuperseded && store.options.source.isCurrent()) await this.#tryToUpdate(entry);
+      this.#entries.watch(entry, watchPolicy);
+      const nowMs = clock.monotonicMs();
+      const isHealthy = isMissing || entry.watch?.isHealthy === true;
+      entry.watch?.confirmIfDue(nowMs);
+      const result = this.#result(entry, !isMissing && !hasWaited, isHealthy ? 0 : nowMs - entry.currentMs, isHealthy);
+      return { ...result, Index: Math.max(1, entry.index) };
     });
-    if (entry.dropReason !== undefined) throw entry.dropReason;
+  }
+
+  /** Returns the stored reply with its true age in the metadata. @throws if the entry has been dropped. */
+  #result(
+    { reply, currentMs, fetchedMs, dropReason }: Entry,
+    hit: boolean,
+    ageMs: number,
+    hasContact: boolean,
+  ): Result {
+    if (dropReason !== undefined) throw dropReason;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (!('LastContact' in reply!) || (!hit && nowMs - fetchedMs < updateWaitMs)) return { reply: reply!, hit, ageMs };
+    const { LastContact } = agedMeta(nowMs - currentMs, hasContact);
+    return { reply: { ...reply, KnownLeader: reply.KnownLeader && hasContact, LastContact }, hit, ageMs };
+  }
+
+  /** Fetches an entry, but keeps its reply if the servers fail or are slow. */
+  #tryToUpdate(entry: Entry): Promise<void> {
+    const dropIfDeleted = (error: Error): unknown =>
+      failedWith(error, queryNotFound) && this.#entries.drop(entry, error);
+    return waitAtMost(this.#options.clock, updateWaitMs, this.#entries.fetch(entry).catch(dropIfDeleted));
   }
 
   /** Takes a token from the bucket that limits the entry's fetch rate. Returns how long the fetch must wait for it. */
@@ -366,36 +261,6 @@ export class AgentCache implements CachedCaller {
  * unrestricted.
  */
 function isUnrestricted(rights: Authorizer | null): boolean {
-  return (
-    rights === null ||
-    (['node:write', 'service:write', 'intention:write'] as const).every((right) => rights.mayAll(right))
-  );
-}
-
-function isCached(method: CallName): method is CachedCall {
-  return Object.hasOwn(kinds, method);
-}
-
-/**
- * Builds the cache key from every field that affects the result. The consistency mode, the wait options and the agent
- * that executes a prepared query are excluded.
- */
-function keyOf(method: CachedCall, request: CallRequest<CachedCall>): string {
-  const excluded = new Set([
-    'MinQueryIndex',
-    'MaxQueryTime',
-    'MaxStaleDuration',
-    'AllowStale',
-    'RequireConsistent',
-    'Agent',
-  ]);
-  const { Source, ...rest } = request as { readonly Source?: { readonly Node: string } };
-  const fields = Object.entries(rest)
-    .filter(([name, value]) => value !== undefined && value !== '' && value !== false && !excluded.has(name))
-    .sort(([a], [b]) => (a < b ? -1 : 1));
-  return JSON.stringify([method, Source?.Node ?? '', ...fields]);
-}
-
-function stopped(): CallError {
-  return new CallError('the agent is shutting down');
+  const all = ['node:write', 'service:write', 'intention:write'] as const;
+  return rights === null || all.every((right) => rights.mayAll(right));
 }

@@ -16,7 +16,7 @@ export { rateLimitedLogger } from './rate-limited-logger.ts';
 export type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';
 export type { Disk, DiskFile } from './disk.ts';
 export type { TerminalSession, Terminal, TerminalEvents } from './terminal.ts';
-export { withTimeout } from './timeout.ts';
+export { waitAtMost, withTimeout } from './timeout.ts';
 export type { TlsClient, TlsServer, TlsStream } from './tls.ts';
 export {
   runSync,

@@ -39,3 +39,24 @@ export function withTimeout<T>(
     run().catch(reject);
   });
 }
+
+/** Waits until `event` settles or the time has passed, whichever is first. @throws the signal's reason. */
+export async function waitAtMost(
+  clock: Clock,
+  ms: number,
+  event: Promise<unknown>,
+  signal?: AbortSignal,
+): Promise<void> {
+  signal?.throwIfAborted();
+  await new Promise<void>((resolve) => {
+    const finish = (): void => {
+      timer.cancel();
+      signal?.removeEventListener('abort', finish);
+      resolve();
+    };
+    const timer = clock.after(ms, finish);
+    signal?.addEventListener('abort', finish);
+    event.then(finish, finish);
+  });
+  signal?.throwIfAborted();
+}

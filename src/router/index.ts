@@ -1,3 +1,3 @@
-export { isServerFault } from './retry-policy.ts';
-export { createRouter, type OpenQuery, type Router, type RouterOptions } from './router.ts';
-export type { ClusterHealth } from './server-health.ts';
+export { isServerFault, withRemainingWait } from './retry-policy.ts';
+export { type OpenQuery, Router, type RouterOptions } from './router.ts';
+export type { ServerHealth } from './server-health.ts';

@@ -1,26 +1,15 @@
 /**
  * Coalesces identical concurrent reads. Only a few identical requests may be in flight. Further callers wait and then
  * share one new request. That request is sent after all of them have called, so its response is as fresh as if each had
- * sent its own request.
- *
- * Identical blocking queries share the request that is already waiting on a server.
+ * sent its own request. Identical blocking queries share the request that is already waiting on a server.
  */
 import type { Clock } from '../interfaces/index.ts';
 import { nsPerMs } from '../lib/index.ts';
 import type { QueryMeta, QueryOptions } from '../model/index.ts';
-import {
-  type AnyCallReply,
-  type AnyCallRequest,
-  type ServersCaller,
-  type ServersCallName,
-  isBlockingRequest,
-} from '../rpc/index.ts';
+import { isBlockingRequest, type ServersCaller, type ServersCallName } from '../rpc/index.ts';
 import { isRead, withRemainingWait } from './retry-policy.ts';
 
-/**
- * The maximum number of identical requests in flight. Allowing two keeps a second client from being delayed by the
- * first.
- */
+/** The maximum number of identical requests in flight. With two, a second client is not delayed by the first. */
 const identicalInFlightMax = 2;
 /** The servers' default wait time of a blocking query, in ms. */
 const defaultWaitMs = 300_000;
@@ -41,132 +30,91 @@ const coalescedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
   'KVS.ListKeys',
 ]);
 
-type SendRequest = (signal: AbortSignal | undefined) => Promise<unknown>;
+type Send = (signal: AbortSignal | undefined) => Promise<unknown>;
+type Call = (method: ServersCallName, request: QueryOptions, signal?: AbortSignal) => Promise<unknown>;
 
-interface ReadState {
-  inFlight: number;
-  next: WaiterGroup | undefined;
-}
-
-/** The callers that share one request. The request is aborted when the last of them leaves. */
-class WaiterGroup {
-  readonly #waiters = new Set<Waiter>();
+/** One request for several callers. It is aborted when the last of them leaves. */
+class SharedRequest {
   readonly #abort = new AbortController();
+  #settle!: (reply: Promise<unknown>) => void;
+  readonly #reply = new Promise((resolve) => (this.#settle = resolve));
+  #callers = 0;
 
-  get isEmpty(): boolean {
-    return this.#waiters.size === 0;
+  get isAbandoned(): boolean {
+    return this.#abort.signal.aborted;
   }
 
   join(signal: AbortSignal | undefined): Promise<unknown> {
+    this.#callers++;
     return new Promise((resolve, reject) => {
       const leave = (): void => {
-        this.#waiters.delete(waiter);
-        reject(signal?.reason as Error);
-        if (this.isEmpty) this.#abort.abort(signal?.reason);
+        reject(signal!.reason as Error);
+        if (--this.#callers === 0) this.#abort.abort(signal!.reason);
       };
-      const settle = (then: () => void): void => {
-        signal?.removeEventListener('abort', leave);
-        then();
-      };
-      const waiter: Waiter = {
-        resolve: (reply) => settle(() => resolve(reply)),
-        reject: (error) => settle(() => reject(error)),
-      };
-      this.#waiters.add(waiter);
-      signal?.addEventListener('abort', leave, { once: true });
+      signal?.addEventListener('abort', leave);
+      this.#reply.finally(() => signal?.removeEventListener('abort', leave)).then(resolve, reject);
     });
   }
 
-  async run(send: SendRequest): Promise<void> {
-    try {
-      const reply = await send(this.#abort.signal);
-      for (const waiter of this.#waiters) waiter.resolve(reply);
-    } catch (error) {
-      for (const waiter of this.#waiters) waiter.reject(error as Error);
-    }
+  start(send: Send): void {
+    this.#settle(send(this.#abort.signal));
   }
-}
-
-interface Waiter {
-  resolve(reply: unknown): void;
-  reject(error: Error): void;
 }
 
 export class ReadCoalescer {
-  readonly #caller: ServersCaller;
-  readonly #reads = new Map<string, ReadState>();
-  /** The blocking queries that further callers may join. */
-  readonly #blocking = new Map<string, { readonly group: WaiterGroup; readonly endsMs: number }>();
+  readonly call = this.#call.bind(this) as ServersCaller['call'];
+  readonly #send: Call;
   readonly #clock: Clock;
+  readonly #reads = new Map<string, { inFlight: number; next?: SharedRequest | undefined }>();
+  /** The blocking queries that further callers may join. */
+  readonly #blocking = new Map<string, { readonly shared: SharedRequest; readonly endsMs: number }>();
 
   constructor(caller: ServersCaller, clock: Clock) {
-    this.#caller = caller;
+    this.#send = (method, request, signal) => caller.call(method, request as never, signal);
     this.#clock = clock;
   }
 
-  readonly call: ServersCaller['call'] = <M extends ServersCallName>(
-    method: M,
-    request: AnyCallRequest<M>,
-    signal?: AbortSignal,
-  ): Promise<AnyCallReply<M>> => {
+  #call(method: ServersCallName, request: QueryOptions, signal: AbortSignal | undefined): Promise<unknown> {
+    const send: Send = (callSignal) => this.#send(method, request, callSignal);
     // A query that is in flight during a write may return the state before it, so later callers must not join it.
-    if (!isRead(method)) return this.#caller.call(method, request, signal).finally(() => this.#blocking.clear());
-    if (signal?.aborted === true) return this.#caller.call(method, request, signal);
-    if (isBlockingRequest(request) && (request as QueryOptions).RequireConsistent !== true) {
-      return this.#block(method, request, signal);
-    }
-    if (!coalescedCalls.has(method) || isBlockingRequest(request)) return this.#caller.call(method, request, signal);
+    if (!isRead(method)) return send(signal).finally(() => this.#blocking.clear());
+    const isBlocking = isBlockingRequest(request);
+    const isShared = isBlocking ? request.RequireConsistent !== true : coalescedCalls.has(method);
+    if (!isShared || signal?.aborted === true) return send(signal);
+    if (isBlocking) return this.#block(method, request, signal);
     const key = `${method} ${JSON.stringify(request)}`;
-    const state = this.#reads.get(key) ?? { inFlight: 0, next: undefined };
-    if (state.inFlight === 0) this.#reads.set(key, state);
+    const state = this.#reads.get(key) ?? { inFlight: 0 };
     if (state.inFlight >= identicalInFlightMax) {
-      // An empty group is replaced, because its signal was aborted when its last caller left.
-      if (state.next === undefined || state.next.isEmpty) state.next = new WaiterGroup();
-      return state.next.join(signal) as Promise<AnyCallReply<M>>;
+      if (state.next?.isAbandoned !== false) state.next = new SharedRequest();
+      return state.next.join(signal);
     }
-    const send: SendRequest = (callSignal) => this.#caller.call(method, request, callSignal);
-    state.inFlight++;
-    return send(signal).finally(() => this.#onCompleted(key, state, send)) as Promise<AnyCallReply<M>>;
-  };
+    const sendThenNext: Send = (callSignal) =>
+      send(callSignal).finally(() => {
+        const { next } = state;
+        state.next = undefined;
+        if (next?.isAbandoned === false) next.start(sendThenNext);
+        else if (--state.inFlight === 0) this.#reads.delete(key);
+      });
+    if (state.inFlight++ === 0) this.#reads.set(key, state);
+    return sendThenNext(signal);
+  }
 
   /** Joins an identical query unless that one waits longer. If it times out first, the caller keeps waiting. */
-  async #block<M extends ServersCallName>(
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<AnyCallReply<M>> {
-    const { MaxQueryTime = 0, ...fields } = request as QueryOptions;
+  async #block(method: ServersCallName, request: QueryOptions, signal: AbortSignal | undefined): Promise<unknown> {
+    const { MaxQueryTime = 0, ...fields } = request;
     const key = `${method} ${MaxQueryTime > 0} ${JSON.stringify(fields)}`;
     const startMs = this.#clock.monotonicMs();
     const waitNs = MaxQueryTime > 0 ? MaxQueryTime : defaultWaitMs * nsPerMs;
     const endsMs = startMs + waitNs / nsPerMs;
-    const shared = this.#blocking.get(key);
-    if (shared === undefined || shared.group.isEmpty || shared.endsMs > endsMs) {
-      const own = { group: new WaiterGroup(), endsMs };
-      const reply = own.group.join(signal);
-      this.#blocking.set(key, own);
-      void own.group.run((callSignal) =>
-        this.#caller.call(method, request, callSignal).finally(() => {
-          if (this.#blocking.get(key) === own) this.#blocking.delete(key);
-        }),
-      );
-      return (await reply) as AnyCallReply<M>;
+    let query = this.#blocking.get(key);
+    if (query === undefined || query.shared.isAbandoned || query.endsMs > endsMs) {
+      this.#blocking.set(key, (query = { shared: new SharedRequest(), endsMs }));
+      const close = (): boolean => this.#blocking.get(key) === query && this.#blocking.delete(key);
+      query.shared.start((callSignal) => this.#send(method, request, callSignal).finally(close));
     }
-    const reply = (await shared.group.join(signal)) as AnyCallReply<M>;
+    const reply = (await query.shared.join(signal)) as QueryMeta;
     const nowMs = this.#clock.monotonicMs();
-    const hasTimedOut = nowMs >= shared.endsMs && (reply as QueryMeta).Index === fields.MinQueryIndex;
-    if (!hasTimedOut || nowMs >= endsMs) return reply;
-    return await this.call(method, withRemainingWait({ ...request, MaxQueryTime: waitNs }, nowMs - startMs), signal);
-  }
-
-  #onCompleted(key: string, state: ReadState, send: SendRequest): void {
-    const { next } = state;
-    state.next = undefined;
-    if (next !== undefined && !next.isEmpty) {
-      void next.run(send).then(() => this.#onCompleted(key, state, send));
-      return;
-    }
-    state.inFlight--;
-    if (state.inFlight === 0) this.#reads.delete(key);
+    if (reply.Index !== fields.MinQueryIndex || nowMs < query.endsMs || nowMs >= endsMs) return reply;
+    return await this.#call(method, withRemainingWait({ ...request, MaxQueryTime: waitNs }, nowMs - startMs), signal);
   }
 }

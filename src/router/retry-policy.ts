@@ -3,15 +3,8 @@
  * certainly had no effect, and reads after any lost connection, because another server may respond.
  */
 import { nsPerMs } from '../lib/index.ts';
-import {
-  CallError,
-  leaderTooBusy,
-  noClusterLeader,
-  noKnownServers,
-  type QueryOptions,
-  rpcRateLimitExceeded,
-  serverTooBusy,
-} from '../model/index.ts';
+import { CallError, failedWith, leaderTooBusy, noClusterLeader, noKnownServers } from '../model/index.ts';
+import { type QueryOptions, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
 import { callKinds, mayRetry, RpcError, type ServersCallName } from '../rpc/index.ts';
 
 /**
@@ -42,9 +35,7 @@ const unknownOutcomeErrors = ['rpc error making call: EOF', 'leadership lost', '
  * Returns whether a server rejected the call because of overload. The call had no effect, and retries must back off.
  */
 export function isTooBusy(error: unknown): boolean {
-  return (
-    error instanceof RpcError && error.kind === 'server' && overloadErrors.some((text) => error.message.includes(text))
-  );
+  return error instanceof RpcError && error.kind === 'server' && failedWith(error, ...overloadErrors);
 }
 
 const overloadErrors = [serverTooBusy, leaderTooBusy];
@@ -58,13 +49,13 @@ const overloadErrors = [serverTooBusy, leaderTooBusy];
 export function retryStrategy(error: unknown, read: boolean): 'elsewhere' | 'later' | 'never' {
   if (!(error instanceof RpcError)) return 'never';
   const isServerError = error.kind === 'server';
-  if (isTooBusy(error)) return error.message.includes(serverTooBusy) ? 'elsewhere' : 'later';
+  if (isTooBusy(error)) return failedWith(error, serverTooBusy) ? 'elsewhere' : 'later';
   if (error.forwardedKind === 'connect' || error.forwardedKind === 'stream') return 'later';
   if (error.forwardedKind === 'lost' && read) return 'later';
   // The server could not reach the remote datacenter. The call is not retried, because that server has already retried,
   // and the other local servers probably cannot reach it either.
   if (error.forwardedKind === 'away') return 'never';
-  if (isServerError && notExecutedErrors.some((text) => error.message.includes(text))) return 'later';
+  if (isServerError && failedWith(error, ...notExecutedErrors)) return 'later';
   // A match at the start of the message is ignored, because this client adds the prefix `rpc error making call: `
   // itself. A later match is in the server's own text, and shows that the server's forwarded call failed.
   if (isServerError && read && unknownOutcomeErrors.some((text) => error.message.indexOf(text) > 0)) return 'later';
@@ -87,9 +78,7 @@ const serverFaultErrors = [
  */
 export function isServerFault(error: unknown): boolean {
   const cause = error instanceof CallError ? error.cause : error;
-  if (!(cause instanceof RpcError)) {
-    return error instanceof CallError && serverFaultErrors.some((text) => error.message.includes(text));
-  }
+  if (!(cause instanceof RpcError)) return error instanceof CallError && failedWith(error, ...serverFaultErrors);
   if (cause.kind === 'aborted') return false;
   // The server that was called cannot reach the remote datacenter, so the next call should try another server.
   if (cause.forwardedKind === 'away') return true;

@@ -3,12 +3,11 @@
  * receives all calls. While there is no leader, calls are retried for a few seconds.
  */
 import type { ConsulServer } from '../gossip/index.ts';
-import { type Logger, type Metrics, sleep } from '../interfaces/index.ts';
-import { hostPort } from '../lib/index.ts';
-import { CallError, type DCRequest, noKnownServers, type QueryMeta, rpcRateLimitExceeded } from '../model/index.ts';
+import { type Logger, type Metrics, sleep, waitAtMost } from '../interfaces/index.ts';
+import { hostPort, messageOf } from '../lib/index.ts';
+import { CallError, noKnownServers, rpcRateLimitExceeded } from '../model/index.ts';
+import type { CallName, CallReply, CallRequest, DCRequest, QueryMeta } from '../model/index.ts';
 import {
-  type AnyCallReply,
-  type AnyCallRequest,
   type Archive,
   isBlockingRequest,
   RateLimit,
@@ -20,20 +19,16 @@ import {
   type ServersCaller,
   type ServersCallName,
   snapshotOps,
-  type SnapshotReply,
 } from '../rpc/index.ts';
 import { rejectCrashingRequest } from './consul-crash-guard.ts';
 import { HedgedReads, slowCallMs } from './hedged-reads.ts';
 import { withMultiPortFallback } from './multi-port-fallback.ts';
 import { ReadCoalescer } from './read-coalescer.ts';
 import { isRead, isServerFault, isTooBusy, retryStrategy, withRemainingWait } from './retry-policy.ts';
-import { type ClusterHealth, ServerHealth, type ServerHealthOptions } from './server-health.ts';
+import { ServerHealth, type ServerHealthOptions } from './server-health.ts';
 import { rank, rankOf, type ServerStatus } from './server-status.ts';
 
-/**
- * The maximum random pause between retries, as a fraction of `rpcHoldTimeoutMs`. The maximum doubles with each overload
- * error.
- */
+/** The maximum pause between retries as a fraction of `rpcHoldTimeoutMs`. It doubles with each overload error. */
 const retryPauseFraction = 1 / 16;
 /** The prefix of an error returned by a server. */
 const callErrorPrefix = 'rpc error making call: ';
@@ -60,51 +55,15 @@ export interface OpenQuery<R> {
   confirm(): Promise<void>;
 }
 
-export interface Router {
+interface SnapshotRequest {
+  readonly Op: 'save' | 'restore';
+  readonly Datacenter: string;
+  readonly Token: string;
+  readonly AllowStale: boolean;
+}
+
+export class Router {
   /** Sends each call to a server. */
-  readonly caller: ServersCaller;
-  readonly health: ClusterHealth;
-  /**
-   * Sends a blocking query for a cache. Unlike `caller`, it does not retry. A retry could reach a rebuilt cluster whose
-   * indexes are lower than the query's index. The query would then block although its result has changed.
-   * @throws CallError if the query cannot be sent.
-   */
-  watch<M extends ServersCallName>(
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal,
-  ): OpenQuery<AnyCallReply<M>>;
-  /** The known servers, in order of preference. */
-  readonly servers: readonly ConsulServer[];
-  /** Adds a server or updates its tags and address. Servers of other datacenters are ignored. */
-  addServer(server: ConsulServer): void;
-  /** Removes a server that has failed or left. */
-  removeServer(server: Pick<ConsulServer, 'name'>): void;
-  /**
-   * Saves a snapshot, or restores the given one.
-   * @throws CallError, or the signal's reason if the call is aborted.
-   */
-  snapshot(
-    request: { readonly Op: 'save' | 'restore'; readonly Datacenter: string; readonly Token: string } & {
-      readonly AllowStale: boolean;
-    },
-    options?: { readonly archive?: Archive; readonly signal?: AbortSignal },
-  ): Promise<{ readonly reply: SnapshotReply; readonly archive: AsyncIterable<Uint8Array> }>;
-  /** Returns statistics for the `info` command. */
-  stats(): Readonly<Record<string, string>>;
-  /** Starts the periodic probes and the rebalancing. */
-  start(): void;
-  /** Stops the periodic tasks and the problem reports. Calls still work. */
-  stopMonitoring(): void;
-  /** Makes later calls fail. Calls in flight end when the pool is closed. */
-  stop(): void;
-}
-
-export function createRouter(options: RouterOptions): Router {
-  return new ClientRouter(options);
-}
-
-class ClientRouter implements Router {
   readonly caller: ServersCaller;
   readonly health: ServerHealth;
   readonly #options: RouterOptions;
@@ -122,16 +81,11 @@ class ClientRouter implements Router {
     this.health = new ServerHealth({ ...options, logger: this.#managerLogger });
     this.#hedgedReads = new HedgedReads(clock, this.health);
     this.#limit = new RateLimit(clock, options.limits);
-    this.caller = new ReadCoalescer(
-      withMultiPortFallback({ call: (method, request, signal) => this.#call(method, request, signal) }),
-      clock,
-    );
+    const direct: ServersCaller = { call: (method, request, signal) => this.#call(method, request, signal) };
+    this.caller = new ReadCoalescer(withMultiPortFallback(direct), clock);
   }
 
-  get servers(): readonly ConsulServer[] {
-    return this.health.servers;
-  }
-
+  /** Adds a server or updates its tags and address. Servers of other datacenters are ignored. */
   addServer(server: ConsulServer): void {
     if (server.datacenter !== this.#options.datacenter || this.#stopped.signal.aborted) return;
     if (!this.health.add(server)) return;
@@ -144,76 +98,49 @@ class ClientRouter implements Router {
     if (known !== undefined) this.#logger.info('removing server', { server: describe(known) });
   }
 
-  stats(): Readonly<Record<string, string>> {
-    return { server: 'false', known_servers: String(this.servers.length) };
-  }
-
-  start(): void {
-    this.health.start();
-  }
-
-  stopMonitoring(): void {
-    this.health.stop();
-  }
-
+  /** Makes later calls fail. Calls in flight end when the pool is closed. */
   stop(): void {
     this.health.stop();
-    this.health.clear();
     this.#stopped.abort(new CallError('the agent is shutting down'));
   }
 
-  watch<M extends ServersCallName>(
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal,
-  ): OpenQuery<AnyCallReply<M>> {
+  /**
+   * Sends a blocking query for a cache. Unlike `caller`, it does not retry. A retry could reach a rebuilt cluster whose
+   * indexes are lower than the query's index. The query would then block although its result has changed.
+   */
+  watch<M extends CallName>(method: M, request: CallRequest<M>, signal: AbortSignal): OpenQuery<CallReply<M>> {
     rejectCrashingRequest(method, request);
-    this.#stopped.signal.throwIfAborted();
     const { clock } = this.#options;
     const status = this.#select();
     const sentMs = clock.monotonicMs();
     return {
-      reply: this.#block(status, method, request, signal),
+      reply: status.runMovable(signal, (either) => this.#attempt(status, method, request, either)),
       isHealthy: () => status.rank === rank.current,
       currentMs: () => status.currentMs(sentMs),
-      confirm: () =>
-        new Promise((resolve) => {
-          const timer = clock.after(slowCallMs, resolve);
-          void status.check().then(() => {
-            timer.cancel();
-            resolve();
-          });
-        }),
+      confirm: () => waitAtMost(clock, slowCallMs, status.check()),
     };
   }
 
+  /** Saves a snapshot, or restores the given one. @throws CallError, or the signal's reason. */
   async snapshot(
-    { Op, ...request }: Parameters<Router['snapshot']>[0],
-    { archive, signal }: NonNullable<Parameters<Router['snapshot']>[1]> = {},
-  ): ReturnType<Router['snapshot']> {
+    request: SnapshotRequest,
+    options: { readonly archive?: Archive; readonly signal?: AbortSignal } = {},
+  ): ReturnType<typeof requestSnapshot> {
     const { clock, dial } = this.#options;
     const status = this.#select();
     this.#admit();
     try {
-      const stream = await dial(status.server, selectors.snapshot, signal).catch((error: unknown) => {
-        throw new RpcError('connect', error instanceof Error ? error.message : String(error));
+      const stream = await dial(status.server, selectors.snapshot, options.signal).catch((error: unknown) => {
+        throw new RpcError('connect', messageOf(error));
       });
-      return await requestSnapshot(
-        stream,
-        { ...request, Op: snapshotOps[Op] },
-        { clock, ...(archive === undefined ? {} : { archive }), ...(signal === undefined ? {} : { signal }) },
-      );
+      return await requestSnapshot(stream, { ...request, Op: snapshotOps[request.Op] }, { clock, ...options });
     } catch (error) {
-      signal?.throwIfAborted();
+      options.signal?.throwIfAborted();
       throw this.#recordFailure(status, 'Snapshot', error);
     }
   }
 
-  async #call<M extends ServersCallName>(
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<AnyCallReply<M>> {
+  async #call<R>(method: ServersCallName, request: unknown, signal: AbortSignal | undefined): Promise<R> {
     rejectCrashingRequest(method, request);
     const { clock, random, rpcHoldTimeoutMs } = this.#options;
     const read = isRead(method);
@@ -222,16 +149,18 @@ class ClientRouter implements Router {
     let deadlineMs: number | undefined;
     let pauseMsMax = rpcHoldTimeoutMs * retryPauseFraction;
     for (;;) {
-      this.#stopped.signal.throwIfAborted();
       const status = this.#select(tried);
       tried.add(status.server.name);
+      const isBlocking = isBlockingRequest(request);
+      const rest =
+        isBlocking && deadlineMs !== undefined ? withRemainingWait(request, clock.monotonicMs() - startMs) : request;
+      const send = (to: ServerStatus, abort = signal): Promise<R> => this.#attempt(to, method, rest, abort);
+      // A write is never sent twice, so a slow write only triggers a probe.
+      const slowWrite = read ? undefined : clock.after(slowCallMs, () => void status.check());
       try {
-        if (!read) return await this.#write(status, method, request, signal);
-        if (!isBlockingRequest(request)) {
-          return await this.#hedgedReads.run(status, tried, (to) => this.#attempt(to, method, request, signal));
-        }
-        const rest = deadlineMs === undefined ? request : withRemainingWait(request, clock.monotonicMs() - startMs);
-        return await this.#block(status, method, rest, signal);
+        if (!read) return await send(status).finally(() => slowWrite!.cancel());
+        if (isBlocking) return await status.runMovable(signal, (either) => send(status, either));
+        return await this.#hedgedReads.run(status, tried, send);
       } catch (error) {
         signal?.throwIfAborted();
         // The retry period (`rpcHoldTimeoutMs`) starts at the first failure, so a blocking query that has already
@@ -252,66 +181,27 @@ class ClientRouter implements Router {
     }
   }
 
-  /** Makes one attempt of a write. It is never sent twice, so a slow write only triggers a probe. */
-  #write<M extends ServersCallName>(
-    status: ServerStatus,
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<AnyCallReply<M>> {
-    const timer = this.#options.clock.after(slowCallMs, () => void status.check());
-    return this.#attempt(status, method, request, signal).finally(() => timer.cancel());
-  }
-
-  /** Makes one attempt of a blocking query. It fails like a lost connection when a better server exists. */
-  async #block<M extends ServersCallName>(
-    status: ServerStatus,
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<AnyCallReply<M>> {
-    signal?.throwIfAborted();
-    const abort = new AbortController();
-    const onAbort = (): void => abort.abort(signal?.reason);
-    const move = (): void => {
-      const cause = new RpcError('lost', 'the server does not respond or is not current');
-      abort.abort(new CallError(cause.message, { cause }));
-    };
-    signal?.addEventListener('abort', onAbort);
-    status.waitingReads.add(move);
-    try {
-      return await this.#attempt(status, method, request, abort.signal);
-    } finally {
-      signal?.removeEventListener('abort', onAbort);
-      status.waitingReads.delete(move);
-    }
-  }
-
   /** @throws CallError, or the signal's reason. */
-  async #attempt<M extends ServersCallName>(
-    status: ServerStatus,
-    method: M,
-    request: AnyCallRequest<M>,
-    signal: AbortSignal | undefined,
-  ): Promise<AnyCallReply<M>> {
+  async #attempt<R>(status: ServerStatus, method: ServersCallName, request: unknown, signal?: AbortSignal): Promise<R> {
     const { callServer, datacenter } = this.#options;
     this.#admit();
     try {
-      const reply = await callServer(status.server, method, request, { signal });
+      const reply = await callServer(status.server, method, request as never, { signal });
       status.recordResponse();
       const { AllowStale, Datacenter } = (request ?? {}) as DCRequest;
       // Some methods leave the metadata unset, so a reply only triggers the probe that decides.
       const isStale = AllowStale === true && Datacenter === datacenter && (reply as QueryMeta | null)?.Index;
       if (isStale && rankOf(reply as QueryMeta) !== status.rank) void status.check();
-      return reply;
+      return reply as R;
     } catch (error) {
       signal?.throwIfAborted();
       throw this.#recordFailure(status, method, error);
     }
   }
 
-  /** @throws CallError if there is no server. */
+  /** @throws CallError if the router has stopped or there is no server. */
   #select(tried?: ReadonlySet<string>): ServerStatus {
+    this.#stopped.signal.throwIfAborted();
     const status = this.health.next(tried);
     if (status !== undefined) return status;
     this.#managerLogger.warn('No servers available');

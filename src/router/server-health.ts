@@ -7,9 +7,8 @@
  * the preferred one is slow or not current.
  */
 import type { ConsulServer } from '../gossip/index.ts';
-import type { Random, Timer } from '../interfaces/index.ts';
-import { OutageReport, type OutageReportOptions } from './outage-report.ts';
-import { rebalanceDelayMs, ServerList } from './server-list.ts';
+import { type ProblemCode, type ProblemReporter, type Random, shuffled, type Timer } from '../interfaces/index.ts';
+import { diagnoseOutage } from './diagnose-outage.ts';
 import { rank, ServerStatus, type ServerStatusOptions } from './server-status.ts';
 
 /** The interval between periodic probes in a small cluster, in ms. */
@@ -18,44 +17,41 @@ const probeIntervalMs = 5_000;
 const outageProbeIntervalMs = 1_000;
 /** In a large cluster the interval grows, so that all clients together start at most this many rounds per second. */
 const clusterProbesPerSecondMax = 100;
+/** The minimum duration of an outage that is reported, in ms. Most elections and joins finish within this time. */
+const outageGraceMs = 8_000;
+/** The minimum time that a client stays with one server, in ms. Up to 50% jitter is added. */
+const connectionUseMsMin = 120_000;
+/** The maximum number of new connections per second that one server should receive from all rebalancing clients. */
+const rebalancesPerSecond = 64;
 
-export interface ServerHealthOptions
-  extends OutageReportOptions, Omit<ServerStatusOptions, 'onUpdate' | 'onSlowProbe'> {
+export interface ServerHealthOptions extends Omit<ServerStatusOptions, 'onUpdate' | 'onSlowProbe'> {
   readonly random: Random;
+  readonly problems: ProblemReporter;
+  readonly datacenter: string;
   /** Returns the size of the LAN pool. */
   readonly memberCount: () => number;
   /** Called whenever a server reports a leader. */
   readonly onLeader?: () => void;
 }
 
-/** The health of the datacenter's servers as a whole. */
-export type ClusterHealth = Pick<
-  ServerHealth,
-  'isOutage' | 'hasLeader' | 'isCurrent' | 'respondedMs' | 'checkAll' | 'onChange'
->;
-
 export class ServerHealth {
+  /** The time of the latest response from any server, as of its latest probe (monotonic ms). */
+  respondedMs = -Infinity;
   readonly #options: ServerHealthOptions;
-  readonly #list: ServerList;
-  readonly #report: OutageReport;
-  readonly #statuses = new Map<string, ServerStatus>();
   readonly #listeners = new Set<() => void>();
-  /** The rank of the preferred server. */
+  /** The known servers in order of preference. */
+  #all: ServerStatus[] = [];
   #bestRank: number = rank.unresponsive;
-  /** The latest response of a server that has since been removed (monotonic ms). */
-  #removedRespondedMs = -Infinity;
   /** The timers of the periodic tasks, while they run. */
   #timers: { probe?: Timer; rebalance?: Timer } | undefined;
+  #outage: { readonly sinceMs: number; readonly code: ProblemCode } | undefined;
 
   constructor(options: ServerHealthOptions) {
     this.#options = options;
-    this.#list = new ServerList(options.random);
-    this.#report = new OutageReport(options);
   }
 
-  /** The known servers in order of preference. */
   get servers(): readonly ConsulServer[] {
-    return this.#list.all;
+    return this.#all.map(({ server }) => server);
   }
 
   /** Whether no server responds to reads. */
@@ -73,15 +69,6 @@ export class ServerHealth {
     return this.#bestRank === rank.current;
   }
 
-  /** The time of the latest response from any server (monotonic ms), or -Infinity. */
-  get respondedMs(): number {
-    return Math.max(this.#removedRespondedMs, ...this.#all.map(({ respondedMs }) => respondedMs));
-  }
-
-  get #all(): ServerStatus[] {
-    return this.#list.all.map(({ name }) => this.#statuses.get(name)!);
-  }
-
   /** Calls `listener` whenever the state of the best server changes, for example when an outage begins or ends. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
@@ -90,56 +77,49 @@ export class ServerHealth {
 
   /** Returns the best server that is not in `tried`. */
   next(tried?: ReadonlySet<string>): ServerStatus | undefined {
-    const server = this.#list.next(tried);
-    return server && this.#statuses.get(server.name);
+    return this.#all.find(({ server }) => tried?.has(server.name) !== true);
   }
 
   /** Adds a server or updates its record. Returns false if the server is already known at that address. */
   add(server: ConsulServer): boolean {
-    const known = this.#statuses.get(server.name);
-    const old = this.#list.add(server);
-    if (known !== undefined && old?.address === server.address && old.port === server.port && old.id === server.id) {
+    const known = this.#all.find((status) => status.server.name === server.name);
+    if (
+      known?.server.address === server.address &&
+      known.server.port === server.port &&
+      known.server.id === server.id
+    ) {
       known.server = server;
       return false;
     }
-    if (old !== undefined) this.#options.pool.forget(old);
-    const status = new ServerStatus(server, {
-      ...this.#options,
-      onUpdate: (updated) => this.#onUpdate(updated),
-      onSlowProbe: () => this.checkAll(),
-    });
-    this.#statuses.set(server.name, status);
-    this.#sort();
+    if (known !== undefined) this.#options.pool.forget(known.server);
+    const hooks = { onUpdate: () => this.#onUpdate(status), onSlowProbe: () => this.checkAll() };
+    const status: ServerStatus = new ServerStatus(server, { ...this.#options, ...hooks });
+    this.#sort([...this.#without(known), status]);
     if (this.#timers !== undefined && this.next() === status) void status.probe();
     return true;
   }
 
   /** @returns The removed server. */
   remove(name: string): ConsulServer | undefined {
-    const server = this.#list.remove(name);
-    if (server === undefined) return undefined;
-    this.#removedRespondedMs = Math.max(this.#removedRespondedMs, this.#statuses.get(name)!.respondedMs);
-    this.#statuses.delete(name);
-    this.#options.pool.forget(server);
-    this.#sort();
-    return server;
+    const known = this.#all.find(({ server }) => server.name === name);
+    if (known !== undefined) this.#options.pool.forget(known.server);
+    this.#sort(this.#without(known));
+    return known?.server;
   }
 
-  /** Moves a server behind the others of its rank, because a call to it has failed. */
-  demote({ server }: ServerStatus): void {
-    this.#list.failed(server.name);
-    this.#sort();
+  /** Moves the preferred server behind the others of its rank. Concurrent failures thus rotate the list only once. */
+  demote(status: ServerStatus): void {
+    if (this.#all[0] === status) this.#sort([...this.#without(status), status]);
   }
 
-  /** Moves a server before the others of its rank. */
-  prefer({ server }: ServerStatus, order = this.#list.all): void {
-    this.#list.reorder(order, server.name);
-    this.#sort();
+  /** Moves a server before the others of its rank, and shuffles those so that clients fail over to different ones. */
+  prefer(status: ServerStatus): void {
+    if (this.#all.includes(status)) this.#sort([status, ...shuffled(this.#without(status), this.#options.random)]);
   }
 
   /** Probes every server, at a limited rate. */
   checkAll(): void {
-    for (const status of this.#statuses.values()) void status.check();
+    for (const status of this.#all) void status.check();
   }
 
   /** Starts the periodic probes and the rebalancing. */
@@ -156,43 +136,49 @@ export class ServerHealth {
     this.#timers = undefined;
   }
 
-  /** Forgets all servers. */
-  clear(): void {
-    this.#list.clear();
-    this.#statuses.clear();
+  #without(status: ServerStatus | undefined): ServerStatus[] {
+    return this.#all.filter((other) => other !== status);
   }
 
   #onUpdate(status: ServerStatus): void {
-    if (this.#statuses.get(status.server.name) !== status) return;
-    this.#sort();
-    const all = this.#all;
-    for (const worse of all) {
+    this.respondedMs = Math.max(this.respondedMs, status.respondedMs);
+    this.#sort(this.#all);
+    for (const worse of this.#all) {
       if (worse.rank === rank.current || worse.isUndecided) continue;
       // A rank from an earlier probe proves nothing, because all servers lose their leader at about the same time.
-      const better = all.filter((other) => other.rank < worse.rank);
+      const better = this.#all.filter((other) => other.rank < worse.rank);
       if (better.some(({ probedMs }) => probedMs >= worse.rankedMs)) for (const move of worse.waitingReads) move();
       else for (const other of better) void other.check();
     }
+    if (this.#timers === undefined) return;
     if (status.hasLeader) this.#options.onLeader?.();
-    if (this.#timers !== undefined) this.#report.update(all);
+    this.#report();
   }
 
-  #sort(): void {
-    const order = this.#all.toSorted((a, b) => a.rank - b.rank);
-    this.#list.reorder(order.map(({ server }) => server));
-    const bestRank = order[0]?.rank ?? rank.unresponsive;
+  #sort(statuses: readonly ServerStatus[]): void {
+    this.#all = statuses.toSorted((a, b) => a.rank - b.rank);
+    const bestRank = this.#all[0]?.rank ?? rank.unresponsive;
     if (bestRank === this.#bestRank) return;
     this.#bestRank = bestRank;
     if (!this.isCurrent) this.#scheduleProbes();
     for (const listener of this.#listeners) listener();
   }
 
+  /** The diagnosis can change during one outage, so the grace period is counted from the start of the outage. */
+  #report(): void {
+    const { clock, problems, datacenter } = this.#options;
+    const problem = this.hasLeader ? undefined : diagnoseOutage(this.#all, datacenter);
+    if (this.#outage !== undefined && this.#outage.code !== problem?.code) problems.clear(this.#outage.code);
+    const sinceMs = this.#outage?.sinceMs ?? clock.monotonicMs();
+    this.#outage = problem && { sinceMs, code: problem.code };
+    if (problem !== undefined && clock.monotonicMs() - sinceMs >= outageGraceMs) problems.raise(problem);
+  }
+
   #probePeriodically(): void {
-    const all = this.#all;
-    for (const status of all) {
-      if (status === all[0] || status.rank !== rank.current || status.waitingReads.size > 0) void status.probe();
+    for (const [at, status] of this.#all.entries()) {
+      if (at === 0 || status.rank !== rank.current || status.waitingReads.size > 0) void status.probe();
     }
-    this.#report.update(all);
+    this.#report();
     this.#scheduleProbes();
   }
 
@@ -208,22 +194,24 @@ export class ServerHealth {
   #scheduleRebalance(): void {
     if (this.#timers === undefined) return;
     const { clock, random, memberCount } = this.#options;
-    const delayMs = rebalanceDelayMs(memberCount(), this.#list.size, random);
+    const delayMs = rebalanceDelayMs(memberCount(), this.#all.length, random);
     this.#timers.rebalance = clock.after(delayMs, () => void this.#rebalance().then(() => this.#scheduleRebalance()));
   }
 
-  /** Switches to a random server that is current. */
+  /** Switches to a random server that is current, so that clients also use servers that have recovered. */
   async #rebalance(): Promise<void> {
-    const { logger } = this.#options;
-    const order = this.#list.shuffled();
-    for (const { name } of order) {
-      const status = this.#statuses.get(name);
-      await status?.probe();
-      if (status?.rank !== rank.current) continue;
-      this.prefer(status, order);
-      logger.debug('Rebalanced servers, new active server', { number_of_servers: order.length, active_server: name });
-      return;
+    const { logger, random } = this.#options;
+    for (const status of shuffled(this.#all, random)) {
+      await status.probe();
+      if (status.rank !== rank.current) continue;
+      logger.debug('Rebalanced servers, new active server', { active_server: status.server.name });
+      return this.prefer(status);
     }
-    if (order.length > 0) logger.debug('No healthy servers during rebalance, aborting');
   }
+}
+
+/** Returns the time until the next rebalance, in ms. It grows with the cluster size to limit the connection rate. */
+export function rebalanceDelayMs(members: number, servers: number, random: Random): number {
+  const useMs = connectionUseMsMin * (1 + random.next() / 2);
+  return Math.max(useMs, (members / (rebalancesPerSecond * Math.max(1, servers))) * 1000);
 }

@@ -3,9 +3,9 @@
  * read, because only its metadata shows the age of the server's state.
  */
 import { afterWithStallGrace, type ConsulServer } from '../gossip/index.ts';
-import { type Clock, type Logger, sleep, type Timer } from '../interfaces/index.ts';
+import { type Clock, type Logger, sleep } from '../interfaces/index.ts';
 import { messageOf, nsPerMs } from '../lib/index.ts';
-import type { QueryMeta } from '../model/index.ts';
+import { CallError, type QueryMeta } from '../model/index.ts';
 import { type CallServer, pingTimeoutMs, RpcError, type RpcPool } from '../rpc/index.ts';
 import { isServerFault } from './retry-policy.ts';
 
@@ -15,11 +15,10 @@ const silenceMs = 800;
 const slowProbeMs = 400;
 /** The minimum interval between the probes that calls and lookups trigger, in ms. */
 const probeIntervalMsMin = 500;
-/**
- * A server that has not heard from its leader for this long is lagging, in ms. Heartbeats are at most 2 s apart with
- * the highest `raft_multiplier`.
- */
+/** A server that has not heard from its leader for this long is lagging, in ms. Heartbeats are at most 2 s apart. */
 const lagMsMax = 3_000;
+const movedCause = new RpcError('lost', 'the server does not respond or is not current');
+const movedError = new CallError(movedCause.message, { cause: movedCause });
 
 /** The states of a server in order of preference. A server counts as current until a probe shows otherwise. */
 export const rank = { current: 0, lagging: 1, leaderless: 2, unresponsive: 3 } as const;
@@ -37,7 +36,7 @@ export interface ServerStatusOptions {
   /** The pool behind `callServer`. Connections to removed or unresponsive servers are closed. */
   readonly pool: Pick<RpcPool, 'forget'>;
   /** Called after each probe, and when the server stops or resumes responding. */
-  readonly onUpdate: (status: ServerStatus) => void;
+  readonly onUpdate: () => void;
   readonly onSlowProbe: () => void;
 }
 
@@ -90,6 +89,18 @@ export class ServerStatus {
     return this.#confirmed.sentMs >= sinceMs ? this.#confirmed.currentMs : -Infinity;
   }
 
+  /** Runs a blocking query. It fails like a lost connection when its reads are moved to another server. */
+  async runMovable<R>(signal: AbortSignal | undefined, send: (signal: AbortSignal) => Promise<R>): Promise<R> {
+    const moved = new AbortController();
+    const move = (): void => moved.abort(movedError);
+    this.waitingReads.add(move);
+    try {
+      return await send(signal === undefined ? moved.signal : AbortSignal.any([signal, moved.signal]));
+    } finally {
+      this.waitingReads.delete(move);
+    }
+  }
+
   recordResponse(): void {
     this.respondedMs = this.#options.clock.monotonicMs();
     this.#error = undefined;
@@ -119,7 +130,13 @@ export class ServerStatus {
     const { clock, callServer, onSlowProbe } = this.#options;
     if (delayMs > 0) await sleep(clock, delayMs);
     const sentMs = (this.#sentMs = clock.monotonicMs());
-    const timers = { slow: clock.after(slowProbeMs, onSlowProbe), silence: this.#watchForSilence() };
+    const onSilence = (): void => {
+      const remainingMs = this.respondedMs + silenceMs - clock.monotonicMs();
+      if (remainingMs <= 0 && this.#isResponding) this.#update(false);
+      silence = afterWithStallGrace(clock, remainingMs > 0 ? remainingMs : silenceMs, onSilence);
+    };
+    let silence = afterWithStallGrace(clock, silenceMs, onSilence);
+    const slow = clock.after(slowProbeMs, onSlowProbe);
     const request = { Datacenter: this.server.datacenter, Node: '', AllowStale: true };
     let isResponding = true;
     let reported: number | undefined;
@@ -135,28 +152,14 @@ export class ServerStatus {
       const mayServeReads = !isServerFault(error) || (error instanceof RpcError && error.kind === 'lost');
       isResponding = (reported !== undefined && mayServeReads) || clock.monotonicMs() - this.respondedMs < silenceMs;
     }
-    timers.slow.cancel();
-    timers.silence.cancel();
+    slow.cancel();
+    silence.cancel();
     this.#probing = undefined;
     this.probedMs = sentMs;
     this.#update(isResponding && this.#error === undefined, reported);
   }
 
-  #watchForSilence(): Timer {
-    const { clock } = this.#options;
-    const onTimeout = (): void => {
-      const remainingMs = this.respondedMs + silenceMs - clock.monotonicMs();
-      if (remainingMs <= 0 && this.#isResponding) this.#update(false);
-      timer = afterWithStallGrace(clock, remainingMs > 0 ? remainingMs : silenceMs, onTimeout);
-    };
-    let timer = afterWithStallGrace(clock, silenceMs, onTimeout);
-    return { cancel: () => timer.cancel() };
-  }
-
-  /**
-   * Sends a request that a server answers without a token and without a leader. If it times out too, the connection is
-   * closed, so that pending calls stop waiting.
-   */
+  /** A server answers this without a token or a leader. After a timeout, pending calls end with the connection. */
   async #askForLeader(): Promise<number | undefined> {
     const { callServer, logger, pool } = this.#options;
     const { server } = this;
@@ -180,6 +183,6 @@ export class ServerStatus {
     this.#isResponding = isResponding;
     this.#reported = reported;
     if (this.rank !== previous) this.rankedMs = this.#sentMs;
-    this.#options.onUpdate(this);
+    this.#options.onUpdate();
   }
 }

@@ -21,7 +21,7 @@ import {
   SegmentedLog,
   suffrage,
 } from '../../src/raft/index.ts';
-import { createRouter } from '../../src/router/index.ts';
+import { Router } from '../../src/router/index.ts';
 import {
   createRpcClient,
   createRpcDialer,
@@ -343,7 +343,7 @@ describe('the RPC client', () => {
         };
         const pool = new RpcPool({ clock, dial });
         const client = createRpcClient({ pool, shapes: serverMethods, clock });
-        const router = createRouter({
+        const router = new Router({
           problems: new RecordingProblems(),
           clock,
           random,
@@ -358,7 +358,7 @@ describe('the RPC client', () => {
           memberCount: () => 4,
         });
         for (const at of [1, 2, 3]) router.addServer(parseConsulServer(serverMember(at))!);
-        router.start();
+        router.health.start();
         for (let at = 0; at < calls / rounds; at++) {
           last = random.pick(asked);
           const { method } = last;
@@ -409,7 +409,7 @@ describe('the RPC client', () => {
  * succeeds.
  */
 function createRouterOver(clock: VirtualClock, random: FuzzRandom, dialled: (to: RpcServerAddress) => Promise<void>) {
-  const router = createRouter({
+  const router = new Router({
     problems: new RecordingProblems(),
     clock,
     random,

@@ -3,7 +3,7 @@ import type { Logger, Metrics } from '../../src/interfaces/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
-import { createRouter, type Router, type RouterOptions } from '../../src/router/index.ts';
+import { Router, type RouterOptions } from '../../src/router/index.ts';
 import { createRpcClient, createRpcDialer, RpcPool } from '../../src/rpc/index.ts';
 import { toCallServer, serverMethods } from '../../src/rpc/server-methods.ts';
 import { silentLogger } from './logger.ts';
@@ -28,7 +28,7 @@ export function realRouter(overrides: Partial<RouterOptions> & { readonly logger
     gauge: () => undefined,
     sample: () => undefined,
   };
-  const router = createRouter({
+  const router = new Router({
     clock,
     random: new SystemRandom(),
     logger: silentLogger,

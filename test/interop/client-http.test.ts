@@ -77,13 +77,17 @@ async function startApi(
         : undefined,
   } as unknown as AgentApi;
   const cache = new AgentCache({
-    store: new ReadStore({ source: localSource(caller, () => true, clock), clock, random }),
+    store: new ReadStore({
+      source: localSource(caller, () => true, clock),
+      clock,
+      random,
+      defaultQueryTimeMs: 300_000,
+      maxQueryTimeMs: 600_000,
+    }),
     tokenTtlMs: 30_000,
     clock,
     metrics,
     limits: () => ({ entryFetchRate: Infinity, entryFetchMaxBurst: 2 }),
-    defaultQueryTimeMs: 300_000,
-    maxQueryTimeMs: 600_000,
   });
   const http: HttpServer = createHttpServer({
     caller,

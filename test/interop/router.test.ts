@@ -155,7 +155,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     const blocked = caller.call('KVS.Get', { ...local, Key: 'own', MinQueryIndex: Index, MaxQueryTime: 120e9 });
     await victim.program.kill();
     expect(await outcome(get('own'))).toBe('done');
-    expect(routing.router.servers[0]!.name).not.toBe(victim.name);
+    expect(routing.router.health.servers[0]!.name).not.toBe(victim.name);
     await put('own', 'after');
     expect((await blocked).Index).toBeGreaterThan(Index);
     cluster.restart(victim);
@@ -170,7 +170,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     const blocked = caller.call('KVS.Get', { ...local, Key: 'frozen', MinQueryIndex: Index, MaxQueryTime: 120e9 });
     await victim.program.freeze();
     expect(await outcome(get('frozen'))).toBe('done');
-    expect(routing.router.servers[0]!.name).not.toBe(victim.name);
+    expect(routing.router.health.servers[0]!.name).not.toBe(victim.name);
     await put('frozen', 'after');
     expect((await blocked).Index).toBeGreaterThan(Index);
     victim.program.signal('SIGCONT');

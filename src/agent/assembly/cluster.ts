@@ -172,14 +172,18 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const cache =
     role.agentCache ??
     new AgentCache({
-      store: new ReadStore({ source: localSource(role.caller, () => role.hasLeader(), clock), clock, random }),
+      store: new ReadStore({
+        source: localSource(role.caller, () => role.hasLeader(), clock),
+        clock,
+        random,
+        defaultQueryTimeMs: config.defaultQueryTimeMs,
+        maxQueryTimeMs: config.maxQueryTimeMs,
+      }),
       ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
       tokenTtlMs: config.acl.tokenTtlMs,
       clock,
       metrics,
       limits: () => settings.config.cache,
-      defaultQueryTimeMs: config.defaultQueryTimeMs,
-      maxQueryTimeMs: config.maxQueryTimeMs,
     });
   const coordinateReports = new CoordinateReports({
     caller: role.caller,

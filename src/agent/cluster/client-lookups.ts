@@ -4,11 +4,10 @@
  */
 import type { Config } from '../../config/index.ts';
 import type { ProblemReporter } from '../../interfaces/index.ts';
-import type { NamedCaller } from '../../model/index.ts';
-import { createRouter, type Router, type RouterOptions } from '../../router/index.ts';
+import { Router, type RouterOptions } from '../../router/index.ts';
 import { type Authorizer, createRemoteResolver } from '../../server/index.ts';
 import { AgentCache } from '../agent-cache.ts';
-import { type ReadSource, ReadStore } from '../read-store/read-store.ts';
+import { ReadStore } from '../read-store/read-store.ts';
 import { remoteAclSettings } from '../security/acl-settings.ts';
 import { ServiceView } from '../service-view/service-view.ts';
 
@@ -36,10 +35,10 @@ export interface ClientLookups {
 }
 
 export function createClientLookups(options: ClientLookupsOptions): ClientLookups {
-  const { clock, random, logger, metrics, problems } = options;
+  const { clock, random, logger, metrics } = options;
   const config = options.config();
   const { datacenter, defaultQueryTimeMs, maxQueryTimeMs } = config;
-  const router = createRouter({
+  const router = new Router({
     ...options,
     datacenter,
     limits: () => options.config().limits,
@@ -54,35 +53,20 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     clock,
     logger,
   });
-  const servers: Pick<ReadSource, 'watch'> & { readonly caller: NamedCaller } = router;
   const store = new ReadStore({
-    source: {
-      call: (method, request, signal) => servers.caller.call(method, request, signal),
-      watch: (method, request, signal) => servers.watch(method, request, signal),
-      isCurrent: () => health.isCurrent,
-    },
+    source: { caller: router.caller, watch: (...args) => router.watch(...args), isCurrent: () => health.isCurrent },
     clock,
     random,
+    defaultQueryTimeMs,
+    maxQueryTimeMs,
     onError: (method, request, error) => view.dropIfTokenUnknown(method, request, error),
   });
   const view: ServiceView = new ServiceView({
+    ...options,
     store,
     health,
     isJoining: options.isJoining ?? (() => false),
-    isEnabled: () => options.config().performance.serviceView,
-    datacenter,
-    nodeName: config.nodeName,
-    acl: {
-      resolve: config.acl.enabled ? (secret) => tokens.resolveWithExpiry(secret) : undefined,
-      tokenTtlMs: config.acl.tokenTtlMs,
-      deniesWhenDown: config.acl.downPolicy === 'deny',
-    },
-    defaultQueryTimeMs,
-    maxQueryTimeMs,
-    clock,
-    random,
-    metrics,
-    problems,
+    resolveToken: (secret) => tokens.resolveWithExpiry(secret),
   });
   const resolveToken = (secret: string): Promise<Authorizer | null> =>
     tokens.resolveToken(secret).catch((error: unknown) => {
@@ -96,8 +80,6 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     clock,
     metrics,
     limits: () => options.config().cache,
-    defaultQueryTimeMs,
-    maxQueryTimeMs,
   });
   return {
     router,
@@ -105,7 +87,7 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     cache,
     resolveToken,
     accessorOf: (secret) => tokens.accessorOf(secret),
-    start: () => router.start(),
+    start: () => health.start(),
     stop: () => {
       cache.stop();
       view.clear();

@@ -79,7 +79,11 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     aclGeneration: () => undefined,
     trustedRoots: () => [],
     stats: () => ({
-      consul: { ...router.stats(), acl: config.acl.enabled ? 'enabled' : 'disabled' },
+      consul: {
+        server: 'false',
+        known_servers: String(router.health.servers.length),
+        acl: config.acl.enabled ? 'enabled' : 'disabled',
+      },
     }),
     membersChanged: ({ type, members }, pool) => {
       if (pool !== 'lan') return;
@@ -96,7 +100,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
       return Promise.resolve();
     },
     prepareLeave: () => {
-      router.stopMonitoring();
+      router.health.stop();
       return Promise.resolve();
     },
     finishLeave: () => Promise.resolve(),

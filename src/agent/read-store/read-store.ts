@@ -3,38 +3,31 @@
  * policies of this store: each has a table (read-table.ts) and decides which entries to watch. The store fetches the
  * entries, runs their blocking queries (watch-loop.ts), knows their age and keeps their indexes from going backwards.
  */
-import type { Clock, Random } from '../../interfaces/index.ts';
-import { BoundedMap } from '../../lib/index.ts';
-import {
-  CallError,
-  type CallName,
-  type CallReply,
-  type CallRequest,
-  type NamedCaller,
-  noClusterLeader,
-  type QueryMeta,
-  type QueryOptions,
-} from '../../model/index.ts';
-import type { OpenQuery } from '../../router/index.ts';
+import { type Clock, type Random, waitAtMost } from '../../interfaces/index.ts';
+import { BoundedMap, nsPerMs } from '../../lib/index.ts';
+import { CallError, noClusterLeader } from '../../model/index.ts';
+import type { CallName, CallReply, CallRequest, NamedCaller, QueryMeta, QueryOptions } from '../../model/index.ts';
+import type { Router } from '../../router/index.ts';
 import { ReadHistory } from './read-history.ts';
+import type { StoredRead } from './stored-read.ts';
 
 /** The maximum number of services with a shared history. A stored entry keeps its history after an eviction. */
 const historiesMax = 32_768;
 /** Lookups with a longer service and datacenter name get no shared history, which bounds the memory of the keys. */
 const historyKeyLengthMax = 512;
+/** The maximum jitter of a blocking read as a fraction of its wait time. It is the same as on the servers. */
+const waitJitterFraction = 1 / 16;
 
-/** The servers as the store sees them. */
-export interface ReadSource extends NamedCaller {
-  /** Sends a blocking query without retries. */
-  watch<M extends CallName>(method: M, request: CallRequest<M>, signal: AbortSignal): OpenQuery<CallReply<M>>;
-  /** Whether a call to the leader can succeed. */
-  isCurrent(): boolean;
-}
+/** The servers as the store sees them. `isCurrent` tells whether a call to the leader can succeed. */
+export type ReadSource = Pick<Router, 'watch'> & { caller: NamedCaller; isCurrent: () => boolean };
 
 export interface ReadStoreOptions {
   readonly source: ReadSource;
   readonly clock: Clock;
   readonly random: Random;
+  /** The default and the maximum wait time of a blocking read, in ms. */
+  readonly defaultQueryTimeMs: number;
+  readonly maxQueryTimeMs: number;
   /** Called for every failed call. */
   readonly onError?: (method: CallName, request: QueryOptions, error: unknown) => void;
 }
@@ -53,61 +46,79 @@ export class ReadStore implements NamedCaller {
     const { Datacenter, ServiceName, Connect, Ingress } = request as CallRequest<'Health.ServiceNodes'>;
     const key = `${method} ${Connect === true} ${Ingress === true} ${Datacenter} ${ServiceName.toLowerCase()}`;
     if (ServiceName === '' || key.length > historyKeyLengthMax) return undefined;
-    const history = this.#histories.get(key) ?? new ReadHistory(this.options.clock);
+    const history = this.#histories.get(key) ?? new ReadHistory();
     this.#histories.set(key, history);
     return history;
   }
 
-  /** Makes a call without storing its reply. The reply is never older than one that `history` has seen. */
-  call<M extends CallName>(
+  /**
+   * Makes a call without storing its reply. The reply is never older than one that `history` has seen. A lower index
+   * means that the server lags, or that the cluster was restored or rebuilt. Only a consistent read can tell which.
+   */
+  async call<M extends CallName>(
     method: M,
     request: CallRequest<M>,
     signal?: AbortSignal,
     history = this.historyOf(method, request),
   ): Promise<CallReply<M>> {
-    const { source, onError } = this.options;
-    const sent =
-      history === undefined
-        ? source.call(method, request, signal)
-        : this.#readInOrder(method, request, signal, history);
-    return sent.catch((error: unknown) => {
+    const { source, clock, onError } = this.options;
+    const indexAtStart = history?.index ?? 0;
+    const reply = await source.caller.call(method, request, signal).catch((error: unknown) => {
       onError?.(method, request, error);
       throw error;
     });
+    // The index of a prepared query depends on the datacenter that has answered it.
+    if (history === undefined || method === 'PreparedQuery.Execute') return reply;
+    const { Index = 0 } = reply as Partial<QueryMeta>;
+    const { MinQueryIndex = 0, RequireConsistent } = request as QueryOptions;
+    // Concurrent reads may complete in any order. A reply that ACLs have replaced has the index 0.
+    if (Index > 0 && Index < history.index && (MinQueryIndex > 0 || Index < indexAtStart)) {
+      if (RequireConsistent !== true || MinQueryIndex > 0) {
+        if (!source.isCurrent()) throw new CallError(noClusterLeader);
+        const consistent = { ...request, AllowStale: false, RequireConsistent: true, MinQueryIndex: undefined };
+        return await this.call(method, consistent, signal, history);
+      }
+      history.index = history.localIndex = 0;
+    }
+    history.advance(Index, clock);
+    return reply;
   }
 
   /**
-   * A lower index means that the server lags, or that the cluster was restored or rebuilt. Only a consistent read can
-   * tell which.
+   * Serves a blocking read by repeating `read` whenever the entry changes, so that all readers share the entry's watch.
+   * It also returns if the index has decreased, which shows a replaced state, or if the entry is dropped.
    */
-  async #readInOrder<M extends CallName>(
-    method: M,
-    request: CallRequest<M>,
+  async block<R extends Pick<QueryMeta, 'Index'>>(
+    entry: StoredRead,
+    { MinQueryIndex = 0, MaxQueryTime = 0 }: QueryOptions,
     signal: AbortSignal | undefined,
-    history: ReadHistory,
-  ): Promise<CallReply<M>> {
-    const { source } = this.options;
-    const { MinQueryIndex = 0, RequireConsistent } = request as QueryOptions;
-    const indexAtStart = history.index;
-    const reply = await source.call(method, request, signal);
-    const { Index } = reply as QueryMeta;
-    const isBlocking = MinQueryIndex > 0;
-    // Concurrent reads may complete in any order. A reply that ACLs have replaced has the index 0.
-    if (Index === 0 || Index >= Math.min(history.index, isBlocking ? Infinity : indexAtStart)) history.advance(Index);
-    else if (RequireConsistent === true && !isBlocking) history.restart(Index);
-    else if (!source.isCurrent()) throw new CallError(noClusterLeader);
-    else {
-      const consistent = { ...request, AllowStale: false, RequireConsistent: true, MinQueryIndex: undefined };
-      return await this.#readInOrder(method, consistent, signal, history);
+    read: (hasWaited: boolean) => Promise<R>,
+  ): Promise<R> {
+    const { clock, random, defaultQueryTimeMs, maxQueryTimeMs } = this.options;
+    const waitMs = Math.min(MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : defaultQueryTimeMs, maxQueryTimeMs);
+    const deadlineMs = clock.monotonicMs() + waitMs * (1 + random.next() * waitJitterFraction);
+    let onChange: (() => void) | undefined;
+    const unsubscribe = entry.subscribe(() => onChange?.());
+    try {
+      for (let previous: R | undefined; ;) {
+        const changed = new Promise<void>((resolve) => (onChange = resolve));
+        const result = await read(previous !== undefined);
+        const remainingMs = deadlineMs - clock.monotonicMs();
+        const isReplaced = result.Index < (previous?.Index ?? 0) || entry.dropReason !== undefined;
+        if (result.Index > MinQueryIndex || isReplaced || remainingMs <= 0) return result;
+        previous = result;
+        await waitAtMost(clock, remainingMs, changed, signal);
+      }
+    } finally {
+      unsubscribe();
     }
-    return reply;
   }
 }
 
 /** Returns the source of a server agent, which needs no probes to know whether its own state is current. */
 export function localSource(caller: NamedCaller, hasLeader: () => boolean, clock: Clock): ReadSource {
   return {
-    call: (method, request, signal) => caller.call(method, request, signal),
+    caller,
     watch: (method, request, signal) => ({
       reply: caller.call(method, request, signal),
       isHealthy: hasLeader,

@@ -4,13 +4,10 @@ import { BoundedMap } from '../../lib/index.ts';
 import { CallError, isAclDenial, type QueryMeta, type QueryOptions } from '../../model/index.ts';
 import { isServerFault } from '../../router/index.ts';
 import type { ReadStore } from './read-store.ts';
-import type { StoredRead } from './stored-read.ts';
+import { type Reply, requestKey, type StoredRead } from './stored-read.ts';
 import { WatchLoop, type WatchPolicy } from './watch-loop.ts';
 
-/**
- * A superseded entry is fetched again without a reader only up to this size, in bytes. Larger replies cost the servers
- * too much.
- */
+/** A superseded entry is fetched again without a reader only up to this size, in bytes, to limit the servers' load. */
 const refreshedBytesMax = 64 * 1024;
 /** The reason of every eviction. It is shared because creating an error for each would be expensive. */
 const evicted = new CallError('the cache entry was evicted because the cache is full');
@@ -33,23 +30,16 @@ export interface ReadPolicy<E extends StoredRead> {
   readonly onResize?: () => void;
 }
 
-interface Fetch {
-  readonly done: Promise<void>;
-  readonly sentMs: number;
-  readonly writes: number;
-  readonly index: number | undefined;
-}
-
 export class ReadTable<E extends StoredRead> {
   readonly store: ReadStore;
   readonly policy: ReadPolicy<E>;
+  readonly watched = new Set<E>();
   readonly #found: BoundedMap<E>;
   readonly #empty: BoundedMap<E>;
   /** The entries by token. When the servers reject a token, its entries can be removed without scanning all entries. */
   readonly #byToken = new Map<string, Set<E>>();
-  readonly #watched = new Set<E>();
   /** The latest fetch of each entry, while it is in flight. */
-  readonly #fetches = new Map<E, Fetch>();
+  readonly #fetches = new Map<E, { done: Promise<void>; sentMs: number; writes: number; index: number }>();
   /** The number of invalidations. If it increases during a fetch, the reply may not include the write. */
   #writes = 0;
 
@@ -69,10 +59,6 @@ export class ReadTable<E extends StoredRead> {
 
   get bytes(): number {
     return this.#found.bytes;
-  }
-
-  get watched(): ReadonlySet<E> {
-    return this.#watched;
   }
 
   get(key: string): E | undefined {
@@ -102,32 +88,25 @@ export class ReadTable<E extends StoredRead> {
     this.#empty.delete(entry.key);
     const ofToken = this.#byToken.get(entry.token);
     if (ofToken?.delete(entry) === true && ofToken.size === 0) this.#byToken.delete(entry.token);
-    entry.history?.removeCopy(entry);
+    entry.history.setCopy(entry);
     entry.watch?.end();
     entry.notify();
     this.policy.onResize?.();
   }
 
-  /**
-   * Records a write. The watched entries that it affects, and all entries with a fetch in flight, become outdated. The
-   * others need no mark, because nothing keeps them up to date anyway.
-   */
+  /** Records a write. The watched entries that it affects, and all entries with a fetch in flight, become outdated. */
   invalidate(isAffected: (entry: E) => boolean): void {
     this.#writes++;
-    for (const entry of this.#watched) if (!entry.isOutdated && isAffected(entry)) entry.markOutdated();
+    for (const entry of this.watched) if (!entry.isOutdated && isAffected(entry)) entry.markOutdated();
   }
 
   /** Keeps an entry that has a reply up to date, until `policy` ends the watch or the entry is dropped. */
   watch(entry: E, policy: WatchPolicy<E>): void {
     if (entry.watch !== undefined || entry.dropReason !== undefined) return;
-    const watch = new WatchLoop(this, entry, policy, () => {
-      this.#watched.delete(entry);
-      this.policy.onResize?.();
-    });
-    entry.watch = watch;
-    this.#watched.add(entry);
+    const watch = (entry.watch = new WatchLoop(this, entry, policy));
+    this.watched.add(entry);
     this.policy.onResize?.();
-    watch.start();
+    void watch.run();
   }
 
   /**
@@ -136,43 +115,49 @@ export class ReadTable<E extends StoredRead> {
    */
   async fetch(entry: E, options?: QueryOptions): Promise<boolean> {
     const sentMs = this.store.options.clock.monotonicMs();
-    const [writes, index] = [this.#writes, entry.history?.index];
+    const [writes, index] = [this.#writes, entry.history.index];
     const shared = this.#fetches.get(entry);
     const isRecent = shared !== undefined && sentMs - shared.sentMs <= this.policy.sharedFetchMs;
     if (isRecent && shared.writes === writes && shared.index === index) return await shared.done.then(() => true);
-    const own = { done: this.#fetch(entry, options), sentMs, writes, index };
-    this.#fetches.set(entry, own);
-    try {
-      await own.done;
-      return false;
-    } finally {
-      if (this.#fetches.get(entry) === own) this.#fetches.delete(entry);
+    const done = this.#fetch(entry, { ...entry.request, ...options });
+    this.#fetches.set(entry, { done, sentMs, writes, index });
+    await done.finally(() => this.#fetches.get(entry)?.done === done && this.#fetches.delete(entry));
+    return false;
+  }
+
+  /** Updates a superseded entry without a request, if another table has the newest reply to the same request. */
+  catchUp(entry: E): void {
+    const keyOf = ({ method, request }: StoredRead): string => requestKey(method, { ...request, ServiceName: '' });
+    for (const { entry: copy } of entry.isSuperseded ? entry.history.copies : []) {
+      if (!copy.isSuperseded && keyOf(copy) === keyOf(entry)) this.update(entry, copy.reply!, copy.fetchedMs);
     }
   }
 
   /** Stores a reply that has passed the entry's history. */
-  update(entry: E, reply: NonNullable<E['reply']>, fetchedMs: number): void {
+  update(entry: E, reply: Reply, fetchedMs: number): void {
     const { history, index } = entry;
     const { Index = 0 } = reply as Partial<QueryMeta>;
     // A concurrent request has delivered a newer reply.
-    if (Index > 0 && Index < index && Index < (history?.index ?? 0)) return;
+    if (Index > 0 && Index < index && Index < history.index) return;
     entry.store(reply, fetchedMs);
     // After a lower index, the open query would miss all changes up to its own index. After a higher one, it has missed
     // a change or is about to return.
     if (Index !== index) entry.watch?.restart();
-    if (entry.dropReason === undefined) history?.addCopy(entry, () => this.#refreshIfSuperseded(entry));
+    if (entry.dropReason === undefined) history.setCopy(entry, () => this.#refresh(entry));
     this.use(entry);
     this.policy.onResize?.();
   }
 
-  async #fetch(entry: E, options: QueryOptions | undefined): Promise<void> {
-    const { clock } = this.store.options;
+  async #fetch(entry: E, request: E['request']): Promise<void> {
+    const { clock, source } = this.store.options;
     const delayMs = this.policy.delayMs?.(entry) ?? 0;
     if (delayMs > 0) await sleep(clock, delayMs);
-    const sentMs = clock.monotonicMs();
-    const writes = this.#writes;
+    const [sentMs, writes] = [clock.monotonicMs(), this.#writes];
+    const send = (sent = request): Promise<Reply> => this.store.call(entry.method, sent, undefined, entry.history);
+    const prefersLeader = this.policy.prefersLeader?.(entry) === true && source.isCurrent();
+    const orFollower = (error: Error): Promise<Reply> => (isServerFault(error) ? send() : Promise.reject(error));
     try {
-      const reply = await this.#request(entry, { ...entry.request, ...options });
+      const reply = await (prefersLeader ? send({ ...request, AllowStale: false }).catch(orFollower) : send());
       await this.policy.authorize?.(entry);
       this.update(entry, reply, sentMs);
     } catch (error) {
@@ -184,21 +169,9 @@ export class ReadTable<E extends StoredRead> {
     else entry.markOutdated();
   }
 
-  async #request(entry: E, request: E['request']): Promise<NonNullable<E['reply']>> {
-    const send = (sent: E['request']): Promise<NonNullable<E['reply']>> =>
-      this.store.call(entry.method, sent, undefined, entry.history) as Promise<NonNullable<E['reply']>>;
-    if (this.policy.prefersLeader?.(entry) === true && this.store.options.source.isCurrent()) {
-      try {
-        return await send({ ...request, AllowStale: false });
-      } catch (error) {
-        if (!isServerFault(error)) throw error;
-      }
-    }
-    return await send(request);
-  }
-
-  #refreshIfSuperseded(entry: E): Promise<unknown> | undefined {
-    if (!entry.isSuperseded || entry.watch !== undefined || entry.bytes > refreshedBytesMax) return undefined;
-    return this.fetch(entry).catch(() => undefined);
+  async #refresh(entry: E): Promise<void> {
+    if (entry.watch?.isHealthy === true) return;
+    this.catchUp(entry);
+    if (entry.isSuperseded && entry.bytes <= refreshedBytesMax) await this.fetch(entry);
   }
 }

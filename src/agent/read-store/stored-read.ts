@@ -1,9 +1,10 @@
 /** One entry of the read store: a request, its latest reply, and what is known about the age of that reply. */
-import type { Clock } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
 import type { CallName, CallReply, CallRequest, QueryMeta, QueryOptions } from '../../model/index.ts';
 import type { ReadHistory } from './read-history.ts';
 import type { Watch } from './watch-loop.ts';
+
+export type Reply = CallReply<CallName>;
 
 export class StoredRead<M extends CallName = CallName> {
   readonly key: string;
@@ -11,8 +12,7 @@ export class StoredRead<M extends CallName = CallName> {
   /** The request that fetches the entry. It does not block. */
   readonly request: CallRequest<M>;
   readonly token: string;
-  /** Undefined if the replies have no index that orders them. */
-  readonly history: ReadHistory | undefined;
+  readonly history: ReadHistory;
   /** The latest reply from a server, or undefined before the first one. */
   reply: CallReply<M> | undefined;
   /** The index of `reply`, or 0. */
@@ -31,10 +31,11 @@ export class StoredRead<M extends CallName = CallName> {
   version = 0;
   /** The blocking query loop that keeps the entry up to date. */
   watch: Watch | undefined;
-  #currentMs = -Infinity;
+  /** The value of `currentMs` without the open query. */
+  confirmedMs = -Infinity;
   #listeners: Set<() => void> | undefined;
 
-  constructor(key: string, method: M, request: CallRequest<M>, history: ReadHistory | undefined) {
+  constructor(key: string, method: M, request: CallRequest<M>, history: ReadHistory) {
     this.key = key;
     this.method = method;
     this.request = request;
@@ -44,12 +45,12 @@ export class StoredRead<M extends CallName = CallName> {
 
   /** The latest time at which the reply is known to have contained every committed write (monotonic ms). */
   get currentMs(): number {
-    return Math.max(this.#currentMs, this.watch?.currentMs ?? -Infinity);
+    return Math.max(this.confirmedMs, this.watch?.currentMs ?? -Infinity);
   }
 
   /** Whether another read has shown that the servers' state has changed since this reply. */
   get isSuperseded(): boolean {
-    return this.history !== undefined && this.index > 0 && this.index !== this.history.index;
+    return this.index > 0 && this.index !== this.history.index;
   }
 
   /** Whether the entry has a subscriber. Every policy keeps watching such an entry, also through an outage. */
@@ -63,18 +64,14 @@ export class StoredRead<M extends CallName = CallName> {
     const hasChanged = this.adopt(reply) || Index !== this.index;
     this.index = Index;
     this.fetchedMs = Math.max(this.fetchedMs, fetchedMs);
-    this.confirm(fetchedMs - LastContact / nsPerMs);
+    this.confirmedMs = Math.max(this.confirmedMs, fetchedMs - LastContact / nsPerMs);
     if (hasChanged) this.notify();
   }
 
-  /** Sets `reply`, `bytes` and `isEmpty`. Returns whether the records may have changed. */
+  /** Sets `reply`, `bytes` and `isEmpty`. Returns true to notify the subscribers even if the index is the same. */
   protected adopt(reply: CallReply<M>): boolean {
     this.reply = reply;
-    return true;
-  }
-
-  confirm(currentMs: number): void {
-    this.#currentMs = Math.max(this.#currentMs, currentMs);
+    return false;
   }
 
   markOutdated(): void {
@@ -88,28 +85,11 @@ export class StoredRead<M extends CallName = CallName> {
     for (const listener of this.#listeners ?? []) listener();
   }
 
-  /** Calls `listener` whenever the result may have changed or the entry is removed. Returns the unsubscribe function. */
+  /** Calls `listener` when the result may have changed or the entry is dropped. Returns the unsubscribe function. */
   subscribe(listener: () => void): () => void {
     const listeners = (this.#listeners ??= new Set());
     listeners.add(listener);
     return () => void listeners.delete(listener);
-  }
-
-  /** Waits for the next notification or the timeout. @throws the signal's reason. */
-  async waitForChange(clock: Clock, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    signal?.throwIfAborted();
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        timer.cancel();
-        unsubscribe();
-        signal?.removeEventListener('abort', wake);
-        resolve();
-      };
-      const timer = clock.after(timeoutMs, wake);
-      const unsubscribe = this.subscribe(wake);
-      signal?.addEventListener('abort', wake);
-    });
-    signal?.throwIfAborted();
   }
 }
 
@@ -122,4 +102,16 @@ export function agedMeta(ageMs: number, KnownLeader: boolean): Omit<QueryMeta, '
 /** Returns the maximum staleness that a request accepts in ms, or Infinity. */
 export function maxStaleMsOf({ MaxStaleDuration = 0 }: QueryOptions): number {
   return MaxStaleDuration > 0 ? MaxStaleDuration / nsPerMs : Infinity;
+}
+
+/** The consistency mode, the wait options and the agent that executes a prepared query do not affect a result. */
+const unkeyedFields = /^(?:MinQueryIndex|MaxQueryTime|MaxStaleDuration|AllowStale|RequireConsistent|Agent)$/;
+
+/** Returns a key that is equal for requests with the same result. */
+export function requestKey(method: CallName, request: object): string {
+  const { Source, ...rest } = request as { readonly Source?: { readonly Node: string } };
+  const fields = Object.entries(rest)
+    .filter(([name, value]) => value && (value as unknown[]).length !== 0 && !unkeyedFields.test(name))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+  return JSON.stringify([method, Source?.Node ?? '', ...fields]);
 }

@@ -1,14 +1,14 @@
 /**
  * Repeats a blocking query to keep one entry up to date. After a failure or a reply without a change, the entry is
- * first fetched without an index. The cluster may have been rebuilt or restored with lower indexes, and a query with the
- * old index would then block although the result has changed.
+ * first fetched without an index. The cluster may have been rebuilt or restored with lower indexes, and a query with
+ * the old index would then block although the result has changed.
  */
 import { Backoff, sleep } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
 import { isAclDenial, type QueryMeta } from '../../model/index.ts';
 import { isServerFault, type OpenQuery } from '../../router/index.ts';
 import type { ReadTable } from './read-table.ts';
-import type { StoredRead } from './stored-read.ts';
+import type { Reply, StoredRead } from './stored-read.ts';
 
 /** The backoff after a failure, in ms. It doubles with each failure, up to the maximum. */
 const retryMs = 1_000;
@@ -29,34 +29,29 @@ export type QueryOutcome = 'changed' | 'unchanged' | 'failed';
 export interface WatchPolicy<E> {
   /** The wait time of each blocking query, in ms. */
   readonly waitMs: number;
-  /**
-   * Called after each blocking query and each failure. Returns the pause before the next request in ms, or undefined to
-   * end the watch.
-   */
-  afterQuery(entry: E, outcome: QueryOutcome, hadSubscribers: boolean): number | undefined;
+  /** Returns the minimum pause before the next request in ms, or undefined to end the watch. */
+  afterQuery(entry: E, outcome: QueryOutcome): number | undefined;
 }
 
 /** A running watch as its entry sees it. */
-export type Watch = Omit<WatchLoop<StoredRead>, 'start'>;
+export type Watch = Omit<WatchLoop<StoredRead>, 'run'>;
 
 export class WatchLoop<E extends StoredRead> {
   readonly #table: ReadTable<E>;
   readonly #entry: E;
   readonly #policy: WatchPolicy<E>;
-  readonly #onEnd: () => void;
   readonly #ended = new AbortController();
-  /** The latest query. */
-  #query: OpenQuery<unknown> | undefined;
-  /** Aborts the latest query while it is open. */
+  /** The latest query, and its abort controller while it is open. */
+  #query: OpenQuery<Reply> | undefined;
   #open: AbortController | undefined;
-  #isBroken = false;
-  #isConfirming = false;
+  #isBroken: boolean;
+  #confirming: Promise<unknown> | undefined;
 
-  constructor(table: ReadTable<E>, entry: E, policy: WatchPolicy<E>, onEnd: () => void) {
+  constructor(table: ReadTable<E>, entry: E, policy: WatchPolicy<E>) {
     this.#table = table;
     this.#entry = entry;
     this.#policy = policy;
-    this.#onEnd = onEnd;
+    this.#isBroken = table.store.options.clock.monotonicMs() - entry.fetchedMs > startAgeMsMax;
   }
 
   /** Whether the latest request succeeded, and its server responds and is current. */
@@ -69,118 +64,92 @@ export class WatchLoop<E extends StoredRead> {
     return this.#open === undefined ? -Infinity : this.#query!.currentMs();
   }
 
-  start(): void {
-    const ageMs = this.#table.store.options.clock.monotonicMs() - this.#entry.fetchedMs;
-    this.#isBroken = ageMs > startAgeMsMax;
-    void this.#run();
-  }
-
   /** Probes the server of the open query, so that `currentMs` advances. */
-  async confirm(): Promise<void> {
-    if (this.#open !== undefined) await this.#query!.confirm();
+  confirm(): Promise<unknown> | undefined {
+    return (this.#confirming ??= this.#open && this.#query!.confirm().then(() => (this.#confirming = undefined)));
   }
 
   /** Confirms the entry in the background before it gets too old. Returns whether this call has started to do so. */
   confirmIfDue(nowMs: number): boolean {
-    if (this.#isConfirming || this.#open === undefined || nowMs - this.#entry.currentMs < confirmAfterMs) return false;
-    this.#isConfirming = true;
-    void this.confirm().then(() => (this.#isConfirming = false));
-    return true;
+    return nowMs - this.#entry.currentMs >= confirmAfterMs && !this.#confirming && this.confirm() !== undefined;
   }
 
-  /** Replaces the open query with one that has the entry's current index. */
+  /** Aborts the open query. The next one has the entry's current index. */
   restart(): void {
-    const open = this.#open;
+    this.#open?.abort(queryEnded);
     this.#open = undefined;
-    open?.abort(queryEnded);
   }
 
   /** Ends the watch. The entry keeps its last reply. */
   end(): void {
-    if (this.#ended.signal.aborted) return;
-    this.#entry.confirm(this.currentMs);
-    this.#entry.watch = undefined;
+    const entry = this.#entry;
+    entry.confirmedMs = entry.currentMs;
+    entry.watch = undefined;
     this.#ended.abort(queryEnded);
     this.restart();
-    this.#onEnd();
-    this.#entry.notify();
+    this.#table.watched.delete(entry);
+    this.#table.policy.onResize?.();
+    entry.notify();
   }
 
   /** Never rejects. */
-  async #run(): Promise<void> {
+  async run(): Promise<void> {
     const { clock, random } = this.#table.store.options;
     const { signal } = this.#ended;
-    const entry = this.#entry;
     const backoff = new Backoff(random, retryMs, retryMsMax);
-    let mayBlock = !this.#isBroken;
-    while (!signal.aborted) {
-      let outcome: QueryOutcome = 'unchanged';
-      let pauseMs = unchangedPauseMs;
-      let hadSubscribers = false;
+    for (let outcome: QueryOutcome = this.#isBroken ? 'failed' : 'changed'; !signal.aborted;) {
+      let pauseMs: number;
       try {
-        if (!mayBlock) await this.#table.fetch(entry, { MinQueryIndex: 0 });
+        if (outcome !== 'changed') await this.#table.fetch(this.#entry, { MinQueryIndex: 0 });
         this.#isBroken = false;
-        const delayMs = this.#table.policy.delayMs?.(entry) ?? 0;
+        const delayMs = this.#table.policy.delayMs?.(this.#entry) ?? 0;
         if (delayMs > 0) await sleep(clock, delayMs, signal);
-        signal.throwIfAborted();
-        const reply = await this.#block();
-        await this.#table.policy.authorize?.(entry);
-        if (signal.aborted) return;
+        outcome = await this.#block();
+        pauseMs = outcome === 'changed' ? 0 : unchangedPauseMs;
         backoff.reset();
-        hadSubscribers = entry.hasSubscribers;
-        mayBlock = true;
-        if (reply === undefined) continue;
-        if (this.#apply(reply)) [outcome, pauseMs] = ['changed', 0];
       } catch (error) {
-        if (signal.aborted) return;
-        if (isAclDenial(error)) return this.#table.drop(entry, error as Error);
+        if (isAclDenial(error)) this.#table.drop(this.#entry, error as Error);
         this.#isBroken = true;
-        [outcome, pauseMs, hadSubscribers] = ['failed', backoff.next(), entry.hasSubscribers];
-        if (isServerFault(error)) pauseMs = Math.min(pauseMs, outageRetryMsMax * (0.5 + random.next() / 2));
+        outcome = 'failed';
+        pauseMs = Math.min(
+          backoff.next(),
+          isServerFault(error) ? outageRetryMsMax * (0.5 + random.next() / 2) : Infinity,
+        );
       }
-      mayBlock = outcome === 'changed';
-      const policyPauseMs = this.#policy.afterQuery(entry, outcome, hadSubscribers);
-      if (policyPauseMs === undefined) return this.end();
-      pauseMs = Math.max(pauseMs, policyPauseMs);
-      if (pauseMs > 0) await sleep(clock, pauseMs, signal).catch(() => undefined);
+      if (signal.aborted) return;
+      const pauseMsMin = this.#policy.afterQuery(this.#entry, outcome);
+      if (pauseMsMin === undefined) return this.end();
+      if (pauseMs + pauseMsMin > 0) await sleep(clock, Math.max(pauseMs, pauseMsMin), signal).catch(() => undefined);
     }
   }
 
-  /** Sends one blocking query. Returns undefined if it was restarted. */
-  async #block(): Promise<NonNullable<E['reply']> | undefined> {
-    const { source, onError } = this.#table.store.options;
+  /** Sends one blocking query and stores its reply. */
+  async #block(): Promise<QueryOutcome> {
+    const { source, clock, onError } = this.#table.store.options;
     const entry = this.#entry;
+    this.#ended.signal.throwIfAborted();
     const open = new AbortController();
     const wait = { MinQueryIndex: Math.max(1, entry.index), MaxQueryTime: this.#policy.waitMs * nsPerMs };
-    const request = { ...entry.request, ...wait };
-    try {
-      this.#query = source.watch(entry.method, request, open.signal);
-      this.#open = open;
-      const reply = (await this.#query.reply) as NonNullable<E['reply']>;
-      return open.signal.aborted ? undefined : reply;
-    } catch (error) {
-      if (open.signal.aborted) return undefined;
-      onError?.(entry.method, request, error);
-      throw error;
-    } finally {
-      entry.confirm(this.currentMs);
-      this.#open = undefined;
+    this.#query = source.watch(entry.method, { ...entry.request, ...wait }, open.signal);
+    this.#open = open;
+    const reply = await this.#query.reply.catch((error: Error) => error);
+    entry.confirmedMs = entry.currentMs;
+    this.#open = undefined;
+    if (open.signal.aborted) return await this.#block();
+    if (reply instanceof Error) {
+      onError?.(entry.method, entry.request, reply);
+      throw reply;
     }
-  }
-
-  /** Returns whether the reply contains a change. */
-  #apply(reply: NonNullable<E['reply']>): boolean {
-    const entry = this.#entry;
+    await this.#table.policy.authorize?.(entry);
     const { Index } = reply as QueryMeta;
-    if (Index > Math.max(1, entry.index)) {
-      entry.history?.advance(Index);
-      this.#table.update(entry, reply, this.#table.store.options.clock.monotonicMs());
-      return true;
+    if (Index > wait.MinQueryIndex) {
+      entry.history.advance(Index, clock);
+      this.#table.update(entry, reply, clock.monotonicMs());
+      return 'changed';
     }
-    // The reply may be obsolete. When a query times out or a snapshot is restored, Consul returns the result from the
-    // start of the query.
+    // The reply may be obsolete. After a timeout or a restore, Consul returns the result from the start of the query.
     entry.markOutdated();
     entry.notify();
-    return false;
+    return 'unchanged';
   }
 }

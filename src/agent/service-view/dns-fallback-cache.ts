@@ -2,13 +2,13 @@
  * Keeps the last results of the DNS lookups that are not plain service lookups: nodes, reverse lookups, and Connect and
  * ingress names. No blocking query keeps these results current, so they are served only while no server responds.
  */
-import type { CallName, CallReply, CallRequest, CheckServiceNode } from '../../model/index.ts';
+import type { CallName, CallReply, CallRequest } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { ReadHistory } from '../read-store/read-history.ts';
 import type { ReadStore } from '../read-store/read-store.ts';
 import { type ReadPolicy, ReadTable } from '../read-store/read-table.ts';
 import { StoredRead } from '../read-store/stored-read.ts';
-import { estimateBytes } from './record-comparison.ts';
+import { estimateBytes, type Rows } from './record-comparison.ts';
 import { mayReadInstance } from './token-permission-cache.ts';
 import { sharedFetchMs } from './view-table.ts';
 
@@ -18,17 +18,11 @@ const emptyEntriesMax = 2048;
 /** The maximum estimated size of all results, in bytes. */
 const bytesMax = 8 * 1024 * 1024;
 
-const dnsMethods = [
-  'Catalog.ListNodes',
-  'Catalog.NodeServices',
-  'Catalog.ServiceNodes',
-  'Health.ServiceNodes',
-] as const;
-export type DnsMethod = (typeof dnsMethods)[number];
+export type DnsMethod = `Catalog.${'ListNodes' | 'NodeServices' | 'ServiceNodes'}` | 'Health.ServiceNodes';
 export type DnsReply = CallReply<DnsMethod>;
 
 export function isDnsMethod(method: CallName): method is DnsMethod {
-  return (dnsMethods as readonly string[]).includes(method);
+  return /^Catalog\.(?:ListNodes|NodeServices|ServiceNodes)$|^Health\.ServiceNodes$/.test(method);
 }
 
 export class DnsEntry extends StoredRead<DnsMethod> {
@@ -37,8 +31,9 @@ export class DnsEntry extends StoredRead<DnsMethod> {
     const node = 'NodeServices' in received ? received.NodeServices?.Node : undefined;
     this.reply = node === undefined ? received : { ...received, NodeServices: { Node: node, Services: new Map() } };
     this.bytes = estimateBytes(this.reply);
-    this.isEmpty = isEmpty(this.reply);
-    return true;
+    if ('NodeServices' in received) this.isEmpty = node === undefined;
+    else this.isEmpty = ('ServiceNodes' in received ? received.ServiceNodes : received.Nodes).length === 0;
+    return false;
   }
 }
 
@@ -50,10 +45,8 @@ export class DnsFallbackCache extends ReadTable<DnsEntry> {
   /** Returns the entry that serves a request, and creates it if necessary. */
   entryFor(method: DnsMethod, request: CallRequest<DnsMethod>): DnsEntry {
     const key = `${method} ${JSON.stringify(request)}`;
-    const known = this.get(key);
-    if (known !== undefined) return known;
-    const history = this.store.historyOf(method, request) ?? new ReadHistory(this.store.options.clock);
-    return this.use(new DnsEntry(key, method, request, history));
+    const history = this.store.historyOf(method, request) ?? new ReadHistory();
+    return this.get(key) ?? this.use(new DnsEntry(key, method, request, history));
   }
 }
 
@@ -65,13 +58,11 @@ export class DnsFallbackCache extends ReadTable<DnsEntry> {
 export function readableReply(
   reply: DnsReply,
   authorizer: Authorizer | null,
-  correctInstances: (rows: readonly CheckServiceNode[]) => readonly CheckServiceNode[],
+  correctInstances: (rows: Rows) => Rows,
 ): DnsReply {
   const mayReadNode = (name: string): boolean => authorizer?.may('node:read', name) ?? true;
   if ('NodeServices' in reply) {
-    return reply.NodeServices === null || mayReadNode(reply.NodeServices.Node.Node)
-      ? reply
-      : { ...reply, NodeServices: null };
+    return reply.NodeServices && !mayReadNode(reply.NodeServices.Node.Node) ? { ...reply, NodeServices: null } : reply;
   }
   if ('ServiceNodes' in reply) {
     const ServiceNodes = reply.ServiceNodes.filter((row) => mayReadInstance(authorizer, row.Node, row.ServiceName));
@@ -81,14 +72,6 @@ export function readableReply(
   return { ...reply, Nodes: reply.Nodes.filter(({ Node }) => mayReadNode(Node)) };
 }
 
-function listsInstances(
-  reply: CallReply<'Catalog.ListNodes' | 'Health.ServiceNodes'>,
-): reply is CallReply<'Health.ServiceNodes'> {
-  const [first] = reply.Nodes;
-  return first !== undefined && 'Checks' in first;
-}
-
-function isEmpty(reply: DnsReply): boolean {
-  if ('NodeServices' in reply) return reply.NodeServices === null;
-  return ('ServiceNodes' in reply ? reply.ServiceNodes : reply.Nodes).length === 0;
+function listsInstances(reply: { Nodes: readonly object[] }): reply is CallReply<'Health.ServiceNodes'> {
+  return 'Checks' in (reply.Nodes[0] ?? {});
 }

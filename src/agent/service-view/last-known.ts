@@ -3,13 +3,13 @@
  * are first corrected with this host's current registrations (see local-instance-overlay.ts).
  */
 import type { Clock } from '../../interfaces/index.ts';
-import type { CheckServiceNode, Node, PartialResult, QueryMeta, QueryOptions } from '../../model/index.ts';
-import type { ClusterHealth } from '../../router/index.ts';
+import type { Node, PartialResult, QueryMeta, QueryOptions } from '../../model/index.ts';
+import type { ServerHealth } from '../../router/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
 import { type DnsEntry, type DnsReply, readableReply } from './dns-fallback-cache.ts';
 import { type LocalHost, LocalInstanceOverlay } from './local-instance-overlay.ts';
-import { withTags } from './record-comparison.ts';
+import { type Rows, withTags } from './record-comparison.ts';
 import type { TokenPermissionCache } from './token-permission-cache.ts';
 import { type ServiceReply, type ServiceRequest, tagsOf, type ViewEntry } from './view-entry.ts';
 import type { ViewTable } from './view-table.ts';
@@ -20,7 +20,7 @@ const localMeta: QueryMeta = { Index: 1, ...agedMeta(0, false) };
 interface LastKnownOptions {
   readonly entries: ViewTable;
   readonly rights: TokenPermissionCache;
-  readonly health: ClusterHealth;
+  readonly health: ServerHealth;
   readonly clock: Clock;
   /** Whether the agent's first attempt to join its cluster is still running. */
   readonly isJoining: () => boolean;
@@ -52,17 +52,12 @@ export class LastKnown {
     return this.#isCorrecting;
   }
 
-  /**
-   * Returns the result of an entry that was just fetched. If the server may lack recent changes on this host, the result
-   * is corrected with the local registrations.
-   */
+  /** Returns the result of a fetched entry, with local corrections if the server may lack recent local changes. */
   correctIfNeeded(entry: ViewEntry, request: ServiceRequest): ServiceReply {
     const { KnownLeader, Nodes } = entry.reply!;
-    const authorizer = KnownLeader && !this.isCorrecting ? undefined : this.#authorizerOf(request);
-    return entry.select(
-      tagsOf(request),
-      authorizer === undefined ? Nodes : this.#correct(Nodes, entry.name, authorizer),
-    );
+    const authorizer = KnownLeader && !this.isCorrecting ? undefined : this.#options.rights.of(entry.token);
+    const rows = authorizer === undefined ? Nodes : this.#correct(Nodes, entry.name, authorizer);
+    return entry.select(tagsOf(request), rows);
   }
 
   /** Returns the last known instances of a service. */
@@ -70,20 +65,17 @@ export class LastKnown {
     const whole = this.#options.entries.find(requested.token, requested.name);
     const isUsable = requested.dropReason === undefined && requested.currentMs >= (whole?.currentMs ?? -Infinity);
     const entry = isUsable ? requested : whole;
-    const authorizer = this.#authorizerOf(request);
+    const authorizer = this.#options.rights.of(request.Token ?? '');
     if (entry?.reply === undefined || authorizer === undefined) return undefined;
+    this.#options.entries.catchUp(entry);
     const meta = this.#metaIfFreshEnough(entry.currentMs, request);
-    return (
-      meta && { ...entry.select(tagsOf(request), this.#correct(entry.reply.Nodes, entry.name, authorizer)), ...meta }
-    );
+    if (meta === undefined) return undefined;
+    return { ...entry.select(tagsOf(request), this.#correct(entry.reply.Nodes, entry.name, authorizer)), ...meta };
   }
 
-  /**
-   * Returns this host's instances of a service whose other instances are unknown. The result is only for DNS, because an
-   * HTTP client would take it for the complete list.
-   */
+  /** Returns this host's instances of a service. It is only for DNS, because HTTP clients take a list as complete. */
   ofLocalInstances(request: ServiceRequest): (ServiceReply & PartialResult) | undefined {
-    const authorizer = this.#authorizerOf(request);
+    const authorizer = this.#options.rights.of(request.Token ?? '');
     if (authorizer === undefined || !this.#mayServeLocally() || this.#options.isJoining()) return undefined;
     const Nodes = withTags(this.#correct([], request.ServiceName.toLowerCase(), authorizer), tagsOf(request));
     return Nodes.length > 0 ? { ...localMeta, Nodes, isPartial: true } : undefined;
@@ -92,48 +84,32 @@ export class LastKnown {
   /** Returns the last known result of a DNS lookup other than a plain service lookup, for example a node lookup. */
   ofDnsLookup(entry: DnsEntry): DnsReply | undefined {
     const { request } = entry;
-    const authorizer = this.#authorizerOf(request);
+    const authorizer = this.#options.rights.of(request.Token ?? '');
     if (authorizer === undefined) return undefined;
-    let reply = entry.dropReason === undefined ? entry.reply : undefined;
-    let currentMs = reply === undefined ? -Infinity : entry.currentMs;
-    if ('Node' in request) {
-      const newer = this.#findNode(entry.token, request.Node.toLowerCase(), currentMs);
-      if (newer !== undefined) reply = { ...localMeta, NodeServices: { Node: newer.node, Services: new Map() } };
-      currentMs = newer?.currentMs ?? currentMs;
-    }
-    const meta = reply && this.#metaIfFreshEnough(currentMs, request);
-    return (
-      meta && { ...readableReply(reply!, authorizer, (rows) => this.#correct(rows, undefined, authorizer)), ...meta }
-    );
+    const stored = entry.dropReason === undefined && entry.reply !== undefined ? entry : undefined;
+    const newer = 'Node' in request ? this.#findNode(entry.token, request.Node.toLowerCase(), stored) : undefined;
+    const reply = newer ? { ...localMeta, NodeServices: { Node: newer.node, Services: new Map() } } : stored?.reply;
+    const meta = this.#metaIfFreshEnough((newer ?? entry).currentMs, request);
+    const correct = (rows: Rows): Rows => this.#correct(rows, undefined, authorizer);
+    return reply && meta && { ...readableReply(reply, authorizer, correct), ...meta };
   }
 
-  /**
-   * Returns the newest record of a node that is newer than `sinceMs`. An SRV response can name any node of a stored
-   * service, and the DNS client then looks up that node.
-   */
-  #findNode(token: string, name: string, sinceMs: number): { node: Node; currentMs: number } | undefined {
+  /** Returns a node's newest record if it is newer than `stored`. DNS clients look up the targets of SRV records. */
+  #findNode(token: string, name: string, stored: DnsEntry | undefined): { node: Node; currentMs: number } | undefined {
     const own = this.#local?.node;
     if (own?.Node.toLowerCase() === name && this.#mayServeLocally()) {
       return { node: own, currentMs: this.#options.clock.monotonicMs() };
     }
     let newest: { node: Node; currentMs: number } | undefined;
     for (const { reply, currentMs } of this.#options.entries.entries(token)) {
-      if (currentMs <= (newest?.currentMs ?? sinceMs)) continue;
+      if (currentMs <= ((newest ?? stored)?.currentMs ?? -Infinity)) continue;
       const row = reply?.Nodes.find(({ Node }) => Node.Node.toLowerCase() === name);
       if (row !== undefined) newest = { node: row.Node, currentMs };
     }
     return newest;
   }
 
-  #authorizerOf({ Token = '' }: QueryOptions): Authorizer | null | undefined {
-    return this.#options.rights.of(Token);
-  }
-
-  #correct(
-    rows: readonly CheckServiceNode[],
-    service: string | undefined,
-    authorizer: Authorizer | null,
-  ): readonly CheckServiceNode[] {
+  #correct(rows: Rows, service: string | undefined, authorizer: Authorizer | null): Rows {
     this.#isCorrecting = true;
     return this.#local?.correct(rows, service, authorizer) ?? rows;
   }

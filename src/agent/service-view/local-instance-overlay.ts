@@ -7,7 +7,7 @@ import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../model
 import type { Authorizer } from '../../server/index.ts';
 import { sameService } from '../local/anti-entropy.ts';
 import type { LocalService, LocalState } from '../local/local-state.ts';
-import { reuseRows } from './record-comparison.ts';
+import { reuseRows, type Rows } from './record-comparison.ts';
 import { mayReadInstance, type TokenPermissionCache } from './token-permission-cache.ts';
 
 /** The node check that the servers maintain. The local state does not contain it. */
@@ -21,24 +21,16 @@ export interface LocalHost {
   readonly tokenOf: (service: LocalService) => string;
 }
 
-interface Correction {
-  readonly service: string | undefined;
-  readonly authorizer: Authorizer | null;
-  readonly rows: readonly CheckServiceNode[];
-}
-
 export class LocalInstanceOverlay {
   readonly #host: LocalHost;
   readonly #rights: TokenPermissionCache;
   /** Caches the corrected instance lists, keyed by the original list. It is reset when the local state changes. */
-  #corrections = new WeakMap<readonly CheckServiceNode[], Correction>();
+  #corrections = new WeakMap<Rows, { service: string | undefined; authorizer: Authorizer | null; rows: Rows }>();
 
   constructor(host: LocalHost, rights: TokenPermissionCache) {
     this.#host = host;
     this.#rights = rights;
-    host.state.onChange(() => {
-      this.#corrections = new WeakMap();
-    });
+    host.state.onChange(() => void (this.#corrections = new WeakMap()));
   }
 
   get node(): Node {
@@ -58,11 +50,7 @@ export class LocalInstanceOverlay {
    * @param service The lower-case name of the service whose missing local instances are added. If it is undefined, none
    * are added.
    */
-  correct(
-    rows: readonly CheckServiceNode[],
-    service: string | undefined,
-    authorizer: Authorizer | null,
-  ): readonly CheckServiceNode[] {
+  correct(rows: Rows, service: string | undefined, authorizer: Authorizer | null): Rows {
     const known = this.#corrections.get(rows);
     if (known !== undefined && known.service === service && known.authorizer === authorizer) return known.rows;
     const readable = this.#withLocalRows(rows, service).filter(({ Node, Service }) =>
@@ -73,7 +61,7 @@ export class LocalInstanceOverlay {
     return corrected;
   }
 
-  #withLocalRows(rows: readonly CheckServiceNode[], service: string | undefined): CheckServiceNode[] {
+  #withLocalRows(rows: Rows, service: string | undefined): CheckServiceNode[] {
     const { state } = this.#host;
     const { node } = this;
     const result: CheckServiceNode[] = [];
@@ -97,7 +85,7 @@ export class LocalInstanceOverlay {
 
   /** Returns the catalog's row itself if it agrees with the local registration. */
   #localRow(row: CheckServiceNode, local: LocalService): CheckServiceNode {
-    // With `EnableTagOverride`, the catalog owns the tags. The servers may consider this node failed, but it is running.
+    // With `EnableTagOverride`, the catalog owns the tags. A failed `serfHealth` is wrong, because this agent runs.
     const Service = local.service.EnableTagOverride ? { ...local.service, Tags: row.Service.Tags } : local.service;
     const serfChecks = row.Checks.filter(({ CheckID, Status }) => CheckID === serfCheckId && Status === 'passing');
     const Checks = [...serfChecks, ...this.#checksOf(local)];

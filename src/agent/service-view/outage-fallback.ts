@@ -2,21 +2,15 @@
 import type { Clock, Metrics, ProblemReporter } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
 import { failedWith, type QueryMeta, rpcRateLimitExceeded } from '../../model/index.ts';
-import { type ClusterHealth, isServerFault } from '../../router/index.ts';
+import { type ServerHealth, isServerFault } from '../../router/index.ts';
 
-/**
- * How long a read waits for servers that respond to other calls, in ms. They may hold it because they have lost their
- * leader. The limit is below the usual timeout of DNS clients, which is 5 s.
- */
+/** How long a read waits for servers that respond but hold it, in ms. DNS clients usually time out after 5 s. */
 const readMsMax = 3000;
 /** How long last known results may be served before the agent reports the `last_known_results` problem, in ms. */
 const problemGraceMs = 3000;
 
-const lastKnownCounter: readonly string[] = ['service_view', 'last_known'];
-const ageSample: readonly string[] = ['service_view', 'last_known_age'];
-
 interface OutageFallbackOptions {
-  readonly health: ClusterHealth;
+  readonly health: ServerHealth;
   readonly clock: Clock;
   readonly metrics: Metrics;
   readonly problems: ProblemReporter;
@@ -28,9 +22,7 @@ export class OutageFallback {
 
   constructor(options: OutageFallbackOptions) {
     this.#options = options;
-    options.health.onChange(() => {
-      if (!options.health.isOutage) this.clearProblem();
-    });
+    options.health.onChange(() => options.health.isOutage || this.clearProblem());
   }
 
   clearProblem(): void {
@@ -79,8 +71,8 @@ export class OutageFallback {
   #serve<R extends QueryMeta>(known: R | undefined): R | undefined {
     if (known === undefined) return undefined;
     const { health, metrics, problems } = this.#options;
-    metrics.count(lastKnownCounter);
-    metrics.sample(ageSample, known.LastContact / nsPerMs);
+    metrics.count(['service_view', 'last_known']);
+    metrics.sample(['service_view', 'last_known_age'], known.LastContact / nsPerMs);
     if (health.isOutage && !this.#isReported) {
       this.#isReported = true;
       problems.raise({

@@ -3,38 +3,23 @@
  * results a write affects, so that those results are fetched again.
  */
 import type { Clock } from '../../interfaces/index.ts';
-import {
-  type CallName,
-  type DeregisterRequest,
-  type HealthCheck,
-  isTxnRead,
-  type RegisterRequest,
-  type TxnOp,
-  type TxnRequest,
-} from '../../model/index.ts';
+import { isTxnRead, type TxnOp, type TxnRequest } from '../../model/index.ts';
+import type { CallName, DeregisterRequest, HealthCheck, RegisterRequest } from '../../model/index.ts';
 import type { ViewEntry } from './view-entry.ts';
 
 /** For this long after a write, affected entries are read from the leader, because a follower may lag behind (ms). */
 const leaderReadMs = 1000;
-/**
- * The maximum number of recent changes that are tracked individually. Above it, every entry counts as affected and is
- * read from the leader.
- */
+/** The maximum number of recent changes that are tracked individually. Above it, every entry counts as affected. */
 const recentChangesMax = 256;
 
-/**
- * A catalog change on one node. If neither `serviceId` nor `checkId` is set, it affects every instance on that node.
- */
+/** A catalog change on one node. Without `serviceId` and `checkId`, it affects every instance on that node. */
 interface NodeChange {
   readonly node: string;
   /** The node's ID. A registration with a known ID and a new name renames the node, which affects its instances. */
   readonly nodeId?: string | undefined;
   readonly serviceId?: string | undefined;
   readonly checkId?: string | undefined;
-  /**
-   * The name of the service that is written. The cached lookup result for that service is affected even if it does not
-   * contain this instance yet.
-   */
+  /** The name of the service that is written. Its result is affected even if it does not contain this instance yet. */
   readonly service?: string | undefined;
 }
 
@@ -42,17 +27,7 @@ interface NodeChange {
 export type Changes = readonly NodeChange[] | 'all';
 
 /** The writes that can change the permissions of an existing token. */
-const aclWrites: ReadonlySet<string> = new Set([
-  'ACL.Apply',
-  'ACL.AuthMethodDelete',
-  'ACL.Logout',
-  'ACL.PolicyDelete',
-  'ACL.PolicySet',
-  'ACL.RoleDelete',
-  'ACL.RoleSet',
-  'ACL.TokenDelete',
-  'ACL.TokenSet',
-]);
+const aclWrites = /^ACL\.(?:Apply|Logout|AuthMethodDelete|(?:Policy|Role|Token)(?:Set|Delete))$/;
 
 /** Returns the changes that an RPC makes, or undefined if the RPC cannot affect the result of a service lookup. */
 export function changesOf(method: CallName, request: unknown): Changes | undefined {
@@ -61,7 +36,7 @@ export function changesOf(method: CallName, request: unknown): Changes | undefin
     const { Node, ServiceID, CheckID } = request as DeregisterRequest;
     return [{ node: Node, serviceId: ServiceID, checkId: CheckID }];
   }
-  if (method !== 'Txn.Apply') return aclWrites.has(method) ? 'all' : undefined;
+  if (method !== 'Txn.Apply') return aclWrites.test(method) ? 'all' : undefined;
   const changes = ((request as TxnRequest).Ops ?? []).flatMap(operationChanges);
   return changes.length > 0 ? changes : undefined;
 }
@@ -136,12 +111,7 @@ export class OwnWrites {
 }
 
 /** Converts the names and IDs of a change to lower case for comparison, because the catalog ignores their case. */
-function inLowerCase({ node, nodeId, serviceId, checkId, service }: NodeChange): NodeChange {
-  return {
-    node: node.toLowerCase(),
-    nodeId: nodeId?.toLowerCase(),
-    serviceId: serviceId?.toLowerCase(),
-    checkId: checkId?.toLowerCase(),
-    service: service?.toLowerCase(),
-  };
+function inLowerCase(change: NodeChange): NodeChange {
+  const fields = Object.entries(change).map(([name, text]) => [name, (text as string | undefined)?.toLowerCase()]);
+  return Object.fromEntries(fields) as NodeChange;
 }

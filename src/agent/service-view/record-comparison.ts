@@ -1,6 +1,8 @@
 /** Compares the catalog records that the service view stores, and estimates their size. */
 import type { CheckServiceNode } from '../../model/index.ts';
 
+export type Rows = readonly CheckServiceNode[];
+
 /** The estimated size of a field apart from its text, in bytes. It is close to the size in an encoded response. */
 const fieldBytes = 16;
 
@@ -15,11 +17,8 @@ export function estimateBytes(value: unknown): number {
 
 const rowBytes = new WeakMap<CheckServiceNode, number>();
 
-/**
- * Estimates the size of a list of instances, in bytes. The size of each row is cached, because a change usually
- * replaces only one row.
- */
-export function estimateRowBytes(rows: readonly CheckServiceNode[]): number {
+/** Estimates the size of instances, in bytes. Each row's size is cached, because a change usually replaces one row. */
+export function estimateRowBytes(rows: Rows): number {
   let total = 0;
   for (const row of rows) {
     let bytes = rowBytes.get(row);
@@ -37,10 +36,7 @@ export function estimateRowBytes(rows: readonly CheckServiceNode[]): number {
  * Rows are compared by content, because equal Raft indexes do not prove equal data. The indexes stay the same when a
  * token's permissions change, and a rebuilt cluster reuses them for other data.
  */
-export function reuseRows(
-  previous: readonly CheckServiceNode[],
-  next: readonly CheckServiceNode[],
-): readonly CheckServiceNode[] {
+export function reuseRows(previous: Rows, next: Rows): Rows {
   const rows = next.map((row, at) => (isEqual(previous[at], row) ? previous[at]! : row));
   return rows.length === previous.length && rows.every((row, at) => row === previous[at]) ? previous : rows;
 }
@@ -58,7 +54,7 @@ function isEqual(a: unknown, b: unknown): boolean {
 }
 
 /** Returns the instances that have every tag, ignoring case as the servers do. */
-export function withTags(rows: readonly CheckServiceNode[], tags: readonly string[]): readonly CheckServiceNode[] {
+export function withTags(rows: Rows, tags: readonly string[]): Rows {
   if (tags.length === 0) return rows;
   const wanted = tags.map((tag) => tag.toLowerCase());
   return rows.filter(({ Service }) => wanted.every((tag) => Service.Tags?.some((own) => own.toLowerCase() === tag)));

@@ -10,24 +10,16 @@
  * Reads with default or strong consistency always go to a server. If an instance in such a reply is unchanged, the view
  * returns its stored object instead, so that the object's cached encoding is reused.
  */
+import type { Config } from '../../config/index.ts';
 import type { Clock, Metrics, ProblemReporter, Random } from '../../interfaces/index.ts';
-import { type Generation, nsPerMs, type ViewRead } from '../../lib/index.ts';
-import {
-  aclNotFound,
-  CallError,
-  type CallName,
-  type CallReply,
-  type CallRequest,
-  type DCRequest,
-  failedWith,
-  isAclDenial,
-  type NamedCaller,
-} from '../../model/index.ts';
-import type { ClusterHealth } from '../../router/index.ts';
+import type { Generation, ViewRead } from '../../lib/index.ts';
+import { aclNotFound, CallError, failedWith, isAclDenial } from '../../model/index.ts';
+import type { CallName, CallReply, CallRequest, DCRequest, NamedCaller } from '../../model/index.ts';
+import { type ServerHealth, withRemainingWait } from '../../router/index.ts';
 import { cacheUnusedMs } from '../agent-cache.ts';
 import type { ReadStore } from '../read-store/read-store.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
-import { DnsFallbackCache, type DnsMethod, type DnsReply, isDnsMethod } from './dns-fallback-cache.ts';
+import { DnsFallbackCache, type DnsReply, isDnsMethod } from './dns-fallback-cache.ts';
 import { LastKnown } from './last-known.ts';
 import type { LocalHost } from './local-instance-overlay.ts';
 import { OutageFallback } from './outage-fallback.ts';
@@ -49,44 +41,23 @@ const ageMsMax = 5000;
 const blockingAgeMsMax = 1000;
 /** A cached response repeats its `X-Consul-LastContact` until the entry's age exceeds that by this much, in ms. */
 const cachedAgeErrorMsMax = 1000;
-/**
- * A read with a smaller `max_stale` than this always goes to a server, in ms. A watch would often be too old for it,
- * because the age of an entry includes the lag of its server.
- */
+/** A read with a smaller `max_stale` always goes to a server, in ms, because a watch would often be too old for it. */
 const maxStaleMsMin = 15_000;
 /** The maximum total length of the token, name and tags of a read, in characters. Longer reads bypass the view. */
 const keyLengthMax = 1024;
-/** The maximum jitter of a blocking read as a fraction of its wait time. It is the same as on the servers. */
-const waitJitterFraction = 1 / 16;
-/**
- * Matches the RPCs for which the error `ACL not found` always refers to the caller's token. In other RPCs, the error
- * can refer to a different token.
- */
+/** The RPCs in which the error `ACL not found` always refers to the caller's token, and never to another one. */
 const singleTokenMethods = /^(?:Catalog|Health|KVS|Session|Txn)\./;
 
 const hitCounter: readonly string[] = ['service_view', 'hit'];
 const missCounter: readonly string[] = ['service_view', 'miss'];
-const watchesGauge: readonly string[] = ['service_view', 'watches'];
-const entriesGauge: readonly string[] = ['service_view', 'entries'];
-const bytesGauge: readonly string[] = ['service_view', 'bytes'];
 
 interface ServiceViewOptions {
+  /** Returns the current configuration, which a reload replaces. */
+  readonly config: () => Config;
   readonly store: ReadStore;
-  readonly health: ClusterHealth;
+  readonly health: ServerHealth;
   readonly isJoining: () => boolean;
-  readonly isEnabled: () => boolean;
-  readonly datacenter: string;
-  readonly nodeName: string;
-  readonly acl: {
-    /** Omitted if ACLs are disabled on this agent. */
-    readonly resolve?: ((token: string) => Promise<ResolvedToken>) | undefined;
-    readonly tokenTtlMs: number;
-    /** Whether `acl.down_policy` denies access once the TTL has passed during an outage. */
-    readonly deniesWhenDown: boolean;
-  };
-  /** The default and the maximum wait time of a blocking read, in ms. */
-  readonly defaultQueryTimeMs: number;
-  readonly maxQueryTimeMs: number;
+  readonly resolveToken: (token: string) => Promise<ResolvedToken>;
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
@@ -96,6 +67,8 @@ interface ServiceViewOptions {
 export class ServiceView implements NamedCaller {
   readonly #options: ServiceViewOptions;
   readonly #clock: Clock;
+  /** The configuration at the start, for the settings that a reload does not change. */
+  readonly #config: Config;
   readonly #refreshMs: number;
   readonly #entries: ViewTable;
   readonly #dnsResults: DnsFallbackCache;
@@ -106,48 +79,40 @@ export class ServiceView implements NamedCaller {
   readonly #lastKnown: LastKnown;
 
   constructor(options: ServiceViewOptions) {
-    const { store, health, clock, random, nodeName, acl } = options;
+    const { store, health, clock, random, metrics } = options;
+    const { nodeName, acl } = (this.#config = options.config());
     this.#options = options;
     this.#clock = clock;
     this.#refreshMs = Math.min(refreshMs, acl.tokenTtlMs);
     this.#ownWrites = new OwnWrites(clock, nodeName);
-    this.#entries = new ViewTable(store, nodeName, {
+    const onChange = (token: string): void => this.#entries.invalidate((entry) => entry.token === token);
+    const resolve = acl.enabled ? options.resolveToken : undefined;
+    const rights = (this.#rights = new TokenPermissionCache({ resolve, ttlMs: acl.tokenTtlMs, clock, onChange }));
+    // The permissions are checked with every reply, because a service that keeps changing is updated only by its watch.
+    const authorize = ({ token }: { token: string }): Promise<void> | undefined => rights.check(token);
+    const entries: ViewTable = (this.#entries = new ViewTable(store, nodeName, {
+      authorize,
       prefersLeader: (entry) => this.#ownWrites.needsLeader(entry, clock.monotonicMs()),
-      // The permissions are checked with every reply, because a service that keeps changing is updated only by its watch.
-      authorize: ({ token }) => this.#rights.check(token),
-      onResize: () => this.#reportSize(),
-    });
-    this.#dnsResults = new DnsFallbackCache(store, { authorize: ({ token }) => this.#rights.check(token) });
-    this.#credit = new WatchCredit(this.#entries, clock, random);
-    this.#rights = new TokenPermissionCache({
-      resolve: acl.resolve,
-      ttlMs: acl.tokenTtlMs,
-      clock,
-      onChange: (token) => {
-        for (const entry of this.#entries.watched) if (entry.token === token) entry.markOutdated();
+      onResize: () => {
+        metrics.gauge(['service_view', 'watches'], entries.watched.size);
+        metrics.gauge(['service_view', 'entries'], entries.size);
+        metrics.gauge(['service_view', 'bytes'], entries.bytes);
       },
-    });
+    }));
+    this.#dnsResults = new DnsFallbackCache(store, { authorize });
+    this.#credit = new WatchCredit(entries, clock, random);
     this.#outage = new OutageFallback(options);
-    this.#lastKnown = new LastKnown({
-      ...options,
-      entries: this.#entries,
-      rights: this.#rights,
-      ageMsMax: acl.resolve !== undefined && acl.deniesWhenDown ? acl.tokenTtlMs : Infinity,
-    });
+    const ageLimitMs = acl.enabled && acl.downPolicy === 'deny' ? acl.tokenTtlMs : Infinity;
+    this.#lastKnown = new LastKnown({ ...options, entries, rights, ageMsMax: ageLimitMs });
     // The local corrections of a result start and end with the health of the servers.
-    health.onChange(() => {
-      for (const entry of this.#entries.watched) entry.notify();
-    });
+    health.onChange(() => entries.watched.forEach((entry) => entry.notify()));
   }
 
   call<M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> {
-    const { store, isEnabled } = this.#options;
-    if (!isEnabled()) return store.call(method, request, signal);
-    if (method === serviceMethod && this.#isPlainRead(request as ServiceRequest)) {
-      return this.#read(request as ServiceRequest, signal);
-    }
+    if (this.#isPlainRead(method, request)) return this.#read(request as ServiceRequest, signal);
     const changes = changesOf(method, request);
-    return changes === undefined ? store.call(method, request, signal) : this.#write(method, request, changes, signal);
+    const sent = this.#options.store.call(method, request, signal);
+    return changes === undefined ? sent : this.#afterWrite(method, request, changes, sent);
   }
 
   /**
@@ -157,21 +122,21 @@ export class ServiceView implements NamedCaller {
    * and similar reads are stored for use during an outage.
    */
   dnsCaller(agentCache?: NamedCaller): NamedCaller {
-    return {
-      call: <M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> => {
-        const { store, isEnabled, datacenter } = this.#options;
-        const { AllowStale, Datacenter } = request as DCRequest;
-        const usesView = isEnabled() && AllowStale === true && Datacenter === datacenter;
-        if (usesView && method === serviceMethod && this.#isPlainRead(request as ServiceRequest)) {
-          const entry = this.#entries.entryFor(request as ServiceRequest);
-          if (agentCache === undefined) return this.#readStale(entry, request as ServiceRequest, 'dns');
-          if (this.#credit.hasRoomFor(entry)) return this.#readAndKeep(entry, request as ServiceRequest);
+    const call = (method: CallName, request: ServiceRequest, signal?: AbortSignal): Promise<unknown> => {
+      if (request.AllowStale === true && this.#isPlainRead(method, request)) {
+        const entry = this.#entries.entryFor(request);
+        if (agentCache === undefined) return this.#readStale(entry, request, 'dns');
+        if (this.#credit.hasRoomFor(entry)) {
+          return this.#readStale(entry, request, 'dns').finally(() => this.#credit.keep(entry, cacheUnusedMs));
         }
-        if (agentCache !== undefined) return agentCache.call(method, request, signal);
-        if (!usesView || !isDnsMethod(method)) return store.call(method, request, signal);
-        return this.#readForDns(method, request as CallRequest<DnsMethod>);
-      },
+      }
+      const isStored = agentCache === undefined && request.AllowStale === true && this.#isEnabledFor(request);
+      if (!isStored || !isDnsMethod(method)) return (agentCache ?? this.#options.store).call(method, request, signal);
+      const entry = this.#dnsResults.entryFor(method, request);
+      const fetch = (): Promise<DnsReply> => this.#dnsResults.fetch(entry).then(() => entry.reply!);
+      return this.#outage.read(fetch, () => this.#lastKnown.ofDnsLookup(entry));
     };
+    return { call } as NamedCaller;
   }
 
   /**
@@ -189,18 +154,15 @@ export class ServiceView implements NamedCaller {
     };
   }
 
-  /**
-   * Gives the view access to this agent's own registrations. It is a setter because they are created after the view.
-   */
+  /** Gives the view access to this agent's own registrations, which are created after the view. */
   setLocalHost(host: LocalHost): void {
     const { state } = host;
     this.#lastKnown.setLocalHost(host);
-    // A local change invalidates the affected entries immediately. Waiting for its sync to the catalog would not work
-    // during an outage.
+    // A local change invalidates the affected entries immediately, because an outage may prevent its sync.
     state.onChange((serviceId, needsSync) => {
       if (!needsSync) return;
       const service = state.services.get(serviceId)?.service.Service;
-      this.#entries.invalidate(this.#ownWrites.affectedBy([{ node: this.#options.nodeName, serviceId, service }]));
+      this.#entries.invalidate(this.#ownWrites.affectedBy([{ node: this.#config.nodeName, serviceId, service }]));
       if (this.#options.health.isCurrent && !this.#lastKnown.isCorrecting) return;
       // The stored reply does not show whether a corrected result contains the changed instance.
       for (const entry of this.#entries.watched) entry.notify();
@@ -229,14 +191,19 @@ export class ServiceView implements NamedCaller {
   /** Discards the results stored for a token if an RPC to this datacenter fails because the token does not exist. */
   dropIfTokenUnknown(method: CallName, request: Partial<DCRequest>, error: unknown): void {
     if (!singleTokenMethods.test(method) || !failedWith(error, aclNotFound)) return;
-    if (request.Datacenter === this.#options.datacenter) this.dropIfRefused(request.Token ?? '', error);
+    if (request.Datacenter === this.#config.datacenter) this.dropIfRefused(request.Token ?? '', error);
+  }
+
+  #isEnabledFor({ Datacenter }: DCRequest): boolean {
+    return Datacenter === this.#config.datacenter && this.#options.config().performance.serviceView;
   }
 
   /** Returns whether the view can serve a request: it must be for this datacenter and use no filter other than tags. */
-  #isPlainRead(request: ServiceRequest): boolean {
-    const { Datacenter, Token = '', ServiceName, Connect, Ingress, Filter, NodeMetaFilters, Source } = request;
-    if (Datacenter !== this.#options.datacenter || Connect || Ingress) return false;
-    if (Filter || NodeMetaFilters || Source || request.HealthFilterType) return false;
+  #isPlainRead(method: CallName, anyRequest: unknown): boolean {
+    const request = anyRequest as ServiceRequest;
+    if (method !== serviceMethod || !this.#isEnabledFor(request)) return false;
+    const { Token = '', ServiceName, Connect, Ingress, Filter, NodeMetaFilters, Source, HealthFilterType } = request;
+    if (Connect || Ingress || Filter || NodeMetaFilters || Source || HealthFilterType) return false;
     return tagsOf(request).reduce((sum, tag) => sum + tag.length, Token.length + ServiceName.length) <= keyLengthMax;
   }
 
@@ -280,62 +247,27 @@ export class ServiceView implements NamedCaller {
     );
   }
 
-  /** Serves a DNS lookup, and keeps the service watched for as long as the agent cache would. */
-  async #readAndKeep(entry: ViewEntry, request: ServiceRequest): Promise<ServiceReply> {
-    const reply = await this.#readStale(entry, request, 'dns');
-    entry.usage.keptUntilMs = this.#clock.monotonicMs() + cacheUnusedMs;
-    if (entry.reply !== undefined) this.#credit.start(entry);
-    return reply;
-  }
-
-  /**
-   * Serves a blocking read by waiting in this agent for the entry to change. All blocking reads of a service thus share
-   * one query on the servers, and they see local changes during an outage.
-   */
+  /** The read waits in this agent, so that it also sees local changes during an outage. */
   async #readBlocking(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
-    const { isEnabled, random, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
-    const { MinQueryIndex = 0, MaxQueryTime = 0 } = request;
-    const waitMs = Math.min(MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : defaultQueryTimeMs, maxQueryTimeMs);
-    const deadlineMs = this.#clock.monotonicMs() + waitMs * (1 + random.next() * waitJitterFraction);
-    for (let previousIndex = 0; ;) {
-      const entry = this.#entries.entryFor(request);
-      const reply = await this.#readStale(entry, request, previousIndex === 0 ? 'plain' : 'blocking');
-      signal?.throwIfAborted();
-      const remainingMs = deadlineMs - this.#clock.monotonicMs();
-      // The reply is also returned if the index has decreased. The servers' state was then replaced, for example by a
-      // snapshot restore, so waiting for the client's index is pointless.
-      if (reply.Index > MinQueryIndex || reply.Index < previousIndex || remainingMs <= 0) return reply;
-      previousIndex = reply.Index;
-      if (!isEnabled() || entry.dropReason !== undefined) {
-        return await this.#readFromServer({ ...request, MaxQueryTime: Math.ceil(remainingMs) * nsPerMs }, signal);
-      }
-      const changed = entry.hasUnreadReply ? undefined : entry.waitForChange(this.#clock, remainingMs, signal);
-      this.#credit.start(entry);
-      await changed;
-    }
+    const startMs = this.#clock.monotonicMs();
+    const entry = this.#entries.entryFor(request);
+    const reply = await this.#options.store.block(entry, request, signal, async (hasWaited) => {
+      const current = await this.#readStale(entry, request, hasWaited ? 'blocking' : 'plain');
+      if (current.Index <= request.MinQueryIndex!) this.#credit.start(entry);
+      return current;
+    });
+    if (entry.dropReason === undefined || reply.Index !== request.MinQueryIndex) return reply;
+    return await this.#readFromServer(withRemainingWait(request, this.#clock.monotonicMs() - startMs), signal);
   }
 
-  #readForDns(method: DnsMethod, request: CallRequest<DnsMethod>): Promise<DnsReply> {
-    const entry = this.#dnsResults.entryFor(method, request);
-    return this.#outage.read(
-      () => this.#dnsResults.fetch(entry).then(() => entry.reply!),
-      () => this.#lastKnown.ofDnsLookup(entry),
-    );
-  }
-
-  async #write<M extends CallName>(
-    method: M,
-    request: CallRequest<M>,
-    changes: Changes,
-    signal: AbortSignal | undefined,
-  ): Promise<CallReply<M>> {
+  async #afterWrite<R>(method: CallName, request: unknown, changes: Changes, sent: Promise<R>): Promise<R> {
     try {
-      const reply = await this.#options.store.call(method, request, signal);
+      const reply = await sent;
       this.#ownWrites.recordCommitted(changes);
       const { Node, Token = '', Service } = request as CallRequest<'Catalog.Register'>;
       // This caches the token's permissions while the servers are reachable. During a later outage, lookups return a
       // new local instance only if its token has permission to register it.
-      if (method === 'Catalog.Register' && Node === this.#options.nodeName && Service) void this.#rights.check(Token);
+      if (method === 'Catalog.Register' && Node === this.#config.nodeName && Service) void this.#rights.check(Token);
       return reply;
     } finally {
       // The entries are also invalidated after an error, because the servers may have applied the write anyway.
@@ -369,8 +301,9 @@ export class ServiceView implements NamedCaller {
     const { index, fetchedMs } = entry;
     const intervalMs = this.#clock.monotonicMs() - fetchedMs;
     const isShared = await this.#entries.fetch(entry);
-    if (!entry.reply!.KnownLeader) this.#credit.abandon(entry);
-    else if (earnsCredit && !isShared && !this.#lastKnown.isCorrecting) {
+    if (!entry.reply!.KnownLeader) {
+      if (entry.watch !== undefined && this.#credit.afterQuery(entry, 'failed') === undefined) entry.watch.end();
+    } else if (earnsCredit && !isShared && !this.#lastKnown.isCorrecting) {
       const outcome = entry.index === index ? 'unchanged' : 'changed';
       this.#credit.recordMiss(entry, intervalMs >= this.#refreshMs ? 'expired' : outcome, intervalMs);
     }
@@ -380,12 +313,5 @@ export class ServiceView implements NamedCaller {
   #drop(token: string | undefined, reason: Error): void {
     for (const entry of this.#entries.entries(token)) this.#entries.drop(entry, reason);
     for (const entry of this.#dnsResults.entries(token)) this.#dnsResults.drop(entry, reason);
-  }
-
-  #reportSize(): void {
-    const { metrics } = this.#options;
-    metrics.gauge(watchesGauge, this.#entries.watched.size);
-    metrics.gauge(entriesGauge, this.#entries.size);
-    metrics.gauge(bytesGauge, this.#entries.bytes);
   }
 }

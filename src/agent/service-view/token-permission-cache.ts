@@ -19,17 +19,8 @@ export interface ResolvedToken {
   readonly expiresAtMs: number;
 }
 
-interface TokenState {
-  /** The token's permissions and expiry. It is undefined if the token was rejected or has not been resolved yet. */
-  resolved: ResolvedToken | undefined;
-  nextCheckMs: number;
-}
-
 interface TokenPermissionCacheOptions {
-  /**
-   * Resolves a token on the servers. It is undefined if ACLs are disabled on this agent.
-   * @throws CallError if the token is rejected or no server responds.
-   */
+  /** Resolves a token on the servers. It is undefined if ACLs are disabled on this agent. */
   readonly resolve: ((token: string) => Promise<ResolvedToken>) | undefined;
   readonly ttlMs: number;
   readonly clock: Clock;
@@ -39,16 +30,16 @@ interface TokenPermissionCacheOptions {
 
 export class TokenPermissionCache {
   readonly #options: TokenPermissionCacheOptions;
-  readonly #tokens = new BoundedMap<TokenState>({ entriesMax: tokensMax });
+  /** `resolved` is undefined if the token was rejected or has not been resolved yet. */
+  readonly #tokens = new BoundedMap<{ resolved: ResolvedToken | undefined; nextCheckMs: number }>({
+    entriesMax: tokensMax,
+  });
 
   constructor(options: TokenPermissionCacheOptions) {
     this.#options = options;
   }
 
-  /**
-   * Returns the token's permissions. The result is null if ACLs are disabled, and undefined if the token is unknown,
-   * rejected or expired.
-   */
+  /** Returns the token's permissions: null without ACLs, and undefined if the token is unknown, rejected or expired. */
   of(token: string): Authorizer | null | undefined {
     if (this.#options.resolve === undefined) return null;
     const resolved = this.#tokens.get(token)?.resolved;
@@ -71,26 +62,22 @@ export class TokenPermissionCache {
     const state = known ?? { resolved: undefined, nextCheckMs: 0 };
     state.nextCheckMs = nowMs + Math.max(ttlMs, retryMs);
     this.#tokens.set(token, state);
-    const checking = resolve(token).then(
-      (resolved) => this.#update(token, state, resolved),
-      (error: Error) => {
-        if (isAclDenial(error)) this.#update(token, state, undefined);
-        else state.nextCheckMs = clock.monotonicMs() + retryMs;
-      },
-    );
+    const update = (resolved?: ResolvedToken): void => {
+      const previous = state.resolved;
+      state.resolved = resolved;
+      // Comparing by identity is sufficient, because the resolver returns the same object for unchanged permissions.
+      if (previous !== undefined && previous.authorizer !== resolved?.authorizer) this.#options.onChange(token);
+    };
+    const checking = resolve(token).then(update, (error: Error) => {
+      if (isAclDenial(error)) update();
+      else state.nextCheckMs = clock.monotonicMs() + retryMs;
+    });
     return known === undefined ? checking : undefined;
   }
 
   /** Removes a token that a server has rejected. */
   forget(token: string): void {
     this.#tokens.delete(token);
-  }
-
-  #update(token: string, state: TokenState, resolved: ResolvedToken | undefined): void {
-    const previous = state.resolved;
-    state.resolved = resolved;
-    // Comparing by identity is sufficient, because the resolver returns the same object for unchanged permissions.
-    if (previous !== undefined && previous.authorizer !== resolved?.authorizer) this.#options.onChange(token);
   }
 }
 

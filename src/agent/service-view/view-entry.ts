@@ -1,13 +1,12 @@
 /** An entry of the service view: the instances of one service that one token may read. */
-import type { CallReply, CallRequest, CheckServiceNode } from '../../model/index.ts';
+import type { CallReply, CallRequest } from '../../model/index.ts';
 import type { ReadHistory } from '../read-store/read-history.ts';
 import { StoredRead } from '../read-store/stored-read.ts';
-import { estimateRowBytes, reuseRows, withTags } from './record-comparison.ts';
+import { estimateRowBytes, reuseRows, type Rows, withTags } from './record-comparison.ts';
 
 export const serviceMethod = 'Health.ServiceNodes';
 export type ServiceRequest = CallRequest<typeof serviceMethod>;
 export type ServiceReply = CallReply<typeof serviceMethod>;
-type Rows = readonly CheckServiceNode[];
 
 /** The maximum number of tag filters whose results an entry caches. Further filters are evaluated for each read. */
 const selectionsMax = 16;
@@ -22,7 +21,6 @@ interface Published {
 }
 
 export class ViewEntry extends StoredRead<typeof serviceMethod> {
-  declare readonly history: ReadHistory;
   /** The service name in lower case. */
   readonly name: string;
   /** Whether an instance is on this agent's node. */
@@ -47,11 +45,6 @@ export class ViewEntry extends StoredRead<typeof serviceMethod> {
     super(key, serviceMethod, request, history);
     this.name = request.ServiceName.toLowerCase();
     this.#localNode = localNode;
-  }
-
-  /** Whether a reply has arrived since a reader last received a result. */
-  get hasUnreadReply(): boolean {
-    return this.#published !== undefined && this.#published.serverIndex !== this.index;
   }
 
   /** The objects of unchanged instances are reused, so that their cached encodings stay valid. */
@@ -82,7 +75,7 @@ export class ViewEntry extends StoredRead<typeof serviceMethod> {
   }
 
   /**
-   * Translates the index of a blocking read for the servers, which do not know the indexes that this agent has assigned.
+   * Translates the index of a blocking read for the servers, which do not know the indexes that this agent assigns.
    * It returns 0 if the reader may lack the servers' result.
    */
   serverIndexOf(index: number): number {

@@ -44,7 +44,7 @@ export class ViewTable extends ReadTable<ViewEntry> {
   }
 
   #create(key: string, request: ServiceRequest): ViewEntry {
-    const history = this.store.historyOf(serviceMethod, request) ?? new ReadHistory(this.store.options.clock);
+    const history = this.store.historyOf(serviceMethod, request) ?? new ReadHistory();
     return this.use(new ViewEntry(key, request, history, this.#localNode));
   }
 }

@@ -10,53 +10,25 @@ import type { QueryOutcome, WatchPolicy } from '../read-store/watch-loop.ts';
 import type { ViewEntry } from './view-entry.ts';
 import type { ViewTable } from './view-table.ts';
 
-/**
- * The maximum number of watches that no blocking read needs. Each uses one of an RPC connection's 2,048 streams, so half of the streams remain for
- * other requests.
- */
+/** The limit for watches without a waiting read. It leaves half of a connection's 2,048 streams for other requests. */
 export const watchesMax = 1024;
-/**
- * A watch starts when the entry's credit reaches `creditToWatch` times the cost of one change (see `costOf`). The
- * credit is capped at `creditMax` times that cost.
- */
+/** The credit that starts a watch, and the maximum credit, as multiples of the cost of one change (see `costOf`). */
 const creditToWatch = 2;
 const creditMax = 8;
-/**
- * The period after a service change in which starting a watch requires twice the usual credit, in ms. This keeps a
- * short burst of reads from starting a watch.
- */
+/** For this long after a change, a watch needs twice the credit, so that a short burst of reads starts none (ms). */
 const recentChangeMs = 5000;
-/**
- * The interval after which a small, unchanged service counts as stable, in ms. If at least this much time has passed
- * since the previous read, a read of such a service adds 2 credits instead of 1.
- */
+/** A read of a small service that has not changed since a read at least this long ago adds 2 credits (ms). */
 const stableMs = 1000;
-/**
- * The credit that an entry loses for each watch reply while its service has no instances. A watch normally ends when
- * the credit runs out. The cost is high because Consul servers reply to such a watch whenever any other service loses
- * its last instance.
- */
+/** The cost of a reply without instances. Consul sends one whenever any other service loses its last instance. */
 const missingServiceCost = 4;
-/**
- * The unit of reply size by which watches of large services are throttled, in bytes. Each unit adds 1 credit to the
- * cost of a change, and one second to the pause before the next query.
- */
+/** Each of these units of a reply's size adds 1 to its cost and 1 s to the pause before the next query, in bytes. */
 const replyBytesUnit = 100_000;
-/**
- * A pause between two queries of a watch is skipped if it is shorter than this, in ms, so that changes of small
- * services arrive without delay.
- */
+/** The range of that pause, in ms. A shorter pause is skipped, so that changes of small services are not delayed. */
 const pauseMsMin = 200;
 const pauseMsMax = 5000;
-/**
- * The wait time of each blocking query, in ms. The watch ends if a query times out and its entry was not read
- * meanwhile.
- */
+/** The wait time of each blocking query, in ms. The watch ends if its entry was not read during a whole wait. */
 const waitMs = 120_000;
-/**
- * After a failure, each watch is blocked for a random delay of up to this length, in ms, so that the watches do not all
- * restart at once.
- */
+/** After a failure, a new watch is delayed by up to this long, in ms, so that not all watches restart at once. */
 const restartSpreadMs = 5000;
 
 export class WatchCredit implements WatchPolicy<ViewEntry> {
@@ -78,11 +50,8 @@ export class WatchCredit implements WatchPolicy<ViewEntry> {
   }
 
   /**
-   * Records a read that went to a server. If the entry is read often enough compared with how often it changes, a watch
-   * starts.
-   * @param outcome whether the result has changed since the previous fetch. It is `expired` if that fetch is so old
-   * that even a watched entry would have been fetched again.
-   * @param intervalMs the time since the previous fetch.
+   * Records a read that went to a server, and starts a watch if the entry has enough credit.
+   * @param outcome is `expired` if the previous fetch, `intervalMs` ago, is too old even for a watched entry.
    */
   recordMiss(entry: ViewEntry, outcome: 'unchanged' | 'changed' | 'expired', intervalMs: number): void {
     const nowMs = this.#clock.monotonicMs();
@@ -115,20 +84,19 @@ export class WatchCredit implements WatchPolicy<ViewEntry> {
     this.#table.watch(entry, this);
   }
 
-  /** Ends a watch whose server is not current, unless something other than credit needs it. */
-  abandon(entry: ViewEntry): void {
-    if (entry.watch !== undefined && this.afterQuery(entry, 'failed', entry.hasSubscribers) === undefined) {
-      entry.watch.end();
-    }
+  /** Watches the entry for the given time, regardless of its credit. */
+  keep(entry: ViewEntry, durationMs: number): void {
+    entry.usage.keptUntilMs = this.#clock.monotonicMs() + durationMs;
+    if (entry.reply !== undefined) this.start(entry);
   }
 
-  afterQuery(entry: ViewEntry, outcome: QueryOutcome, hadSubscribers: boolean): number | undefined {
+  afterQuery(entry: ViewEntry, outcome: QueryOutcome): number | undefined {
     const nowMs = this.#clock.monotonicMs();
     const { usage } = entry;
     const isUsed = outcome === 'changed' || (outcome === 'unchanged' && usage.wasRead);
     usage.wasRead = false;
     // A reply costs no credit while a blocking read waits, because the servers would have sent it to that read anyway.
-    if (!hadSubscribers && nowMs >= usage.keptUntilMs) {
+    if (!entry.hasSubscribers && nowMs >= usage.keptUntilMs) {
       usage.credit = isUsed ? Math.max(0, usage.credit - costOf(entry)) : 0;
       if (outcome === 'failed') usage.watchableFromMs = nowMs + this.#random.next() * restartSpreadMs;
       if (usage.credit === 0) return undefined;

@@ -46,14 +46,18 @@ beforeEach(() => {
       }),
   } as unknown as NamedCaller;
   cache = new AgentCache({
-    store: new ReadStore({ source: localSource(caller, () => true, clock), clock, random: new SeededRandom(1) }),
+    store: new ReadStore({
+      source: localSource(caller, () => true, clock),
+      clock,
+      random: new SeededRandom(1),
+      defaultQueryTimeMs: 300_000,
+      maxQueryTimeMs: 600_000,
+    }),
     resolveToken: () => Promise.resolve(rights),
     tokenTtlMs: 30_000,
     clock,
     metrics: { count: () => undefined, gauge: () => undefined, sample: () => undefined },
     limits: () => limits,
-    defaultQueryTimeMs: 300_000,
-    maxQueryTimeMs: 600_000,
   });
 });
 afterEach(() => cache.stop());

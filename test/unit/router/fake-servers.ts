@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import type { ConsulServer } from '../../../src/gossip/index.ts';
 import type { Metrics } from '../../../src/interfaces/index.ts';
 import type { QueryMeta } from '../../../src/model/index.ts';
-import { createRouter, type RouterOptions } from '../../../src/router/index.ts';
+import { Router, type RouterOptions } from '../../../src/router/index.ts';
 import { type CallServer, RpcError, type RpcErrorKind } from '../../../src/rpc/index.ts';
 import { consulServer } from '../../helpers/consul-server.ts';
 import { silentLogger } from '../../helpers/logger.ts';
@@ -70,7 +70,7 @@ export function setUp(behaviours: Readonly<Record<string, Behaviour>>, options: 
   }) as CallServer;
   const forgotten: string[] = [];
   const problems = new RecordingProblems();
-  const router = createRouter({
+  const router = new Router({
     clock,
     random: new SeededRandom(1),
     logger: silentLogger,
@@ -91,7 +91,7 @@ export function setUp(behaviours: Readonly<Record<string, Behaviour>>, options: 
     ...options,
   });
   for (const name of Object.keys(behaviours)) router.addServer(server(name));
-  const names = (): readonly string[] => router.servers.map(({ name }) => name);
+  const names = (): readonly string[] => router.health.servers.map(({ name }) => name);
   return { clock, router, behaviour, calls, requests, counts, forgotten, names, problems };
 }
 

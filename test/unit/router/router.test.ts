@@ -2,11 +2,10 @@
 import { getEventListeners } from 'node:events';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { ConsulServer } from '../../../src/gossip/index.ts';
 import { CallError } from '../../../src/model/index.ts';
 import { isServerFault } from '../../../src/router/index.ts';
 import { isRead } from '../../../src/router/retry-policy.ts';
-import { rebalanceDelayMs, ServerList } from '../../../src/router/server-list.ts';
+import { rebalanceDelayMs } from '../../../src/router/server-health.ts';
 import { RpcError } from '../../../src/rpc/index.ts';
 import { RateLimit } from '../../../src/rpc/client-rate-limit.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
@@ -38,7 +37,7 @@ describe('server selection', () => {
     router.addServer(server('s9', { datacenter: 'dc2' }));
     const call = router.caller.call('KVS.Get', read);
     expect(await settle(clock, call)).toEqual({ value: 'CallError: No known Consul servers', afterMs: 0 });
-    expect(router.stats()).toEqual({ server: 'false', known_servers: '0' });
+    expect(router.health.servers).toEqual([]);
   });
 
   test('a failed server moves to the end of the list once, however many calls fail', async () => {
@@ -55,9 +54,9 @@ describe('server selection', () => {
     const { router, forgotten } = setUp({ s1: responds }, { onServerUp: () => ups++ });
     expect(ups).toBe(1);
     router.addServer(server('s1', { acls: '1' }));
-    expect([ups, router.servers[0]!.acls]).toEqual([1, '1']);
+    expect([ups, router.health.servers[0]!.acls]).toEqual([1, '1']);
     router.addServer(server('s1', { address: '10.0.0.99' }));
-    expect([ups, router.servers[0]!.address, forgotten]).toEqual([2, '10.0.0.99', ['s1']]);
+    expect([ups, router.health.servers[0]!.address, forgotten]).toEqual([2, '10.0.0.99', ['s1']]);
   });
 
   test('calls to a removed server are retried on another server', async () => {
@@ -261,7 +260,7 @@ describe('a cancelled call', () => {
 describe('periodic rebalancing', () => {
   test('periodic rebalancing switches to another server that responds', async () => {
     const { clock, router, calls, names } = setUp({ s1: responds, s2: fails('connect'), s3: responds });
-    router.start();
+    router.health.start();
     await clock.advance(119_000);
     expect(new Set(calls)).toEqual(new Set([`s1 ${probeMethod}`]));
     const first = new Set<string>();
@@ -276,7 +275,7 @@ describe('periodic rebalancing', () => {
 
   test('periodic rebalancing changes nothing if no server responds', async () => {
     const { clock, router, names } = setUp({ s1: fails('connect'), s2: fails('connect') });
-    router.start();
+    router.health.start();
     await clock.advance(10_000);
     const order = names();
     for (let round = 0; round < 6; round++) {
@@ -311,24 +310,22 @@ test('the server list contains each current server once after any sequence of op
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const list = new ServerList(new SeededRandom(2));
+      const { health } = setUp({}).router;
       const model = new Set<string>();
-      let order: ConsulServer[] = [];
       for (const { act, who: serverNumber } of steps) {
         const name = `s${serverNumber}`;
+        const status = health.next(new Set([...model].filter((other) => other !== name)));
         if (act === 'add') {
-          list.add(server(name));
+          health.add(server(name));
           model.add(name);
         } else if (act === 'remove') {
-          expect(list.remove(name) !== undefined).toBe(model.delete(name));
-        } else if (act === 'failed') list.failed(name);
-        else {
-          const first = order.find((known) => model.has(known.name))?.name ?? name;
-          list.reorder(order, first);
-          if (order.some((known) => known.name === first) && model.has(first)) expect(list.next()?.name).toBe(first);
-          order = list.shuffled();
+          expect(health.remove(name) !== undefined).toBe(model.delete(name));
+        } else if (status !== undefined && act === 'failed') health.demote(status);
+        else if (status !== undefined) {
+          health.prefer(status);
+          expect(health.next()).toBe(status);
         }
-        expect(list.all.map((known) => known.name).toSorted()).toEqual([...model].toSorted());
+        expect(health.servers.map((known) => known.name).toSorted()).toEqual([...model].toSorted());
       }
     }),
   );

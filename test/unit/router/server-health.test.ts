@@ -26,7 +26,7 @@ const blocks =
 
 function start(...args: Parameters<typeof setUp>): ReturnType<typeof setUp> {
   const world = setUp(...args);
-  world.router.start();
+  world.router.health.start();
   return world;
 }
 

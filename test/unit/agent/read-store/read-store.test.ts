@@ -50,10 +50,16 @@ beforeEach(() => {
     currentMs: () => servers.currentMs,
     confirm: () => Promise.resolve(),
   });
-  const source = { call, watch, isCurrent: () => servers.isCurrent } as ReadSource;
-  store = new ReadStore({ source, clock, random: new SeededRandom(1) });
+  const source = { caller: { call }, watch, isCurrent: () => servers.isCurrent } as ReadSource;
+  store = new ReadStore({
+    source,
+    clock,
+    random: new SeededRandom(1),
+    defaultQueryTimeMs: 300_000,
+    maxQueryTimeMs: 600_000,
+  });
   table = new ReadTable(store, { entriesMax: 10, sharedFetchMs: 50 });
-  entry = table.use(new StoredRead('web', method, request, store.historyOf(method, request)));
+  entry = table.use(new StoredRead('web', method, request, store.historyOf(method, request)!));
 });
 
 const latest = (): PendingCall => calls.at(-1)!;

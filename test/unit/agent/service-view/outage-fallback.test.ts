@@ -235,6 +235,22 @@ describe('the newest known value', () => {
     expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3', '10.0.0.4']);
   });
 
+  test('during an outage, DNS and the agent cache both return the newest result that either has received', async () => {
+    const cached = async (): Promise<string[]> =>
+      healthyNodes((await client.cache.read('Health.ServiceNodes', { ...lookup, ServiceTags: [] })).reply);
+    const lookup = { Datacenter: 'dc1', Token: masterToken, ServiceName: 'db' };
+    await Promise.all([lookUp('db.service.consul'), cached()]);
+    await cluster.register('db', 4);
+    await cluster.clock.advance(0);
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3', '10.0.0.4']);
+    cluster.recover();
+    await cluster.register('db', 5);
+    await client.read('db', { AllowStale: false });
+    cluster.kill();
+    expect(await cached()).toEqual(['n3', 'n4', 'n5']);
+  });
+
   test('with use_cache, one lookup keeps a service current, also across an outage', async () => {
     client = new ViewClient(cluster, { dns: { useCache: true } });
     await lookUp('db.service.consul');

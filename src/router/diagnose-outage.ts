@@ -1,41 +1,9 @@
-/** Reports the problem that keeps a client's datacenter from serving requests. */
-import type { Clock, ProblemReport, ProblemReporter } from '../interfaces/index.ts';
+/** Describes why a client's datacenter cannot serve requests. */
+import type { ProblemReport } from '../interfaces/index.ts';
 import { hostPort } from '../lib/index.ts';
 import type { ServerStatus } from './server-status.ts';
 
-/** The minimum duration of an outage that is reported, in ms. Most elections and joins finish within this time. */
-const outageGraceMs = 8_000;
-
-export interface OutageReportOptions {
-  readonly clock: Clock;
-  readonly problems: ProblemReporter;
-  readonly datacenter: string;
-}
-
-export class OutageReport {
-  readonly #options: OutageReportOptions;
-  #outage: { readonly sinceMs: number; readonly code: ProblemReport['code'] } | undefined;
-
-  constructor(options: OutageReportOptions) {
-    this.#options = options;
-  }
-
-  /**
-   * Reports or clears the current problem. The diagnosis can change during one outage, so the grace period is counted
-   * from the start of the outage.
-   */
-  update(statuses: readonly ServerStatus[]): void {
-    const { clock, problems, datacenter } = this.#options;
-    const problem = statuses.some(({ hasLeader }) => hasLeader) ? undefined : diagnose(statuses, datacenter);
-    const previous = this.#outage;
-    if (previous !== undefined && previous.code !== problem?.code) problems.clear(previous.code);
-    const sinceMs = previous?.sinceMs ?? clock.monotonicMs();
-    this.#outage = problem && { sinceMs, code: problem.code };
-    if (problem !== undefined && clock.monotonicMs() - sinceMs >= outageGraceMs) problems.raise(problem);
-  }
-}
-
-function diagnose(statuses: readonly ServerStatus[], datacenter: string): ProblemReport {
+export function diagnoseOutage(statuses: readonly ServerStatus[], datacenter: string): ProblemReport {
   if (statuses.length === 0) {
     return {
       code: 'no_known_server',
