@@ -190,10 +190,10 @@ export class AgentCache implements CachedCaller {
     if (entry.reply === undefined || control.mustRevalidate === true || maxAgeMs === 0 || ageMs > maxAgeMs) {
       try {
         await this.#entries.fetch(entry);
-        return this.#result(entry, false, 0, true);
+        return this.#result(entry, false, 0);
       } catch (error) {
         if (ageMs >= (control.staleIfErrorMs ?? 0)) throw error;
-        return this.#result(entry, true, ageMs, false);
+        return this.#result(entry, true, ageMs);
       }
     }
     // The token in a prepared query may have been revoked. If the servers fail, the result is valid for another TTL.
@@ -201,7 +201,7 @@ export class AgentCache implements CachedCaller {
       await this.#tryToUpdate(entry);
       entry.reauthorizedMs = clock.monotonicMs();
     }
-    return this.#result(entry, true, clock.monotonicMs() - entry.fetchedMs, true);
+    return this.#result(entry, true, clock.monotonicMs() - entry.fetchedMs);
   }
 
   #readRefreshed(entry: Entry, request: QueryOptions, signal: AbortSignal | undefined): Promise<Result> {
@@ -213,26 +213,20 @@ export class AgentCache implements CachedCaller {
       if (isMissing) await this.#entries.fetch(entry);
       else if (entry.isSuperseded && store.options.source.isCurrent()) await this.#tryToUpdate(entry);
       this.#entries.watch(entry, watchPolicy);
-      const nowMs = clock.monotonicMs();
+      const ageMs = clock.monotonicMs() - entry.currentMs;
       const isHealthy = isMissing || entry.watch?.isHealthy === true;
-      entry.watch?.confirmIfDue(nowMs);
-      const result = this.#result(entry, !isMissing && !hasWaited, isHealthy ? 0 : nowMs - entry.currentMs, isHealthy);
-      return { ...result, Index: Math.max(1, entry.index) };
+      entry.watch?.confirmIfDue(clock.monotonicMs());
+      const { reply, ...status } = this.#result(entry, !isMissing && !hasWaited, isHealthy ? 0 : ageMs);
+      const meta = !isMissing && 'LastContact' in reply && agedMeta(ageMs, isHealthy);
+      const aged = meta ? { ...reply, ...meta, KnownLeader: reply.KnownLeader && isHealthy } : reply;
+      return { ...status, reply: aged, Index: Math.max(1, entry.index) };
     });
   }
 
-  /** Returns the stored reply with its true age in the metadata. @throws if the entry has been dropped. */
-  #result(
-    { reply, currentMs, fetchedMs, dropReason }: Entry,
-    hit: boolean,
-    ageMs: number,
-    hasContact: boolean,
-  ): Result {
+  /** @throws if the entry has been dropped. */
+  #result({ reply, dropReason }: Entry, hit: boolean, ageMs: number): Result {
     if (dropReason !== undefined) throw dropReason;
-    const nowMs = this.#options.clock.monotonicMs();
-    if (!('LastContact' in reply!) || (!hit && nowMs - fetchedMs < updateWaitMs)) return { reply: reply!, hit, ageMs };
-    const { LastContact } = agedMeta(nowMs - currentMs, hasContact);
-    return { reply: { ...reply, KnownLeader: reply.KnownLeader && hasContact, LastContact }, hit, ageMs };
+    return { reply: reply!, hit, ageMs };
   }
 
   /** Fetches an entry, but keeps its reply if the servers fail or are slow. */

@@ -108,7 +108,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     trustedRoots: () => role.trustedRoots(),
     membership: () => created.membership,
     memberCount: () => membership.memberCount,
-    isJoining: () => joins[0]!.isFirstAttemptPending,
+    isJoining: () => membership.lan.isRejoining || joins[0]!.isFirstAttemptPending,
     onServerUp: hooks.onServersChange,
   });
   const knownServers = new KnownServers(config.datacenter);

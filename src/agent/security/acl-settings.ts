@@ -35,8 +35,6 @@ export function remoteAclSettings({ acl }: Config): RemoteAclSettings {
   };
 }
 
-export { isAclDenial } from '../../model/index.ts';
-
 export function tokensOf({ acl: { tokens } }: Config): AgentTokenSet {
   return {
     default: tokens.default,

@@ -131,7 +131,7 @@ export class ServiceView implements NamedCaller {
         }
       }
       const isStored = agentCache === undefined && request.AllowStale === true && this.#isEnabledFor(request);
-      if (!isStored || !isDnsMethod(method)) return (agentCache ?? this.#options.store).call(method, request, signal);
+      if (!isStored || !isDnsMethod(method)) return (agentCache ?? this).call(method, request, signal);
       const entry = this.#dnsResults.entryFor(method, request);
       const fetch = (): Promise<DnsReply> => this.#dnsResults.fetch(entry).then(() => entry.reply!);
       return this.#outage.read(fetch, () => this.#lastKnown.ofDnsLookup(entry));

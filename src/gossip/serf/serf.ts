@@ -142,6 +142,8 @@ export interface Serf {
   member(name: string): Member | undefined;
   /** The number of alive or suspect members, including the local one. */
   readonly numAlive: number;
+  /** Whether the first attempt to rejoin a member from the snapshot is still running. */
+  readonly isRejoining: boolean;
   /**
    * Replaces this node's tags and broadcasts them.
    * @throws SerfError if the tags are too large.
@@ -188,6 +190,7 @@ class SerfNode implements Serf {
   #tags: Tags;
   #meta: Uint8Array;
   #state: SerfState = 'alive';
+  isRejoining = false;
   /**
    * Whether a join with `ignoreOldEvents` is in progress. Such a join skips the user events that were sent before it.
    */
@@ -646,12 +649,14 @@ class SerfNode implements Serf {
   async #rejoin(previous: ReadonlyMap<string, string>): Promise<void> {
     const { nodeName } = this.#options;
     const candidates = [...previous].filter(([name]) => name !== nodeName);
+    this.isRejoining = candidates.length > 0;
     while (candidates.length > 0 && this.#state === 'alive') {
       const [[name, address]] = candidates.splice(Math.floor(this.#random.next() * candidates.length), 1) as [
         [string, string],
       ];
       this.#logger.info(`serf: Attempting re-join to previously known node: ${name}: ${address}`);
       const { joined } = await this.#enqueueJoin(() => this.#memberlist.join([`${name}/${address}`]));
+      this.isRejoining = false;
       if (joined > 0) {
         // Unlike Serf, this node broadcasts a join intent after a rejoin, to cancel its earlier leave intent. Otherwise
         // other members could keep listing this node as leaving. They would then report a later failure as a graceful
