@@ -13,12 +13,13 @@ import type { Config } from '../config/index.ts';
 import { type Clock, type Metrics, type Timer, waitAtMost } from '../interfaces/index.ts';
 import { CallError, failedWith, queryNotFound } from '../model/index.ts';
 import type { CacheControl, CachedCall, CachedCaller, CachedReply } from '../model/index.ts';
-import type { CallName, CallReply, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';
+import type { CallName, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
 import { ReadHistory } from './read-store/read-history.ts';
 import type { ReadStore } from './read-store/read-store.ts';
 import { ReadTable } from './read-store/read-table.ts';
 import { agedMeta, maxStaleMsOf, requestKey, StoredRead } from './read-store/stored-read.ts';
+import { startWatch } from './read-store/watch-loop.ts';
 
 /** Whether an entry refreshes in the background or keeps the value that was last fetched. */
 const kinds: Readonly<Record<CachedCall, 'refreshed' | 'kept'>> = {
@@ -120,7 +121,7 @@ export class AgentCache implements CachedCaller {
     const sent = entry === undefined ? request : { ...request, MinQueryIndex: undefined };
     const { reply, hit, ageMs } = result ?? { reply: await store.call(method, sent, signal), hit: false, ageMs: 0 };
     metrics.count(['cache', method, hit ? 'hit' : 'miss']);
-    return { reply: reply as CallReply<M>, hit, ageMs };
+    return { reply, hit, ageMs };
   }
 
   /**
@@ -212,7 +213,7 @@ export class AgentCache implements CachedCaller {
       const isMissing = entry.reply === undefined || clock.monotonicMs() - entry.currentMs > maxStaleMsOf(request);
       if (isMissing) await this.#entries.fetch(entry);
       else if (entry.isSuperseded && store.options.source.isCurrent()) await this.#tryToUpdate(entry);
-      this.#entries.watch(entry, watchPolicy);
+      startWatch(this.#entries, entry, watchPolicy);
       const ageMs = clock.monotonicMs() - entry.currentMs;
       const isHealthy = isMissing || entry.watch?.isHealthy === true;
       entry.watch?.confirmIfDue(clock.monotonicMs());

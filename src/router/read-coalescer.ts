@@ -70,7 +70,7 @@ export class ReadCoalescer {
   readonly #blocking = new Map<string, { readonly shared: SharedRequest; readonly endsMs: number }>();
 
   constructor(caller: ServersCaller, clock: Clock) {
-    this.#send = (method, request, signal) => caller.call(method, request as never, signal);
+    this.#send = (method, request, signal) => caller.call(method, request, signal);
     this.#clock = clock;
   }
 

@@ -3,19 +3,18 @@
  * their token, filter or consistency mode, so that none returns an older state than another has returned.
  */
 import type { Clock } from '../../interfaces/index.ts';
-import type { StoredRead } from './stored-read.ts';
 
 /** The number of entries that are updated when another lookup has superseded them. */
 const copiesMax = 4;
 /** The delay before they are fetched, in ms. It limits the load from a service that keeps changing. */
 const refreshDelayMs = 500;
 
-export class ReadHistory {
+export class ReadHistory<E> {
   index = 0;
   /** The highest index that this agent has given to a result with local corrections, or 0. */
   localIndex = 0;
   /** The entries that were stored last. They must not stay superseded, because an outage would then expose them. */
-  copies: readonly { readonly entry: StoredRead; readonly refresh: () => Promise<unknown> }[] = [];
+  copies: readonly { readonly entry: E; readonly refresh: () => Promise<unknown> }[] = [];
   #isRefreshing = false;
 
   /** Records the index of a reply. */
@@ -29,7 +28,7 @@ export class ReadHistory {
   }
 
   /** Registers an entry as the newest copy, or removes it if `refresh` is omitted. */
-  setCopy(entry: StoredRead, refresh?: () => Promise<unknown>): void {
+  setCopy(entry: E, refresh?: () => Promise<unknown>): void {
     const others = this.copies.filter((copy) => copy.entry !== entry);
     this.copies = refresh === undefined ? others : [{ entry, refresh }, ...others.slice(0, copiesMax - 1)];
   }

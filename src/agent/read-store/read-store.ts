@@ -34,14 +34,14 @@ export interface ReadStoreOptions {
 
 export class ReadStore implements NamedCaller {
   readonly options: ReadStoreOptions;
-  readonly #histories = new BoundedMap<ReadHistory>({ entriesMax: historiesMax });
+  readonly #histories = new BoundedMap<ReadHistory<StoredRead>>({ entriesMax: historiesMax });
 
   constructor(options: ReadStoreOptions) {
     this.options = options;
   }
 
   /** Returns the history that a lookup of a service shares with the other lookups of that service. */
-  historyOf(method: CallName, request: unknown): ReadHistory | undefined {
+  historyOf(method: CallName, request: unknown): ReadHistory<StoredRead> | undefined {
     if (method !== 'Health.ServiceNodes' && method !== 'Catalog.ServiceNodes') return undefined;
     const { Datacenter, ServiceName, Connect, Ingress } = request as CallRequest<'Health.ServiceNodes'>;
     const key = `${method} ${Connect === true} ${Ingress === true} ${Datacenter} ${ServiceName.toLowerCase()}`;

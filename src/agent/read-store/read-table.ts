@@ -1,11 +1,10 @@
-/** The entries of one policy in the read store. The table limits their number and size, fetches and watches them. */
+/** The entries of one policy in the read store. The table limits their number and size, and fetches them. */
 import { sleep } from '../../interfaces/index.ts';
 import { BoundedMap } from '../../lib/index.ts';
 import { CallError, isAclDenial, type QueryMeta, type QueryOptions } from '../../model/index.ts';
 import { isServerFault } from '../../router/index.ts';
 import type { ReadStore } from './read-store.ts';
 import { type Reply, requestKey, type StoredRead } from './stored-read.ts';
-import { WatchLoop, type WatchPolicy } from './watch-loop.ts';
 
 /** A superseded entry is fetched again without a reader only up to this size, in bytes, to limit the servers' load. */
 const refreshedBytesMax = 64 * 1024;
@@ -98,15 +97,6 @@ export class ReadTable<E extends StoredRead> {
   invalidate(isAffected: (entry: E) => boolean): void {
     this.#writes++;
     for (const entry of this.watched) if (!entry.isOutdated && isAffected(entry)) entry.markOutdated();
-  }
-
-  /** Keeps an entry that has a reply up to date, until `policy` ends the watch or the entry is dropped. */
-  watch(entry: E, policy: WatchPolicy<E>): void {
-    if (entry.watch !== undefined || entry.dropReason !== undefined) return;
-    const watch = (entry.watch = new WatchLoop(this, entry, policy));
-    this.watched.add(entry);
-    this.policy.onResize?.();
-    void watch.run();
   }
 
   /**

@@ -2,9 +2,24 @@
 import { nsPerMs } from '../../lib/index.ts';
 import type { CallName, CallReply, CallRequest, QueryMeta, QueryOptions } from '../../model/index.ts';
 import type { ReadHistory } from './read-history.ts';
-import type { Watch } from './watch-loop.ts';
 
 export type Reply = CallReply<CallName>;
+
+/** The blocking query loop that keeps an entry up to date (watch-loop.ts). */
+export interface Watch {
+  /** Whether the latest request succeeded, and its server responds and is current. */
+  readonly isHealthy: boolean;
+  /** The latest time at which the open query would have reported a change (monotonic ms). */
+  readonly currentMs: number;
+  /** Probes the server of the open query, so that `currentMs` advances. */
+  confirm(): Promise<unknown> | undefined;
+  /** Confirms the entry in the background before it gets too old. Returns whether this call has started to do so. */
+  confirmIfDue(nowMs: number): boolean;
+  /** Aborts the open query. The next one has the entry's current index. */
+  restart(): void;
+  /** Ends the watch. The entry keeps its last reply. */
+  end(): void;
+}
 
 export class StoredRead<M extends CallName = CallName> {
   readonly key: string;
@@ -12,7 +27,7 @@ export class StoredRead<M extends CallName = CallName> {
   /** The request that fetches the entry. It does not block. */
   readonly request: CallRequest<M>;
   readonly token: string;
-  readonly history: ReadHistory;
+  readonly history: ReadHistory<StoredRead>;
   /** The latest reply from a server, or undefined before the first one. */
   reply: CallReply<M> | undefined;
   /** The index of `reply`, or 0. */
@@ -29,13 +44,12 @@ export class StoredRead<M extends CallName = CallName> {
   dropReason: Error | undefined;
   /** Increases whenever the responses that were built from this entry become invalid. */
   version = 0;
-  /** The blocking query loop that keeps the entry up to date. */
   watch: Watch | undefined;
   /** The value of `currentMs` without the open query. */
   confirmedMs = -Infinity;
   #listeners: Set<() => void> | undefined;
 
-  constructor(key: string, method: M, request: CallRequest<M>, history: ReadHistory) {
+  constructor(key: string, method: M, request: CallRequest<M>, history: ReadHistory<StoredRead>) {
     this.key = key;
     this.method = method;
     this.request = request;

@@ -8,7 +8,7 @@ import { nsPerMs } from '../../lib/index.ts';
 import { isAclDenial, type QueryMeta } from '../../model/index.ts';
 import { isServerFault, type OpenQuery } from '../../router/index.ts';
 import type { ReadTable } from './read-table.ts';
-import type { Reply, StoredRead } from './stored-read.ts';
+import type { Reply, StoredRead, Watch } from './stored-read.ts';
 
 /** The backoff after a failure, in ms. It doubles with each failure, up to the maximum. */
 const retryMs = 1_000;
@@ -33,10 +33,16 @@ export interface WatchPolicy<E> {
   afterQuery(entry: E, outcome: QueryOutcome): number | undefined;
 }
 
-/** A running watch as its entry sees it. */
-export type Watch = Omit<WatchLoop<StoredRead>, 'run'>;
+/** Keeps an entry that has a reply up to date, until `policy` ends the watch or the entry is dropped. */
+export function startWatch<E extends StoredRead>(table: ReadTable<E>, entry: E, policy: WatchPolicy<E>): void {
+  if (entry.watch !== undefined || entry.dropReason !== undefined) return;
+  const watch = (entry.watch = new WatchLoop(table, entry, policy));
+  table.watched.add(entry);
+  table.policy.onResize?.();
+  void watch.run();
+}
 
-export class WatchLoop<E extends StoredRead> {
+class WatchLoop<E extends StoredRead> implements Watch {
   readonly #table: ReadTable<E>;
   readonly #entry: E;
   readonly #policy: WatchPolicy<E>;
@@ -54,33 +60,27 @@ export class WatchLoop<E extends StoredRead> {
     this.#isBroken = table.store.options.clock.monotonicMs() - entry.fetchedMs > startAgeMsMax;
   }
 
-  /** Whether the latest request succeeded, and its server responds and is current. */
   get isHealthy(): boolean {
     return !this.#isBroken && this.#query?.isHealthy() !== false;
   }
 
-  /** The latest time at which the open query would have reported a change (monotonic ms). */
   get currentMs(): number {
     return this.#open === undefined ? -Infinity : this.#query!.currentMs();
   }
 
-  /** Probes the server of the open query, so that `currentMs` advances. */
   confirm(): Promise<unknown> | undefined {
     return (this.#confirming ??= this.#open && this.#query!.confirm().then(() => (this.#confirming = undefined)));
   }
 
-  /** Confirms the entry in the background before it gets too old. Returns whether this call has started to do so. */
   confirmIfDue(nowMs: number): boolean {
     return nowMs - this.#entry.currentMs >= confirmAfterMs && !this.#confirming && this.confirm() !== undefined;
   }
 
-  /** Aborts the open query. The next one has the entry's current index. */
   restart(): void {
     this.#open?.abort(queryEnded);
     this.#open = undefined;
   }
 
-  /** Ends the watch. The entry keeps its last reply. */
   end(): void {
     const entry = this.#entry;
     entry.confirmedMs = entry.currentMs;

@@ -1,6 +1,5 @@
 /** An entry of the service view: the instances of one service that one token may read. */
 import type { CallReply, CallRequest } from '../../model/index.ts';
-import type { ReadHistory } from '../read-store/read-history.ts';
 import { StoredRead } from '../read-store/stored-read.ts';
 import { estimateRowBytes, reuseRows, type Rows, withTags } from './record-comparison.ts';
 
@@ -41,7 +40,7 @@ export class ViewEntry extends StoredRead<typeof serviceMethod> {
   #published: Published | undefined;
 
   /** @param localNode the name of this agent's node in lower case. */
-  constructor(key: string, request: ServiceRequest, history: ReadHistory, localNode: string) {
+  constructor(key: string, request: ServiceRequest, history: StoredRead['history'], localNode: string) {
     super(key, serviceMethod, request, history);
     this.name = request.ServiceName.toLowerCase();
     this.#localNode = localNode;

@@ -6,7 +6,7 @@
  * than it is read, its watch ends and each read sends a plain RPC, so the view does not add load to the servers.
  */
 import type { Clock, Random } from '../../interfaces/index.ts';
-import type { QueryOutcome, WatchPolicy } from '../read-store/watch-loop.ts';
+import { type QueryOutcome, startWatch, type WatchPolicy } from '../read-store/watch-loop.ts';
 import type { ViewEntry } from './view-entry.ts';
 import type { ViewTable } from './view-table.ts';
 
@@ -81,7 +81,7 @@ export class WatchCredit implements WatchPolicy<ViewEntry> {
     // credit by then.
     entry.usage.credit = costOf(entry);
     entry.usage.wasRead = false;
-    this.#table.watch(entry, this);
+    startWatch(this.#table, entry, this);
   }
 
   /** Watches the entry for the given time, regardless of its credit. */

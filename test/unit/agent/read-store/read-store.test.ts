@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { type ReadSource, ReadStore } from '../../../../src/agent/read-store/read-store.ts';
 import { ReadTable } from '../../../../src/agent/read-store/read-table.ts';
 import { StoredRead } from '../../../../src/agent/read-store/stored-read.ts';
+import { startWatch } from '../../../../src/agent/read-store/watch-loop.ts';
 import { CallError, noClusterLeader, type QueryMeta, type QueryOptions } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -72,7 +73,7 @@ async function fetchAt(index: number, meta?: Partial<QueryMeta>): Promise<void> 
 /** Fetches the entry and starts its watch. Returns the blocking query. */
 async function watchFrom(index: number): Promise<PendingCall> {
   await fetchAt(index);
-  table.watch(entry, { waitMs: 60_000, afterQuery: () => 0 });
+  startWatch(table, entry, { waitMs: 60_000, afterQuery: () => 0 });
   expect(latest().request.MinQueryIndex).toBe(index);
   return latest();
 }
@@ -154,7 +155,7 @@ test('the age of an entry includes the lag of its server, and only an open query
   const startMs = clock.monotonicMs();
   await fetchAt(5, { LastContact: 2e9 });
   expect(entry.currentMs).toBe(startMs - 2000);
-  table.watch(entry, { waitMs: 60_000, afterQuery: () => 0 });
+  startWatch(table, entry, { waitMs: 60_000, afterQuery: () => 0 });
   servers.currentMs = startMs + 100;
   await latest().fail();
   servers.currentMs = startMs + 200;
