@@ -45,4 +45,4 @@ export {
   serverMethods,
 } from './server-methods.ts';
 export { withSlowCallProbe, pingTimeoutMs, isBlockingRequest } from './slow-call-probe.ts';
-export { RateLimit, type RpcLimits } from './client-rate-limit.ts';
+export { RateLimit, type RpcLimits } from './rate-limit.ts';

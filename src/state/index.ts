@@ -1,5 +1,5 @@
 export { aclPolicyHash, aclRoleHash, aclTokenHash } from './tables/acl-hash.ts';
-export { type AclCommandName, isLegacyToken } from './tables/acl.ts';
+export { isLegacyToken } from './tables/acl.ts';
 export { ChunkAssembler, ChunkError, splitCommand } from './commands/chunks.ts';
 export { decodeCommand, encodeCommand, prepareCommand, UnknownCommandError } from './commands/command-codec.ts';
 export { CommandFaultError } from './command-failure.ts';

@@ -617,5 +617,3 @@ export const aclAppliers: {
 function done(_nothing: void): null {
   return null;
 }
-
-export type AclCommandName = keyof AclCommands;

@@ -7,7 +7,7 @@ import { isServerFault } from '../../../src/router/index.ts';
 import { isRead } from '../../../src/router/retry-policy.ts';
 import { rebalanceDelayMs } from '../../../src/router/server-health.ts';
 import { RpcError } from '../../../src/rpc/index.ts';
-import { RateLimit } from '../../../src/rpc/client-rate-limit.ts';
+import { RateLimit } from '../../../src/rpc/rate-limit.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import {
