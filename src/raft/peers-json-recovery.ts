@@ -29,6 +29,11 @@ const peersInfoFile = 'peers.info';
 
 const peersBytesMax = 1024 * 1024;
 const readBytes = 4 * 1024 * 1024;
+/**
+ * The number of terms that a recovery skips. The lost servers may have elected leaders of their own in the next terms.
+ * If one of them returned with other entries of the same index and term, Raft would not notice the different history.
+ */
+const skippedTerms = 1000;
 const nodeIdPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 const peersInfoText = `Servers normally discover each other through gossip, also when their addresses change. Use ${peersFile} only if a
@@ -176,7 +181,7 @@ async function installConfiguration(
   configuration: Configuration,
   { createStateMachine, logger }: PeersFileOptions,
 ): Promise<number> {
-  const { log, snapshots } = stores;
+  const { log, stable, snapshots } = stores;
   const stateMachine = createStateMachine();
   const recovered = await recover({ ...stores, stateMachine, logger });
   if (recovered.snapshot === undefined && log.lastIndex === 0) {
@@ -191,6 +196,7 @@ async function installConfiguration(
     }
     index += entries.length;
   }
+  await stable.write({ ...recovered.hard, currentTerm: Math.max(recovered.hard.currentTerm, last.term) + skippedTerms });
   const sink = await snapshots.create({ ...last, configuration, configurationIndex: 1 });
   for await (const chunk of stateMachine.snapshot()) await sink.write(chunk);
   await sink.commit();

@@ -272,6 +272,12 @@ describe('peers.json', () => {
     expect(await disk.list('raft')).toEqual(['log', 'peers.info', 'peers.json']);
   });
 
+  test('a recovery skips the terms that the lost servers may have used', async () => {
+    const { disk, recover } = await diskWith([{ id, address }]);
+    await recover();
+    expect((await (await FileStableStore.open(disk, 'raft', 'term')).read()).currentTerm).toBeGreaterThan(1000);
+  });
+
   test('peers.json is rejected and not deleted on a server without Raft state', async () => {
     const { disk, recover } = await diskWith([{ id, address }], 0);
     await expect(recover()).rejects.toThrow('no state to recover');
