@@ -196,7 +196,10 @@ async function installConfiguration(
     }
     index += entries.length;
   }
-  await stable.write({ ...recovered.hard, currentTerm: Math.max(recovered.hard.currentTerm, last.term) + skippedTerms });
+  await stable.write({
+    ...recovered.hard,
+    currentTerm: Math.max(recovered.hard.currentTerm, last.term) + skippedTerms,
+  });
   const sink = await snapshots.create({ ...last, configuration, configurationIndex: 1 });
   for await (const chunk of stateMachine.snapshot()) await sink.write(chunk);
   await sink.commit();

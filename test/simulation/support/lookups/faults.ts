@@ -55,9 +55,10 @@ export class Faults {
     this.#backup = { saved: { meta, chunks: () => replay(bytes) }, state: state as Record<Service, readonly string[]> };
   }
 
-  /** Injects a random fault. @returns its kind and subject, or undefined if the chosen fault does not apply. */
-  async inject(): Promise<{ readonly kind: FaultKind; readonly subject: string } | undefined> {
-    const kind = this.#pick(weighted);
+  /** Injects a fault, by default a random one. @returns its kind and subject, or undefined if the chosen fault does not apply. */
+  async inject(
+    kind = this.#pick(weighted),
+  ): Promise<{ readonly kind: FaultKind; readonly subject: string } | undefined> {
     const subject = await this[kind]();
     return subject === undefined ? undefined : { kind, subject };
   }

@@ -6,7 +6,7 @@ import { raftOptions } from '../../../../src/raft/index.ts';
 import { type Machine, ServerCluster } from '../server-cluster.ts';
 import { type Agent, type ClientAgent, serverAgent, startClient } from './agents.ts';
 import { CatalogHistory, type Service } from './catalog-history.ts';
-import { type FaultKind, Faults } from './faults.ts';
+import { type FaultKind, faultKinds, Faults } from './faults.ts';
 import type { LookupResult } from './lookup-apis.ts';
 import { LookupRules, type Mode, type Rule } from './lookup-rules.ts';
 
@@ -85,7 +85,8 @@ export class LookupSimulation {
       await this.#advance(cluster.random.next() * this.#pick(faultPausesMs));
       const atMs = Math.round(cluster.clock.monotonicMs());
       const leader = cluster.leader?.name ?? 'none';
-      const fault = await faults.inject();
+      // The first fault depends only on the seed, so that a few consecutive seeds cover every kind.
+      const fault = await faults.inject(i === 0 ? faultKinds[this.#seed % faultKinds.length] : undefined);
       if (fault === undefined) continue;
       this.#count(fault.kind);
       this.#timeline.push(`${atMs} ms: ${fault.kind} ${fault.subject} (leader: ${leader})`);
@@ -95,7 +96,7 @@ export class LookupSimulation {
     await faults.repair();
     await cluster.waitForLeader().catch(() => this.#violated('election', 'no leader after all faults were repaired'));
     await this.#advance(finalPhaseMs);
-    if (this.#seed % shareSeedInterval === 0) await this.#checkShares();
+    if (this.#seed % shareSeedInterval === 2) await this.#checkShares();
     await this.#advance(0);
     return this.#report;
   }
