@@ -3,7 +3,7 @@
 // servers.
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { Cluster, type Kind, type Member, ports } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';
@@ -265,6 +265,37 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
     },
   );
 });
+
+test.skipIf(needs === undefined).each<Kind>(['consul', 'portolan'])(
+  'a %s follower that leaves is removed before it exits, so that the only other server keeps its quorum',
+  { timeout: 180_000 },
+  async (kind) => {
+    const cluster = newCluster();
+    onTestFinished(({ task }) => {
+      if (task.result?.state === 'fail') cluster.keepLogs();
+      return cluster.close();
+    });
+    // The default Raft timing keeps a busy machine from causing an election during the leave.
+    const performance = { raft_multiplier: 5, leave_drain_time: '1s' };
+    const leader = cluster.add({
+      name: 's1',
+      kind: 'portolan',
+      server: true,
+      config: { bootstrap_expect: 1, performance },
+    });
+    const follower = cluster.add({
+      name: 's2',
+      kind,
+      server: true,
+      config: { bootstrap_expect: 0, leave_on_terminate: true, performance },
+    });
+    await cluster.startAll();
+    await untilVoters([leader, follower]);
+    await follower.stop();
+    await untilVoters([leader]);
+    await untilWritten(leader, 'after', 'the leave');
+  },
+);
 
 async function memberStatus(member: Member, name: string): Promise<string | undefined> {
   const names = ['none', 'alive', 'leaving', 'left', 'failed'];

@@ -114,7 +114,8 @@ test('unfinished HTTP headers share one memory budget', async () => {
 });
 
 test('idle DNS connections do not lock out other clients', async () => {
-  await Promise.all(Array.from({ length: 8 }, () => openConnections(agent.ports.dns, 130)));
+  // Each connection sends an empty message, after which the agent keeps it open for longer.
+  await Promise.all(Array.from({ length: 8 }, () => openConnections(agent.ports.dns, 130, new Uint8Array(2))));
   const [socket] = await openConnections(agent.ports.dns, 1);
   const received: Buffer[] = [];
   socket!.on('data', (chunk: Buffer) => received.push(chunk));
