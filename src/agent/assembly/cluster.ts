@@ -316,7 +316,8 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
       });
   for (const warning of serverNameWarnings(config, settings.tlsFiles.cert)) logger.warn(warning);
   const signed = () => autoEncrypt?.identity;
-  return { role, certificates: new CertificateMonitor({ clock, problems: context.problems, settings, signed }) };
+  const mesh = () => role.meshCertificates?.();
+  return { role, certificates: new CertificateMonitor({ clock, problems: context.problems, settings, signed, mesh }) };
 }
 
 /** Creates the `retry_join` loops of both pools without starting them. */

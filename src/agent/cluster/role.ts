@@ -10,6 +10,7 @@ import type { Authorizer, Snapshots } from '../../server/index.ts';
 import type { AgentCache } from '../agent-cache.ts';
 import type { ServiceView } from '../service-view/service-view.ts';
 import type { PoolKind } from './gossip-pool.ts';
+import type { MeshCertificates } from '../security/certificate-validity.ts';
 
 export interface ClusterRole {
   readonly caller: NamedCaller;
@@ -44,6 +45,8 @@ export interface ClusterRole {
    * CA signs the agent certificates, so its roots are returned.
    */
   trustedRoots(): readonly string[];
+  /** Returns the certificates of the service mesh CA. Only a server has this method. */
+  meshCertificates?(): MeshCertificates;
   /** Returns the `consul` section of the `info` command's output, and on a server also the `raft` section. */
   stats(): AgentSelf['Stats'];
   /** Handles a membership event. Gossip calls it synchronously, so it must neither block nor throw. */

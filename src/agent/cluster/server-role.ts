@@ -251,6 +251,10 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     aclGeneration: () => server.aclGeneration,
     trustedRoots: () =>
       config.autoEncrypt.allowTls ? store.connectCa.roots().result.map(({ RootCert }) => RootCert) : [],
+    meshCertificates: () => ({
+      root: store.connectCa.roots().result.find(({ Active }) => Active)?.RootCert ?? '',
+      intermediate: store.connectCa.provider?.IntermediateCert ?? '',
+    }),
     stats: () => server.stats(),
     membersChanged: ({ type, members }, pool) => {
       if (pool !== 'lan') return;

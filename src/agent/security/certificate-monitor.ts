@@ -5,6 +5,9 @@ import type { AutoEncryptIdentity } from './auto-encrypt.ts';
 import {
   type CertificateSource,
   type CertificateValidity,
+  type MeshCertificates,
+  readMeshValidity,
+  readSignedValidity,
   readValidity,
   validityProblem,
 } from './certificate-validity.ts';
@@ -23,12 +26,14 @@ export interface CertificateMonitorOptions {
   readonly settings: { readonly config: Config; readonly tlsFiles: TlsFiles };
   /** Returns the certificate that the servers have signed, if `auto_encrypt.tls` is enabled. */
   readonly signed: () => AutoEncryptIdentity | undefined;
+  /** Returns the certificates of the service mesh CA, on a server. */
+  readonly mesh: () => MeshCertificates | undefined;
 }
 
 export class CertificateMonitor {
   readonly #options: CertificateMonitorOptions;
   /** The PEM data from which `#certificates` was parsed. It is parsed again only when it changes. */
-  #parsed: { readonly files: TlsFiles; readonly signed: AutoEncryptIdentity | undefined } | undefined;
+  #parsed: readonly unknown[] = [];
   #certificates: readonly CertificateValidity[] = [];
   #reported: readonly ProblemReport[] = [];
   #timer: Timer | undefined;
@@ -47,12 +52,15 @@ export class CertificateMonitor {
     this.#timer?.cancel();
     this.#timer = clock.after(checkIntervalMs, () => this.check());
     const nowMs = clock.wallMs();
-    const inputs = { files: settings.tlsFiles, signed: this.#options.signed() };
-    if (inputs.files !== this.#parsed?.files || inputs.signed !== this.#parsed.signed) {
+    const [files, signed, mesh] = [settings.tlsFiles, this.#options.signed(), this.#options.mesh()];
+    const inputs = [files, signed, mesh?.root, mesh?.intermediate];
+    if (inputs.some((input, at) => input !== this.#parsed[at])) {
       this.#parsed = inputs;
-      const configured = configuredSource(settings.config, inputs.files);
-      const signed = inputs.signed && { cert: inputs.signed.cert, ca: [], certSetting: 'auto_encrypt', caSetting: '' };
-      this.#certificates = [configured, ...(signed ? [signed] : [])].flatMap((source) => readValidity(source, nowMs));
+      this.#certificates = [
+        ...readValidity(configuredSource(settings.config, files), nowMs),
+        ...readSignedValidity(signed?.cert ?? ''),
+        ...(mesh === undefined ? [] : readMeshValidity(mesh)),
+      ];
     }
     const current = this.#certificates.flatMap((certificate) => validityProblem(certificate, nowMs) ?? []);
     for (const { code, subject } of this.#reported) {

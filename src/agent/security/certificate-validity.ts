@@ -10,6 +10,19 @@ const expiryWarningMs = 30 * 24 * 3_600_000;
  */
 const expiryWarningFraction = 0.2;
 
+/** The `setting` of the service mesh CA's root, and of the intermediate certificate of a secondary datacenter. */
+const meshSettings = { root: 'connect_root', intermediate: 'connect_intermediate' } as const;
+
+/** What to do about the certificates that do not come from a file, by setting. */
+const remedies: Readonly<Record<string, string>> = {
+  auto_encrypt:
+    'The agent renews it automatically. Check that the servers are reachable, and search the log for auto_encrypt.',
+  [meshSettings.root]:
+    'Replace the root with "portolan connect ca set-config" in the primary datacenter. Its file needs a new PrivateKey.',
+  [meshSettings.intermediate]:
+    'The leader renews it automatically. Check that the primary datacenter is reachable and that its root is valid.',
+};
+
 const pemBlock = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END (?:TRUSTED |X509 )?CERTIFICATE-----/g;
 
 /** A certificate and its trusted CAs as PEM. `cert` is "" if the agent has no certificate. */
@@ -19,6 +32,12 @@ export interface CertificateSource {
   /** The names of the settings that provide the certificate and the CAs, such as `cert_file`. */
   readonly certSetting: string;
   readonly caSetting: string;
+}
+
+/** The certificates with which the service mesh CA currently signs, as PEM. Each is "" if it does not exist. */
+export interface MeshCertificates {
+  readonly root: string;
+  readonly intermediate: string;
 }
 
 export interface CertificateValidity {
@@ -51,16 +70,32 @@ export function readValidity(source: CertificateSource, nowMs: number): readonly
   return [own, authority].filter((validity) => validity !== undefined);
 }
 
+/**
+ * Returns the validity period of a certificate from `auto_encrypt`. The rest of its chain is ignored. A cross-signed
+ * root in it is needed only for some days after a rotation, and may expire first.
+ */
+export function readSignedValidity(chain: string): readonly CertificateValidity[] {
+  return parseCertificates(chain)
+    .slice(0, 1)
+    .map((leaf) => validityOf(leaf, 'agent', 'auto_encrypt'));
+}
+
+export function readMeshValidity(mesh: MeshCertificates): readonly CertificateValidity[] {
+  return (['root', 'intermediate'] as const).flatMap((kind) =>
+    parseCertificates(mesh[kind])
+      .slice(0, 1)
+      .map((cert) => validityOf(cert, 'ca', meshSettings[kind])),
+  );
+}
+
 /** Returns the problem of a certificate that is invalid at `nowMs` or expires soon. */
 export function validityProblem(validity: CertificateValidity, nowMs: number): ProblemReport | undefined {
   const { role, setting, name, notBeforeMs, notAfterMs } = validity;
   const certificate = `The ${role === 'ca' ? 'CA certificate' : 'certificate'} "${name}" (${setting})`;
   const remedy =
-    setting === 'auto_encrypt'
-      ? 'The agent renews it automatically. Check that the servers are reachable, and search the log for auto_encrypt.'
-      : `Install a new certificate${role === 'ca' ? ' on all agents' : ''} and run "portolan reload".`;
+    remedies[setting] ?? `Install a new certificate${role === 'ca' ? ' on all agents' : ''} and run "portolan reload".`;
   if (nowMs > notAfterMs) {
-    const cause = `${certificate} expired at ${formatTime(notAfterMs)}, so new TLS connections fail.`;
+    const cause = `${certificate} expired at ${formatTime(notAfterMs)}, so TLS connections fail.`;
     return { code: 'certificate_expired', subject: setting, cause, remedy };
   }
   if (nowMs < notBeforeMs) {
@@ -71,8 +106,9 @@ export function validityProblem(validity: CertificateValidity, nowMs: number): P
       remedy: 'Check the clocks of this host and of the host that issued the certificate.',
     };
   }
-  if (notAfterMs - nowMs > Math.min(expiryWarningMs, (notAfterMs - notBeforeMs) * expiryWarningFraction))
-    return undefined;
+  // Nothing renews the mesh root, so the full warning time applies however short its lifetime is.
+  const shortLivedMs = setting === meshSettings.root ? Infinity : (notAfterMs - notBeforeMs) * expiryWarningFraction;
+  if (notAfterMs - nowMs > Math.min(expiryWarningMs, shortLivedMs)) return undefined;
   return {
     code: 'certificate_expiring',
     subject: setting,

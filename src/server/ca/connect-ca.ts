@@ -454,7 +454,7 @@ export class ConnectCa {
     const validity = this.#validityPeriod(issuer, template.ttlMs);
     const signingKey = createPrivateKey(provider.PrivateKey);
     const pem = await makeCertificate({ ...template, ...validity, serial: BigInt(index), issuer, signingKey });
-    return { ...validity, index, pem, chain: this.#chainOf(pem, provider) };
+    return { ...validity, index, pem, chain: this.#chainOf(pem, provider, validity) };
   }
 
   /** @throws CallError if the issuer has expired. */
@@ -464,17 +464,33 @@ export class ConnectCa {
     const nowMs = clock.wallMs();
     const issuerExpiryMs = Date.parse(new X509Certificate(issuer).validTo);
     if (issuerExpiryMs <= nowMs) {
+      const expiry = rfc3339(issuerExpiryMs);
       throw new CallError(
-        `the intermediate CA of ${datacenter} expired on ${rfc3339(issuerExpiryMs)}: ${primary} must renew it`,
+        this.#isPrimary
+          ? `the root CA of ${datacenter} expired on ${expiry}: replace it with "portolan connect ca set-config"`
+          : `the intermediate CA of ${datacenter} expired on ${expiry}: ${primary} must renew it`,
       );
     }
     // A certificate must not outlive its issuer: peers would reject it, and it would not be renewed in time.
     return { notBeforeMs: nowMs - backdatingMs, notAfterMs: Math.min(nowMs + ttlMs, issuerExpiryMs) };
   }
 
-  /** Builds the chain in TLS handshake order: the direct issuer, then the cross-signed certificates for older roots. */
-  #chainOf(pem: string, { IntermediateCert }: CAProviderState): string {
-    const crossSigned = (this.#activeRoot()?.IntermediateCerts ?? []).filter((cert) => cert !== IntermediateCert);
+  /**
+   * Builds the chain in TLS handshake order: the direct issuer, then the cross-signed certificates for older roots. One
+   * that would expire before the leaf is omitted once it is a leaf's lifetime old. By then, every peer has renewed its
+   * certificate and has received the new root with it.
+   */
+  #chainOf(
+    pem: string,
+    { IntermediateCert }: CAProviderState,
+    leaf: Pick<SignedCertificate, 'notBeforeMs' | 'notAfterMs'>,
+  ): string {
+    const isObsolete = ({ validFrom, validTo }: X509Certificate): boolean =>
+      Date.parse(validTo) < leaf.notAfterMs &&
+      leaf.notBeforeMs - Date.parse(validFrom) >= leaf.notAfterMs - leaf.notBeforeMs;
+    const crossSigned = (this.#activeRoot()?.IntermediateCerts ?? []).filter(
+      (cert) => cert !== IntermediateCert && !isObsolete(new X509Certificate(cert)),
+    );
     return [pem, IntermediateCert ?? '', ...crossSigned].join('');
   }
 }

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { makeCertificate } from '../../../src/codec/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 
@@ -44,6 +45,27 @@ test.runIf(hasOpenssl)("SigningKeyID is the root's subject key identifier", asyn
   expect((await agent.put('/v1/connect/ca/configuration', { Provider: 'consul', Config })).status).toBe(200);
   const { Roots } = (await agent.get('/v1/connect/ca/roots')).json as { Roots: { Active: boolean }[] };
   expect(Roots.find(({ Active }) => Active)).toMatchObject({ SigningKeyID: '01:02:03:04' });
+});
+
+test('a mesh root that expires within 30 days is reported until it is replaced', async () => {
+  const setRoot = async (Config: object): Promise<void> =>
+    expect((await agent.put('/v1/connect/ca/configuration', { Provider: 'consul', Config })).status).toBe(200);
+  const newKey = () => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+  const problems = async (): Promise<string> => (await agent.get('/v1/agent/problems')).text;
+  const key = newKey();
+  const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 20 * 86_400_000 };
+  const RootCert = await makeCertificate({
+    ...validity,
+    serial: 1n,
+    commonName: 'short',
+    publicKey: key,
+    signingKey: key,
+    isAuthority: true,
+  });
+  await setRoot({ PrivateKey: key.export({ type: 'pkcs8', format: 'pem' }), RootCert });
+  await expect.poll(problems).toMatch(/certificate_expiring[^]*short[^]*connect ca set-config/);
+  await setRoot({ PrivateKey: newKey().export({ type: 'pkcs8', format: 'pem' }) });
+  await expect.poll(problems).not.toContain('certificate_expiring');
 });
 
 test('tls cert create accepts IPv6 addresses that end in dotted IPv4 notation', async () => {

@@ -1,5 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { readValidity, validityProblem } from '../../../../src/agent/security/certificate-validity.ts';
+import {
+  readSignedValidity,
+  readValidity,
+  validityProblem,
+} from '../../../../src/agent/security/certificate-validity.ts';
 import { TestAuthority } from '../../../helpers/certificates.ts';
 
 const nowMs = Date.UTC(2030, 0, 1);
@@ -28,6 +32,11 @@ describe('certificate validity', async () => {
   ])('a certificate that is valid from day %d to day %d has the problems %j', async (from, to, problems) => {
     const { cert } = await current.issue('agent', days(from, to));
     expect(problemsOf(cert, current.cert)).toEqual(problems);
+  });
+
+  test('only the leaf of a chain from auto_encrypt is checked for validity', async () => {
+    const { cert } = await current.issue('agent', days(-1, 2));
+    expect(readSignedValidity(cert + expired.cert)).toMatchObject([{ name: 'agent', ...days(-1, 2) }]);
   });
 
   test('in a CA bundle, only the CA that issued the agent certificate is checked for validity', async () => {

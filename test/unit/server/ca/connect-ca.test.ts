@@ -218,6 +218,14 @@ describe('root rotation', () => {
     expect(crossed!.verify(byId(before.ActiveRootID).publicKey)).toBe(true);
   });
 
+  test('after a root rotation, the chain of a new certificate contains nothing that expires before it', async () => {
+    await set('consul', { PrivateKey: pem(privateKey) });
+    single.clock.jumpWall(72 * hourMs);
+    expect(chainOf((await webCertificate()).CertPEM)).toHaveLength(2);
+    single.clock.jumpWall(2 * hourMs);
+    expect(chainOf((await webCertificate()).CertPEM)).toHaveLength(1);
+  });
+
   test('root rotation accepts an external root', async () => {
     const own = generateKeyPairSync('rsa', { modulusLength: 2048 });
     const RootCert = await makeCertificate({
