@@ -127,6 +127,28 @@ describe('portolan drain', () => {
     await waitForPassing('restarted', [id]);
   });
 
+  test('drain fails if the container is back in service after the wait', async () => {
+    const id = await run('returning');
+    const draining = cli('drain', '-wait=3s', 'returning');
+    await waitForPassing('returning', []);
+    host.engine.restart('returning');
+    await waitForPassing('returning', [id]);
+    expect(await draining).toMatchObject({ code: 1, stderr: expect.stringContaining('is no longer drained') });
+  });
+
+  test('drain warns if the host stays in the A records for an instance on another port', async () => {
+    const Port = nextPort;
+    const id = await run('fixed');
+    await host.agent.put(
+      '/v1/agent/service/register',
+      { ID: 'remote', Name: 'fixed', Address: '192.0.2.99', Port },
+      'root',
+    );
+    host.engine.run({ name: 'fixed-2', image: 'fixed', ports: { 80: nextPort++ } });
+    await waitForPassing('fixed', ['host:fixed-2:80', id, 'remote']);
+    expect((await cli('drain', '-wait=0s', 'fixed')).stderr).toContain(`connect to port ${Port} still reach`);
+  });
+
   test('-reason is stored with the drain, and a restart still ends it', async () => {
     const id = await run('explained');
     await cli('drain', '-wait=0s', '-reason=ticket 42: slow disk', 'explained');
