@@ -25,32 +25,38 @@ export function startProxies(
 ): readonly Proxy[] {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-bench-'));
   defer(async () => rmSync(directory, { recursive: true, force: true }));
-  const start = ({ path, env }: Client, args: readonly string[]): void => {
-    // The proxy runs at a higher CPU priority, because starting containers saturates a small machine, and a proxy
-    // without CPU time applies routing changes late.
-    const command = ['nice', '-n', '-10', path, ...args];
-    const child = spawn('nsenter', [`--net=${host.engine.netns}`, ...command], { env, stdio: 'ignore' });
-    const exited = once(child, 'exit');
-    defer(async () => {
-      child.kill('SIGKILL');
-      await exited;
-    });
-  };
-  start(programs.traefik, [
-    '--global.checkNewVersion=false',
-    '--global.sendAnonymousUsage=false',
-    `--entryPoints.web.address=:${traefikPort}`,
-    `--providers.consulCatalog.endpoint.address=127.0.0.1:${agentPort}`,
-    '--providers.consulCatalog.exposedByDefault=false',
-    '--providers.consulCatalog.watch=true',
-  ]);
+  startTraefik(host.engine.netns, programs.traefik, traefikPort, agentPort, defer);
   const configFile = join(directory, 'haproxy.cfg');
   writeFileSync(configFile, haproxyConfig(services, host.agent.dnsPort));
-  start(programs.haproxy, ['-db', '-f', configFile]);
+  start(host.engine.netns, programs.haproxy, ['-db', '-f', configFile], defer);
   return [
     { name: 'Traefik', host: host.engine.hostAddress, port: traefikPort },
     { name: 'HAProxy', host: host.engine.hostAddress, port: haproxyPort },
   ];
+}
+
+/** Starts Traefik on `port`, with the agent at `httpPort` as its only provider. */
+export function startTraefik(netns: string, traefik: Client, port: number, httpPort: number, defer: Defer): void {
+  const args = [
+    '--global.checkNewVersion=false',
+    '--global.sendAnonymousUsage=false',
+    `--entryPoints.web.address=:${port}`,
+    `--providers.consulCatalog.endpoint.address=127.0.0.1:${httpPort}`,
+    '--providers.consulCatalog.exposedByDefault=false',
+    '--providers.consulCatalog.watch=true',
+  ];
+  start(netns, traefik, args, defer);
+}
+
+function start(netns: string, { path, env }: Client, args: readonly string[], defer: Defer): void {
+  // The proxy runs at a higher CPU priority, because starting containers saturates a small machine, and a proxy
+  // without CPU time applies routing changes late.
+  const child = spawn('nsenter', [`--net=${netns}`, 'nice', '-n', '-10', path, ...args], { env, stdio: 'ignore' });
+  const exited = once(child, 'exit');
+  defer(async () => {
+    child.kill('SIGKILL');
+    await exited;
+  });
 }
 
 function haproxyConfig(services: readonly string[], dnsPort: number): string {
