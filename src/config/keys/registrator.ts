@@ -107,10 +107,10 @@ export const registratorKeys = {
   }),
   drain_on_stop: bool('registrator.drainOnStop', {
     default: true,
-    help: 'Marks services as critical when their container receives its stop signal, so that clients stop using them.',
+    help: 'Marks services as critical when their container receives its stop signal and another instance is available, so that clients stop using them.',
   }),
   deregister_on_stop: bool('registrator.deregisterOnStop', {
-    help: 'Deregisters services when their container receives its stop signal instead of when it exits. It takes precedence over `drain_on_stop`.',
+    help: 'Deregisters services when their container receives its stop signal instead of when it exits, if another instance is available. It takes precedence over `drain_on_stop`.',
   }),
   auto_meta: bool('registrator.autoMeta', {
     flag: '-auto-meta',

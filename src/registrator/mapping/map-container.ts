@@ -24,13 +24,15 @@ import {
   oneOffSkipReason,
   podInfraSkipReason,
 } from './container-filter.ts';
-import { parsePortList, parsePorts, formatPorts } from './ports/container-port.ts';
+import type { PortSettings } from './ports/declared-port.ts';
+import { parsePortList, parsePorts, formatPorts, portMatcher } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { LabelTags } from './label-tags.ts';
 import { needsPortSuffix } from './naming.ts';
 import { ContainerNotes, printable } from './container-notes.ts';
 import { findCandidatesSliced } from './ports/port-candidates.ts';
 import type { DesiredService } from './desired-service.ts';
+import { bindingsOf, registeredPorts } from './ports/registered-ports.ts';
 import { ServiceBuilder } from './service-builder.ts';
 import { isAwsvpcPause } from './ports/unpublished-reasons.ts';
 import type { Candidate } from './ports/service-candidate.ts';
@@ -98,37 +100,45 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
       meant: true,
     });
   }
-  const found = yield* findCandidatesSliced(facts, settings.engine.podman, {
+  const labelTags = new LabelTags(inspect, settings.tagsFromLabels, notes);
+  const portSettings: PortSettings = {
     declared: general.nonEmpty('port'),
     internal: internalOf(general, settings).value,
     hasAddress: facts.task !== undefined || addressFromLabels(facts, general, settings)?.address !== undefined,
     allowsPortless: isPortlessRequested(general),
     isNamed: (port) => variables.mentionsPort(port),
-  });
+  };
+  const routedPorts = isUnnamed ? [] : labelTags.routedPorts;
+  const found = yield* findCandidatesSliced(facts, settings.engine.podman, portSettings, routedPorts);
   if ('refused' in found) return none(found.refused);
 
   notes.addAll(found.notes);
-  yield* lintTyposSliced(inspect, variables, found.candidates, notes);
-  const several = found.candidates.length > 1;
+  const candidates = [...found.candidates, ...found.additional];
+  yield* lintTyposSliced(inspect, variables, candidates, notes);
+  const several = candidates.length > 1;
+  const isRouted = portMatcher(routedPorts);
   const isContainerRequested =
-    found.candidates.every(({ reach, declaredBy }) => reach.kind === 'unpublished' && declaredBy === undefined) &&
-    !found.candidates.some((each) => internalOf(variables.for(each), settings).value) &&
+    candidates.every(({ reach, declaredBy }) => reach.kind === 'unpublished' && declaredBy === undefined) &&
+    !candidates.some((each) => internalOf(variables.for(each), settings).value) &&
     (notes.warnings().length > 0 || describesService(general));
   const unreachable: Skipped[] = [];
   const unwanted: Skipped[] = [];
   const wanted: Candidate[] = [];
-  for (const candidate of found.candidates) {
+  for (const candidate of candidates) {
     const { reach, text, port } = candidate;
     const applied = variables.for(candidate);
     if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
       const { reason, hint, set } = reach;
       // A port that is only exposed is usually private, so it is a problem only if a label asks for its registration.
       const isRequested =
-        isContainerRequested || candidate.declaredBy !== undefined || variables.mentionsPort(candidate);
+        isContainerRequested ||
+        candidate.declaredBy !== undefined ||
+        variables.mentionsPort(candidate) ||
+        isRouted(candidate);
       const meant = reach.meant && !isRequested;
       // If the container has several ports, the suggested labels are scoped to this port.
-      const portSettings = several ? set.map((setting) => forPort(setting, port)) : set;
-      unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: portSettings, meant });
+      const advice = several ? set.map((setting) => forPort(setting, port)) : set;
+      unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: advice, meant });
     } else {
       const reason = portSkipReason(candidate, applied, settings, notes);
       if (reason === undefined) wanted.push(candidate);
@@ -136,30 +146,32 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     }
     yield;
   }
-  const ports = { candidates: found.candidates, registered: wanted };
-  const builder = new ServiceBuilder(
-    facts,
-    settings,
-    notes,
-    new LabelTags(inspect, settings.tagsFromLabels, ports, notes),
-  );
-  const reachable = wanted.length + unwanted.length;
-  const hasSuffix = needsPortSuffix(settings.naming, reachable + found.excludedSuffixCount, wanted.length);
+  // Ports that only a Traefik label declares do not count, so that such a label never renames another service.
+  const additional = new Set(found.additional.map(({ text }) => text));
+  const ownWanted = wanted.filter(({ text }) => !additional.has(text)).length;
+  const reachable = ownWanted + unwanted.filter(({ port }) => !additional.has(port)).length;
+  const hasSuffix = needsPortSuffix(settings.naming, reachable + found.excludedSuffixCount, ownWanted);
+  const needsCarrier = wanted.length === 0 && labelTags.needsNoPort && ignored.isIgnored === undefined;
+  const isPortless = reachable === 0 && (isPortlessRequested(general) || needsCarrier);
+  const serviceCount = wanted.length + Number(isPortless);
+  if (serviceCount > 0 || ignored.isIgnored === undefined) {
+    labelTags.distribute(() => registeredPorts({ facts, settings, variables, candidates, wanted, isPortless }));
+  }
+  const builder = new ServiceBuilder(facts, settings, notes, labelTags);
   for (const candidate of wanted) {
     if (builder.isFull) break;
     const applied = variables.for(candidate);
-    const bindings = candidate.reach.kind === 'published' ? candidate.reach.bindings : [undefined];
-    const internal = internalOf(applied, settings).value;
-    // With container addresses, only the first binding is used, because all bindings of a port lead to the same
-    // container port.
-    for (const binding of internal ? bindings.slice(0, 1) : bindings) {
-      yield* builder.addPortSliced(candidate, binding, applied, hasSuffix);
+    const needsSuffix = additional.has(candidate.text)
+      ? needsPortSuffix(settings.naming, serviceCount, serviceCount)
+      : hasSuffix;
+    for (const binding of bindingsOf(candidate, applied, settings)) {
+      yield* builder.addPortSliced(candidate, binding, applied, needsSuffix);
       yield;
     }
   }
-  if (reachable === 0 && isPortlessRequested(general)) yield* builder.addPortlessSliced(general);
+  if (isPortless) yield* builder.addPortlessSliced(general);
   const skipped = [...found.excluded, ...unreachable, ...unwanted, ...builder.skipped];
-  if (found.candidates.length === 0 && builder.services.length === 0 && skipped.length === 0) {
+  if (candidates.length === 0 && builder.services.length === 0 && skipped.length === 0) {
     skipped.push(withoutPorts(facts, internalOf(general, settings).value));
   }
   const joined = yield* mergeRangesSliced(skipped);

@@ -17,14 +17,14 @@ import {
 import type { Settings } from '../option-validation.ts';
 import { locate, type ServiceLocation } from './addresses/address-selection.ts';
 import { flagSetting, labelSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
-import type { ContainerContext, Origin, ServiceDraft } from './definition/definition-inputs.ts';
+import type { ContainerContext, ServiceDraft } from './definition/definition-inputs.ts';
 import { buildService } from './definition/service-definition.ts';
 import type { DesiredService } from './desired-service.ts';
 import type { LabelTags } from './label-tags.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
 import type { ContainerNotes } from './container-notes.ts';
 import type { HostBinding } from './ports/host-bindings.ts';
-import type { Candidate } from './ports/service-candidate.ts';
+import type { Candidate, Origin } from './ports/service-candidate.ts';
 import { unique } from './tag-parsing.ts';
 
 export class ServiceBuilder {
@@ -88,7 +88,8 @@ export class ServiceBuilder {
       this.skipped.push({ port: '', ...located });
       return;
     }
-    const because = (applied.nonEmpty('port') ?? applied.nonEmpty('register'))!.source;
+    const because =
+      (applied.nonEmpty('port') ?? applied.nonEmpty('register'))?.source ?? 'its Traefik labels need no port';
     const decisions = located.decisions.map((each) =>
       each.what === 'port' ? { ...each, because, set: [labelSetting('SERVICE_PORT')] } : each,
     );

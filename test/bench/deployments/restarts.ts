@@ -146,7 +146,12 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
     const sinceMs = performance.now();
     const isServing = (name: string): boolean =>
       traffic.every(({ responders }) => (responders.get(name) ?? 0) > sinceMs);
-    await waitUntil(`responses of ${names.join(', ')}`, () => names.every(isServing), readyLimitMs);
+    const seen = (): string => JSON.stringify(traffic.map(({ responders }) => [...responders.keys()]));
+    await waitUntil(
+      () => `responses of ${names.join(', ')} through both proxies, not only ${seen()}`,
+      () => names.every(isServing),
+      readyLimitMs,
+    );
     await pause(settleMs);
   };
   const takeFailures = async (): Promise<number[]> =>

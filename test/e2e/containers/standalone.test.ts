@@ -79,6 +79,22 @@ test('the consulkv:// backend writes, repairs and deletes its own keys, also aft
   expect((await agent.get('/v1/kv/?keys')).json).toEqual(Object.keys(foreign));
 });
 
+test('the consulkv:// backend keeps the keys of a cloned host, which has the same engine ID', async () => {
+  const web = { 'services/app/host:web:80': `${hostAddress}:8001` };
+  await agent.request('DELETE', '/v1/kv/services/?recurse');
+  engine.run({ name: 'web', ports: { 80: 8001 } });
+  startRegistrator(`consulkv://${address}/services`);
+  await waitForKeys(web);
+  await killRegistrator();
+  const [{ Flags }] = (await agent.get('/v1/kv/services/app/host:web:80')).json as [{ Flags: number }];
+  await agent.put(`/v1/kv/services/app/clone:web:80?flags=${Flags}`, '192.0.2.99:80');
+  await agent.put(`/v1/kv/services/app/old-name:gone:80?flags=${Flags}`, `${hostAddress}:8009`);
+  startRegistrator(`consulkv://${address}/services`);
+  await waitForKeys({ ...web, 'services/app/clone:web:80': '192.0.2.99:80' });
+  await killRegistrator();
+  await agent.request('DELETE', '/v1/kv/services/?recurse');
+});
+
 test('the consulkv:// backend does not let labels overwrite the key of another host, client or container', async () => {
   const foreign = { 'services/app/other:web:80': '192.0.2.99:80', 'services/app/by-hand': '192.0.2.99:8002' };
   await agent.put('/v1/kv/services/app/other:web:80?flags=7', '192.0.2.99:80');

@@ -6,6 +6,7 @@ import type { ContainerInspect } from '../../../interfaces/index.ts';
 import { composeLabels, type ContainerFacts, labelsOf, networkModeOf } from '../../engine/container-facts.ts';
 import type { EffectiveVariables } from '../../labels/parse.ts';
 import type { Settings } from '../../option-validation.ts';
+import { isDisabled, traefikNetworkLabels } from '../traefik/traefik-labels.ts';
 
 /**
  * The network drivers whose container addresses are reachable only from the host and its containers. All other drivers
@@ -82,6 +83,19 @@ function addressesOn(network: ContainerInspect): ReadonlyMap<string, NetworkAtta
   return attached;
 }
 
+/** Returns the network that a Traefik label names, if that label is copied to the tags. */
+function traefikNetworkOf(
+  { inspect }: ContainerFacts,
+  { tagsFromLabels }: Settings,
+): { value: string; source: string } | undefined {
+  const labels = labelsOf(inspect);
+  const name = traefikNetworkLabels.find(
+    (each) => labels[each] && tagsFromLabels.some((prefix) => each.startsWith(prefix)),
+  );
+  if (name === undefined || isDisabled([['traefik.enable', labels['traefik.enable'] ?? '']])) return undefined;
+  return { value: labels[name]!, source: `label ${name}` };
+}
+
 /**
  * Chooses the network whose container address is used. Returns undefined if no network has an address.
  * @param only The networks to choose from. The default is all networks.
@@ -105,10 +119,16 @@ export function chooseNetwork(
   const fullName = (name: string): string | undefined =>
     [name, ...(project === undefined ? [] : [`${project}_${name}`])].find((each) => names.includes(each));
   const requested = applied?.nonEmpty('network');
-  if (requested !== undefined) {
-    const found = pick(fullName(requested.value), requested.source);
+  const forTraefik = traefikNetworkOf(facts, settings);
+  for (const { value, source } of [requested, forTraefik].filter((each) => each !== undefined)) {
+    const found = pick(fullName(value), source);
+    if (found && forTraefik && found.name !== fullName(forTraefik.value)) {
+      notes.push(
+        `${forTraefik.source} is overridden by ${source}, so Traefik must be attached to network "${found.name}"`,
+      );
+    }
     if (found) return found;
-    notes.push(`${requested.source}: not attached to network "${requested.value}" (attached: ${names.join(', ')})`);
+    notes.push(`${source}: not attached to network "${value}" (attached: ${names.join(', ')})`);
   }
   for (const name of settings.networks) {
     const found = pick(fullName(name), '-network');

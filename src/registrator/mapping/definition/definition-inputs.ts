@@ -7,8 +7,7 @@ import type { ServiceLocation } from '../addresses/address-selection.ts';
 import type { Decision } from '../decisions.ts';
 import type { LabelTags } from '../label-tags.ts';
 import type { ContainerNotes } from '../container-notes.ts';
-import type { HostBinding } from '../ports/host-bindings.ts';
-import type { Candidate } from '../ports/service-candidate.ts';
+import type { Origin } from '../ports/service-candidate.ts';
 
 /** The inputs that all services of one container share. */
 export interface ContainerContext {
@@ -17,12 +16,6 @@ export interface ContainerContext {
   readonly notes: ContainerNotes;
   readonly templates: ContainerTemplates;
   readonly labelTags: LabelTags;
-}
-
-/** The port and binding that a service represents. Both are undefined for a service without a port. */
-export interface Origin {
-  readonly candidate: Candidate | undefined;
-  readonly binding: HostBinding | undefined;
 }
 
 /** The choices that are made for one service before its tags, metadata and checks are built. */

@@ -19,6 +19,11 @@ export function buildService(context: ContainerContext, draft: ServiceDraft): De
   const { tags, decision: tagsDecision } = serviceTags(context, draft, network?.name ?? '');
   const meta = serviceMeta(context, draft, network?.name ?? '');
   const { checks, managed, decisions: checkDecisions } = serviceChecks(context, draft, network?.address);
+  if (checks.length === 0 && candidate !== undefined && tags.includes('traefik.enable=true')) {
+    context.notes.add(
+      `the service "${name}" has no check, so Traefik with "watch: true" may not notice changes of its instances; set SERVICE_CHECK_TCP=true or SERVICE_CHECK_HTTP`,
+    );
+  }
   const definition = withDigest(
     {
       id,

@@ -2,7 +2,6 @@
 import { serviceTagDnsProblem } from '../../../model/index.ts';
 import { labelsOf } from '../../engine/container-facts.ts';
 import { tagsPerServiceMax } from '../../per-container-limits.ts';
-import { internalOf } from '../addresses/address-selection.ts';
 import { type Decision, flagSetting, labelSetting } from '../decisions.ts';
 import { withoutUrlPasswords } from '../secret-redaction.ts';
 import { splitTags, unique } from '../tag-parsing.ts';
@@ -31,8 +30,7 @@ export function serviceTags(
   if (Math.max(fromLabels.length, fromSettings.length) > tagsPerServiceMax) {
     notes.addImportant(`a service may have at most ${tagsPerServiceMax} tags; the others are dropped`);
   }
-  const usesHostPorts = draft.binding !== undefined && !internalOf(applied, settings).value;
-  const copied = labelTags.take(draft.candidate, usesHostPorts);
+  const copied = labelTags.take(draft);
   const tags = unique([
     ...fromLabels.slice(0, tagsPerServiceMax),
     ...fromSettings.slice(0, tagsPerServiceMax),

@@ -10,7 +10,7 @@ import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './con
 import { publishSetting, type Skipped } from '../decisions.ts';
 import { chooseDeclaredSliced, type PortSelection, type PortSettings } from './declared-port.ts';
 import { lanNetworksOf, routedNetworksOf } from '../addresses/network-selection.ts';
-import type { Candidate, Reachability } from './service-candidate.ts';
+import { type Candidate, hostPortsOf, type Reachability } from './service-candidate.ts';
 import {
   hasLostNetwork,
   isPauseOf,
@@ -20,8 +20,19 @@ import {
   withoutNetwork,
 } from './unpublished-reasons.ts';
 
-/** @property refused The reason why none of the container's ports can be registered. */
-export type Candidates = PortSelection | { readonly refused: Skipped };
+/** A container port that Traefik routes to. */
+export interface RoutedPort extends ContainerPort {
+  /** The name of the label that sets the port. Undefined if it is the lowest exposed port. */
+  readonly label: string | undefined;
+}
+
+/**
+ * @property additional The routed ports that only a Traefik label declares.
+ * @property refused The reason why none of the container's ports can be registered.
+ */
+export type Candidates =
+  | (PortSelection & { readonly additional: readonly Candidate[] })
+  | { readonly refused: Skipped };
 
 /**
  * Finds a container's candidate ports. The generator yields often, because a container may have tens of thousands of
@@ -33,6 +44,7 @@ export function* findCandidatesSliced(
   facts: ContainerFacts,
   podman: boolean,
   portSettings: PortSettings,
+  routedPorts: readonly RoutedPort[],
 ): Generator<void, Candidates> {
   const { inspect } = facts;
   const refuse = (reason: string, hint: string): Candidates => ({
@@ -135,9 +147,21 @@ export function* findCandidatesSliced(
   const chosen = yield* chooseDeclaredSliced(found, portSettings, reachOf, (candidate) => {
     return isBound(candidate) || (ownerRef === undefined && ['published', 'routed'].includes(candidate.reach.kind));
   });
+  const isChosen = portMatcher(chosen.candidates);
+  // A label that names a host port refers to the container port that is published there.
+  const hostPorts = new Set(portSettings.internal ? [] : chosen.candidates.flatMap(({ reach }) => hostPortsOf(reach)));
+  const additional = sortPorts(routedPorts.filter(({ label }) => label !== undefined))
+    .filter((port) => !isChosen(port) && !hostPorts.has(port.port))
+    .map(({ label, ...port }): Candidate => ({
+      ...port,
+      reach: reachOf(port),
+      declaredBy: { source: `label ${label}` },
+    }));
+  const additionalTexts = new Set(additional.map(({ text }) => text));
   return {
     ...chosen,
-    excluded: [...unbound, ...chosen.excluded],
+    additional,
+    excluded: [...unbound, ...chosen.excluded].filter(({ port }) => !additionalTexts.has(port)),
     notes: [
       ...chosen.notes,
       ...(known.length > portsMax ? [`at most ${portsMax} ports of a container are read; the others are ignored`] : []),

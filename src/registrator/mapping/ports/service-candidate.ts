@@ -6,8 +6,14 @@ import type { Skipped } from '../decisions.ts';
 
 export interface Candidate extends ContainerPort {
   readonly reach: Reachability;
-  /** The variable that declares the port (`label SERVICE_PORT`), if the port does not come from the engine. */
-  readonly declaredBy?: Variable;
+  /** The variable or label that declares the port (`label SERVICE_PORT`), if the port does not come from the engine. */
+  readonly declaredBy?: Pick<Variable, 'source'>;
+}
+
+/** The port and binding that a service represents. Both are undefined for a service without a port. */
+export interface Origin {
+  readonly candidate: Candidate | undefined;
+  readonly binding: HostBinding | undefined;
 }
 
 export type Reachability =

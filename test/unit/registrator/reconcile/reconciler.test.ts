@@ -1,5 +1,5 @@
 // Tests how the registrator reacts to changes in containers, the engine and the backend, on a virtual clock.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { parseGoDurationMs } from '../../../../src/codec/index.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
 import {
@@ -931,4 +931,25 @@ describe('explain and status', () => {
     }
     expect(h.registrator.status()).toMatchObject({ containers: 0, services: [], problems: [] });
   });
+});
+
+test('a registration keeps the check of maintenance mode, which Consul would otherwise delete', async () => {
+  const h = await host();
+  const id = h.run('web');
+  await h.settle();
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, maintenanceReason: 'disk' });
+  const register = vi.spyOn(h.backend, 'register');
+  h.engine.pause(id);
+  await h.settle();
+  expect(register.mock.lastCall?.[2]?.keep).toEqual([`_service_maintenance:${web}`]);
+});
+
+test('containers with different Traefik routers get a warning if they share a default name', async () => {
+  const h = await host();
+  for (const name of ['shop', 'blog']) h.run(name, { labels: { [`traefik.http.routers.${name}.rule`]: name } });
+  await h.settle();
+  const { containers } = await h.registrator.explain('shop');
+  expect(containers[0]?.warnings).toEqual([
+    expect.stringContaining('shared with the container of the Traefik router blog'),
+  ]);
 });

@@ -1,0 +1,50 @@
+import { afterEach, expect, test } from 'vitest';
+import { fakeAgent, type FakeAgent } from './in-process.ts';
+
+let agent: FakeAgent | undefined;
+afterEach(() => agent?.close());
+
+function instance(ID: string, container: string, ...checks: readonly object[]): object {
+  const Meta = { 'portolan-engine': 'E', 'portolan-container': container, 'portolan-port': '80/tcp' };
+  const Checks = checks.map((check) => ({ CheckID: 'c', Name: 'HTTP', Notes: '', Output: '', Type: 'http', ...check }));
+  return { Node: { Node: 'host-1' }, Service: { ID, Service: 'db', Meta }, Checks };
+}
+
+const passing = instance('a', 'A', { Status: 'passing' });
+
+test.each<[string, readonly object[], readonly string[], string]>([
+  ['one passing instance', [passing, instance('b', 'B', { Status: 'critical' })], [], ''],
+  ['no instance', [], [], 'the service db is not registered'],
+  [
+    'a warning',
+    [instance('a', 'A', { Status: 'warning', Output: 'slow' })],
+    [],
+    'a on host-1: the check "HTTP" is warning: slow',
+  ],
+  [
+    'a stopping container',
+    [instance('a', 'A', { CheckID: 'service:a:container', Status: 'passing', Output: 'stopping' })],
+    [],
+    'stopping',
+  ],
+  [
+    'two ports of one container',
+    [passing, instance('b', 'A')],
+    ['-min-healthy=2'],
+    'has 1 passing instance and needs 2',
+  ],
+])('wait reports the state of a service with %s', async (_, json, flags, reason) => {
+  agent = await fakeAgent({ 'GET /v1/health/service/db': { json } });
+  const { exit, stderr } = await agent.run(['wait', '-timeout=0s', ...flags, 'db']);
+  expect([exit, stderr]).toEqual([reason === '' ? 0 : 1, expect.stringContaining(reason)]);
+});
+
+test.each([
+  [[], 'Missing required argument'],
+  [['db', '-timeout=1s'], 'must come before'],
+  [['-min-healthy=0', 'db'], 'at least 1'],
+  [['-min-healthy=2', '-container=db'], 'needs a service name'],
+])('wait rejects the arguments %j', async (args, message) => {
+  agent = await fakeAgent({});
+  expect(await agent.run(['wait', ...args])).toMatchObject({ exit: 1, stderr: expect.stringContaining(message) });
+});
