@@ -16,12 +16,12 @@ RUN node deploy/build/setup.mjs --bundle
 
 FROM ${NODE_IMAGE} AS agent
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
-# reap the orphaned processes of script checks. The base image's package managers are removed because they are unused
-# and increase the attack surface.
+# reap the orphaned processes of script checks. Virtual addresses need nft. The base image's package managers are removed
+# because they are unused and increase the attack surface.
 RUN set -e; \
-    command -v tini >/dev/null || { \
+    { command -v tini && command -v nft; } >/dev/null || { \
       apt-get update; \
-      apt-get install -y --no-install-recommends tini; \
+      apt-get install -y --no-install-recommends tini nftables; \
       rm -rf /var/lib/apt/lists/*; \
     }; \
     rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack \
@@ -36,8 +36,9 @@ COPY LICENSE /usr/local/lib/portolan/LICENSE
 COPY --from=build /build/dist/THIRD-PARTY-NOTICES.txt /build/dist/contents.cdx.json /usr/local/lib/portolan/
 COPY docker/config.json /portolan/defaults/image.json
 COPY docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
+COPY docker/drop-root.sh /usr/local/bin/portolan-drop-root
 COPY docker/portolan.sh /usr/local/bin/portolan
-RUN chmod 0755 /usr/local/bin/portolan-entrypoint /usr/local/bin/portolan \
+RUN chmod 0755 /usr/local/bin/portolan* \
  && mkdir -p /portolan/data /portolan/config && chown 8500:8500 /portolan/data /portolan/config
 # These short runs populate V8's code cache (src/platform/runtime/code-cache.ts), which halves the start-up time.
 # Failures are ignored because the program also works without the cache.

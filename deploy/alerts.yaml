@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: "The servers reject catalog updates from {{ $labels.instance }}"
           description: DNS can omit new instances and return failed ones. `portolan doctor` names the error or the missing permission.
+      - alert: PortolanConnectByNameFails
+        expr: consul_agent_problems{code=~"virtual_addresses_unavailable|container_dns_failure"} > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Containers on {{ $labels.instance }} cannot connect by name"
+          description: The agent cannot write its nftables rules or serve DNS on port 53. `portolan doctor` names the cause.
       - alert: PortolanRegistrationFails
         expr: rate(consul_registrator_error[5m]) > 0
         for: 10m

@@ -5,11 +5,12 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type Config, effectiveConfig } from '../config/index.ts';
-import type { createDnsServer } from '../dns/index.ts';
+import type { ContainerDns, createDnsServer } from '../dns/index.ts';
 import type { HttpOptions, HttpServer } from '../http/index.ts';
 import type { Clock, Logger, LogLevel } from '../interfaces/index.ts';
 import { hostPort, multiErrorText, type CacheGeneration } from '../lib/index.ts';
 import type { Registrator } from '../registrator/index.ts';
+import type { VirtualAddresses } from '../virtual-addresses/index.ts';
 import type { AgentCache } from './agent-cache.ts';
 import type { CoordinateReports } from './cluster/coordinate-reports.ts';
 import type { Membership } from './cluster/membership.ts';
@@ -56,6 +57,8 @@ export interface Components {
   readonly watches: Watches;
   readonly http: HttpServer;
   readonly dns: ReturnType<typeof createDnsServer>;
+  readonly virtualAddresses: VirtualAddresses | undefined;
+  readonly containerDns: ContainerDns | undefined;
   readonly signals: SignalHandler;
   readonly joins: readonly RetryJoin[];
   /** Notifies the supervisor that the agent is ready. */
@@ -194,6 +197,8 @@ export class AgentLifecycle {
         await writeFile(config.pidFile, String(process.pid));
         this.#pidFile = config.pidFile;
       },
+      () => components.virtualAddresses?.start(),
+      () => components.containerDns?.start(),
       async () => {
         for (const { host, port } of await dns.start(dnsAddresses(config))) {
           for (const network of ['udp', 'tcp']) {
@@ -242,8 +247,15 @@ export class AgentLifecycle {
     this.#stopping = true;
     this.#logger.info('Requesting shutdown');
     await (this.#leaving ??= this.#stopTasksAndLeave(components, mode));
+    components.virtualAddresses?.stop();
     // These components stop concurrently, because a process supervisor would not wait for the sum of their timeouts.
-    await Promise.all([registry.stop(), dns.stop(), http.stop(), membership.shutdown()]);
+    await Promise.all([
+      registry.stop(),
+      dns.stop(),
+      components.containerDns?.stop(),
+      http.stop(),
+      membership.shutdown(),
+    ]);
     cache.stop();
     components.certificates.stop();
     await role.stop();

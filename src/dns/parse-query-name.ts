@@ -23,6 +23,7 @@ export type Lookup =
       /** The name of a port of a multi-port service. If it is omitted, the default port is used. */
       readonly port?: string;
     }
+  | { readonly kind: 'virtual'; readonly service: string; readonly tag: string; readonly datacenter: string }
   | { readonly kind: 'query'; readonly query: string; readonly datacenter: string }
   /**
    * A `<hex>.addr` name. `owner` is the lower-cased name under the primary domain. `address` is null unless the hex
@@ -43,6 +44,8 @@ export interface Domains {
   readonly primaryLabels: readonly string[];
   /** The labels of the alternative domain. The list is empty if there is no such domain. */
   readonly altLabels: readonly string[];
+  /** Whether `virtual` is a keyword. Otherwise it may be the name of a datacenter. */
+  readonly hasVirtual: boolean;
 }
 
 const invalid: Lookup = { kind: 'invalid' };
@@ -50,14 +53,14 @@ const arpa = ['arpa'];
 const keywords = new Set(['service', 'connect', 'ingress', 'node', 'query', 'addr']);
 const qualifierKinds = new Set(['dc', 'port']);
 
-export function domainsOf(domain: string, altDomain: string): Domains {
+export function domainsOf(domain: string, altDomain: string, hasVirtual = false): Domains {
   const split = (text: string): string[] =>
     text
       .toLowerCase()
       .split('.')
       .filter((label) => label !== '');
   const primaryLabels = split(domain);
-  return { primary: `${primaryLabels.join('.')}.`, primaryLabels, altLabels: split(altDomain) };
+  return { primary: `${primaryLabels.join('.')}.`, primaryLabels, altLabels: split(altDomain), hasVirtual };
 }
 
 /** Lower-cased labels of a name, for {@link zoneOf} and {@link lookupOf}. */
@@ -87,7 +90,8 @@ export function lookupOf(labels: readonly string[], type: number, domains: Domai
   const inner = labels.slice(0, labels.length - domainSuffixLength(labels, domains));
   for (let i = inner.length - 1; i >= 0; i--) {
     const label = inner[i]!;
-    if (keywords.has(label)) return lookupOfKind(label, inner.slice(0, i), inner.slice(i + 1), domains);
+    const isKeyword = keywords.has(label) || (label === 'virtual' && domains.hasVirtual);
+    if (isKeyword) return lookupOfKind(label, inner.slice(0, i), inner.slice(i + 1), domains);
     // An RFC 2782 name such as `_web._tcp.consul` may omit the `service` label, but only in SRV queries.
     if (type === recordType.SRV && label.startsWith('_')) {
       return lookupOfKind('service', inner.slice(0, i + 1), inner.slice(i + 1), domains);
@@ -151,6 +155,8 @@ function lookupOfKind(kind: string, parts: readonly string[], suffix: readonly s
       return { kind: 'node', node: parts.join('.'), datacenter };
     case 'query':
       return { kind: 'query', query: parts.join('.'), datacenter };
+    case 'virtual':
+      return { kind: 'virtual', service: last, tag: parts.slice(0, -1).join('.'), datacenter };
     case 'service': {
       const first = parts[0]!;
       if (parts.length === 2 && first.startsWith('_') && last.startsWith('_')) {

@@ -17,11 +17,14 @@ import { isAddress } from './wire/records.ts';
 import type { Transport } from './wire/truncate.ts';
 import { Authority } from './zones/authority.ts';
 import { Catalog, type CatalogDependencies } from './zones/catalog.ts';
-import { ConsulZone } from './zones/consul-zone.ts';
+import { ConsulZone, type ConsulZoneDependencies } from './zones/consul-zone.ts';
 import { adaptForResolvers } from './zones/resolver-compat.ts';
 import { ReverseZone } from './zones/reverse-zone.ts';
 
-export type ResponderDependencies = CatalogDependencies & ForwarderDependencies & DnsResponseCacheDependencies;
+export type ResponderDependencies = CatalogDependencies &
+  ForwarderDependencies &
+  DnsResponseCacheDependencies &
+  Pick<ConsulZoneDependencies, 'virtual'>;
 
 const domainQueryMetric: readonly string[] = ['dns', 'domain_query'];
 
@@ -39,14 +42,18 @@ export class Responder {
   readonly #metricLabels: readonly [{ readonly name: string; readonly value: string }];
 
   constructor(dependencies: ResponderDependencies, options: DnsOptions, recursors: readonly Recursor[]) {
-    const { clock, random, logger, metrics } = dependencies;
+    const { clock, random, logger, metrics, virtual } = dependencies;
     const catalog = new Catalog(dependencies, options);
-    const domains = domainsOf(options.domain, options.altDomain);
+    const domains = domainsOf(options.domain, options.altDomain, virtual !== undefined);
     const forwarder = new Forwarder(dependencies, options, recursors);
     const authority = new Authority(dependencies, options, catalog, domains);
     this.#forwarder = forwarder;
     this.#authority = authority;
-    this.#consulZone = new ConsulZone({ clock, random, logger, catalog, authority, forwarder }, options, domains);
+    this.#consulZone = new ConsulZone(
+      { clock, random, logger, catalog, authority, forwarder, virtual },
+      options,
+      domains,
+    );
     this.#reverseZone = new ReverseZone(logger, options, catalog, domains.primary);
     this.#cache = new DnsResponseCache(dependencies, options);
     this.#clock = clock;

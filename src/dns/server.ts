@@ -9,6 +9,7 @@ import { Responder } from './responder.ts';
 import { listenTcp } from './transport/tcp-listener.ts';
 import { type Listener, type ListenerDependencies, listenUdp } from './transport/udp-listener.ts';
 import type { CatalogDependencies } from './zones/catalog.ts';
+import type { VirtualZone } from './zones/virtual-zone.ts';
 
 export interface DnsAddress {
   /** IP address. */
@@ -19,6 +20,9 @@ export interface DnsAddress {
 
 export interface DnsServerDependencies extends CatalogDependencies {
   readonly options: DnsOptions;
+  /** Undefined unless virtual addresses are enabled. */
+  readonly virtual?: VirtualZone | undefined;
+  readonly admits?: ListenerDependencies['admits'];
   /** Determines how long cached responses are valid. If it is omitted, caching is disabled. */
   readonly cacheGeneration?: DnsCacheGeneration;
   readonly clock: Clock;
@@ -77,6 +81,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
         metrics,
         respond: (packet, transport, client) => responder.respond(packet, transport, client),
         cache: () => responder,
+        admits: dependencies.admits,
       };
       const bound: DnsAddress[] = [];
       try {

@@ -211,7 +211,12 @@ function decisionJson({ candidates, ...rest }: AdvertiseDecision | HostAddressDe
 /** Formats the report as text (`table`) or as JSON (`json`). */
 export function formatDoctor(
   report: DoctorReport,
-  options: { readonly color: boolean; readonly format: 'table' | 'json' },
+  options: {
+    readonly color: boolean;
+    readonly format: 'table' | 'json';
+    /** Additional lines for the table format, by their title. */
+    readonly sections?: Readonly<Record<string, readonly string[]>>;
+  },
 ): string {
   if (options.format === 'json') {
     const decisions = { advertise: decisionJson(report.advertise), hostAddress: decisionJson(report.hostAddress) };
@@ -282,6 +287,10 @@ export function formatDoctor(
       title(`Address of published ports: ${published}${inside}`),
       ...candidateTable(hostAddress.candidates),
     ]);
+  }
+
+  for (const [name, lines] of Object.entries(options.sections ?? {})) {
+    if (lines.length > 0) blocks.push([title(name), ...table(lines.map((line) => [line]))]);
   }
 
   if (report.ports !== null) {

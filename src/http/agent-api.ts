@@ -16,6 +16,7 @@ import type {
   TimelineEvent,
   UserEvent,
   WriteRequest,
+  VirtualAddress,
 } from '../model/index.ts';
 import type { HostAddress, Registrator } from '../registrator/index.ts';
 import type { Authorizer } from '../server/index.ts';
@@ -197,6 +198,8 @@ export interface AgentApi {
   readonly isServer: boolean;
   self(): Promise<AgentSelf>;
   problems(): readonly AgentProblem[];
+  /** Undefined unless virtual addresses are enabled. */
+  readonly virtualAddresses?: { status(): Promise<readonly VirtualAddress[]> } | undefined;
   members(options: { readonly wan: boolean }): readonly Member[];
   /** Services of this agent by ID (the server's own `consul` service is not among them). */
   services(): LocalRecords<NodeService>;

@@ -30,6 +30,12 @@ export type ProblemCode =
   | 'certificate_missing'
   /** ACLs reject a registration. The subject is the node, service or check. */
   | 'registration_blocked'
+  /** The agent cannot write the nftables rules of the virtual addresses. This problem has no subject. */
+  | 'virtual_addresses_unavailable'
+  /** Some names, instances or containers cannot use virtual addresses. The subject names the cause. */
+  | 'virtual_addresses_limited'
+  /** The DNS server for containers cannot listen, or has no resolver for other names. This problem has no subject. */
+  | 'container_dns_failure'
   /** Two agents have the same node ID. This problem has no subject. */
   | 'duplicate_node_id'
   /** Another live agent has this agent's name. This problem has no subject. */

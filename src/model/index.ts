@@ -35,3 +35,9 @@ export * from './user-event.ts';
 export * from './spiffe-id.ts';
 export * from './validate-config-entry.ts';
 export * from './validate-definition.ts';
+export {
+  isInterfaceName,
+  type VirtualAddress,
+  type VirtualAddressesView,
+  type VirtualInstance,
+} from './virtual-address.ts';

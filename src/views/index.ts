@@ -26,3 +26,4 @@ export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
 export { bytes, portText } from './format.ts';
+export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';

@@ -15,11 +15,11 @@ export function assembleAgentApi(
   context: AgentContext,
   { nodeMeta, tokens, role, membership }: ClusterComponents,
   { timeline, state, events, registry, registrators }: LocalComponents,
-  actions: Pick<AgentApi, 'reload' | 'leave'>,
+  members: Pick<AgentApi, 'reload' | 'leave' | 'virtualAddresses'>,
 ): AgentApi {
   const { config, settings, clock, nodeId, addresses } = context;
   return {
-    ...actions,
+    ...members,
     nodeName: config.nodeName,
     datacenter: config.datacenter,
     isServer: config.server.enabled,

@@ -7,6 +7,7 @@ import type { Components } from '../lifecycle.ts';
 import { watchEndpoint, Watches } from '../watches.ts';
 import { assembleAgentApi } from './agent-api.ts';
 import type { ClusterComponents } from './cluster.ts';
+import { assembleConnectByName } from './connect-by-name.ts';
 import type { AgentContext } from './context.ts';
 import type { LocalComponents } from './local.ts';
 
@@ -15,31 +16,33 @@ export function assembleApis(
   cluster: ClusterComponents,
   local: LocalComponents,
   actions: Pick<AgentApi, 'reload' | 'leave'>,
-): Pick<Components, 'http' | 'dns' | 'watches'> {
+): Pick<Components, 'http' | 'dns' | 'watches' | 'virtualAddresses' | 'containerDns'> {
   const { config, settings, clock, random, logger, metrics, shell } = context;
   const { cacheGeneration, tokens, role, cache } = cluster;
+  const cachedCaller = cache.asCaller(() => settings.config.dns.cacheMaxAgeMs);
+  const dnsDependencies = {
+    caller: role.serviceView?.dnsCaller() ?? role.caller,
+    cachedCaller: role.serviceView?.dnsCaller(cachedCaller) ?? cachedCaller,
+    token: () => tokens.dns,
+    cacheGeneration,
+    clock,
+    random,
+    logger: logger.named('dns'),
+    metrics,
+  };
+  const { virtualAddresses, containerDns } = assembleConnectByName(context, cluster, dnsDependencies);
+  context.telemetry.system.addCollector(() => virtualAddresses?.setGauges());
+  const dns = createDnsServer({ ...dnsDependencies, virtual: virtualAddresses, options: dnsOptions(config) });
   const http = createHttpServer({
     caller: role.caller,
     snapshots: role.snapshots,
     cache,
-    agent: assembleAgentApi(context, cluster, local, actions),
+    agent: assembleAgentApi(context, cluster, local, { ...actions, virtualAddresses }),
     options: httpOptions(config, uiDirectory),
     cacheGeneration,
     clock,
     random,
     logger: logger.named('http'),
-    metrics,
-  });
-  const cachedCaller = cache.asCaller(() => settings.config.dns.cacheMaxAgeMs);
-  const dns = createDnsServer({
-    caller: role.serviceView?.dnsCaller() ?? role.caller,
-    cachedCaller: role.serviceView?.dnsCaller(cachedCaller) ?? cachedCaller,
-    token: () => tokens.dns,
-    options: dnsOptions(config),
-    cacheGeneration,
-    clock,
-    random,
-    logger: logger.named('dns'),
     metrics,
   });
   const watches = new Watches({
@@ -49,5 +52,5 @@ export function assembleApis(
     endpoint: () => watchEndpoint(httpListeners(config), settings.tlsFiles),
     shell,
   });
-  return { http, dns, watches };
+  return { http, dns, watches, virtualAddresses, containerDns };
 }

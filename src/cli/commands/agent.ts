@@ -77,6 +77,8 @@ const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   'ui-content-path': 'URL path of the web UI. Default: /ui/.',
   'ui-dir': 'Directory with a custom web UI to serve instead of the built-in one.',
   registrator: 'Register the ports of Docker containers as services.',
+  'virtual-addresses': 'Let programs connect to NAME.virtual.consul on any TCP port. Needs nft and CAP_NET_ADMIN.',
+  'container-dns': "Serve DNS to containers on port 53 of the default bridge's gateway. Needs CAP_NET_BIND_SERVICE.",
   'docker-host': 'Docker daemon to watch. Can be repeated. Default: DOCKER_HOST or the standard socket.',
 };
 

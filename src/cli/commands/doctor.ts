@@ -1,11 +1,11 @@
 import type { AgentClient } from '../../api-client/index.ts';
 import { collectDoctorReport, type DoctorSettings, formatDoctor } from '../../environment/index.ts';
-import { type Member, memberStatus } from '../../model/index.ts';
+import { type Member, memberStatus, type VirtualAddress, type VirtualAddressesView } from '../../model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
-import { problemHeading } from '../../views/index.ts';
+import { describeVirtualAddress, problemHeading } from '../../views/index.ts';
 import { command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
 import { printable } from '../host-view/index.ts';
@@ -61,7 +61,11 @@ export const doctor = command({
       logger,
       metrics: noMetrics,
     });
-    const [pool, { problems, error }] = await Promise.all([fetchPool(client), fetchAgentProblems(client)]);
+    const [pool, { problems, error }, virtualAddresses] = await Promise.all([
+      fetchPool(client),
+      fetchAgentProblems(client),
+      fetchVirtualAddresses(client),
+    ]);
     const report = await collectDoctorReport(createProbeDeps(clock, engine), {
       advertise: {
         advertiseAddr: values.advertise ?? null,
@@ -94,8 +98,9 @@ export const doctor = command({
           ]),
       ...report.warnings,
     ];
-    const fullReport = { ...report, problems, warnings };
-    io.stdout.write(formatDoctor(fullReport, { color, format }));
+    const fullReport = { ...report, problems, warnings, virtualAddresses };
+    const sections = { 'Virtual addresses': virtualAddresses.flatMap(describeVirtualAddress).map(printable) };
+    io.stdout.write(formatDoctor(fullReport, { color, format, sections }));
     return problems.length === 0 ? 0 : 1;
   },
 });
@@ -112,5 +117,15 @@ async function fetchPool(connect: () => AgentClient): Promise<DoctorSettings['po
     return { agent: client.endpoint, members: alive.map(({ Addr }) => Addr) };
   } catch {
     return undefined;
+  }
+}
+
+/** Returns no addresses if they cannot be read. A failure of the agent is reported with its problems. */
+async function fetchVirtualAddresses(connect: () => AgentClient): Promise<readonly VirtualAddress[]> {
+  try {
+    const options = { timeoutMs: agentTimeoutMs };
+    return (await connect().json<VirtualAddressesView>('GET', '/v1/agent/virtual-addresses', options)).addresses;
+  } catch {
+    return [];
   }
 }

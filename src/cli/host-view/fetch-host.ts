@@ -2,7 +2,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { ecsTaskEndpoint } from '../../interfaces/index.ts';
 import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
-import type { AgentProblem, HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
+import type { AgentProblem, HealthCheck, NodeService, TimelineEvent, VirtualAddressesView } from '../../model/index.ts';
 import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
 
 /** The unprocessed API responses. */
@@ -14,6 +14,7 @@ export interface HostResponses {
   readonly registrator: RegistratorView | undefined;
   readonly timeline: TimelineView | undefined;
   readonly problems?: ProblemsView | undefined;
+  readonly virtual?: VirtualAddressesView | undefined;
 }
 
 export interface Host {
@@ -30,18 +31,21 @@ export interface Host {
   /** One error message for each engine whose containers cannot be listed. */
   readonly engineErrors: readonly string[];
   readonly queryTarget: QueryTarget;
+  /** Undefined if virtual addresses are off or were not requested. */
+  readonly virtualAddresses: VirtualAddressesView['addresses'] | undefined;
 }
 
 export async function fetchHost(agent: AgentClient): Promise<Host> {
-  const [self, services, checks, registrator, timeline, problems] = await Promise.all([
+  const [self, services, checks, registrator, timeline, problems, virtual] = await Promise.all([
     agent.json<HostResponses['self']>('GET', '/v1/agent/self'),
     agent.json<HostResponses['services']>('GET', '/v1/agent/services'),
     agent.json<HostResponses['checks']>('GET', '/v1/agent/checks'),
     orMissing(agent.json<RegistratorView>('GET', '/v1/agent/registrator')),
     orMissing(agent.json<TimelineView>('GET', '/v1/agent/timeline')),
     orMissing(agent.json<ProblemsView>('GET', '/v1/agent/problems')),
+    orMissing(agent.json<VirtualAddressesView>('GET', '/v1/agent/virtual-addresses')),
   ]);
-  return hostOf({ self, services, checks, registrator, timeline, problems }, agent.endpoint);
+  return hostOf({ self, services, checks, registrator, timeline, problems, virtual }, agent.endpoint);
 }
 
 /** Resolves to undefined if the agent responds with 404. */
@@ -82,6 +86,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
         : [describeEngineError(status.engine.name, error ?? status.engine.lastError ?? 'still connecting')],
     ),
     queryTarget: queryTargetOf(endpoint, self.DebugConfig),
+    virtualAddresses: responses.virtual?.enabled === true ? responses.virtual.addresses : undefined,
   };
 }
 

@@ -9,6 +9,7 @@ import {
   isHealthy,
   shellQuote,
   taskLabelsExample,
+  virtualNameOf,
 } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { healthSummary, nameOf } from './row-field-formatting.ts';
@@ -58,8 +59,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const { head, rows } = drawHostTable(view, renderOptions);
   const detailsHint = `Details: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
   const registered = view.rows.find(({ skipped }) => skipped === undefined);
-  const footer =
-    registered === undefined ? [detailsHint] : [detailsHint, `Query: ${exampleQuery(nameOf(registered), host)}`];
+  const footer = registered === undefined ? [detailsHint] : [detailsHint, usageExample(nameOf(registered), host)];
   const singleLine = footer.join(' '.repeat(footerGap));
   const isShort = singleLine.length <= Math.min(renderOptions.width, textWidthMax);
   return [
@@ -73,8 +73,11 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   ];
 }
 
-const exampleQuery = (name: string, { queryTarget }: Host): string =>
-  digCommand(name, queryTarget) ?? curlCommand(name, queryTarget);
+function usageExample(name: string, { queryTarget, virtualAddresses }: Host): string {
+  const virtualName = virtualAddresses && virtualNameOf(name, queryTarget);
+  if (virtualName !== undefined) return `Connect to: ${virtualName}`;
+  return `Query: ${digCommand(name, queryTarget) ?? curlCommand(name, queryTarget)}`;
+}
 
 /**
  * Returns the rows of the container whose name or ID is `target`. If there is no such container, it returns the rows of
@@ -103,7 +106,7 @@ export function allPassing(host: Host, target: string | undefined): boolean {
 
 /** Renders the details of a container or service, or returns undefined if none has this name. */
 export function containerPage(host: Host, target: string, renderOptions: RenderOptions): readonly Line[] | undefined {
-  const { events, queryTarget } = host;
+  const { events, queryTarget, virtualAddresses } = host;
   const lines = matchingRows(host, target);
   if (lines.length === 0) {
     const hasName = ({ name }: { readonly name: string }): boolean => name === target;
@@ -122,7 +125,10 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
   }
   const width = Math.min(renderOptions.width, textWidthMax);
   return lines.flatMap((line, index) => {
-    const page = joinSections(rowDetails(line, { events, queryTarget, nowMs: renderOptions.nowMs, width }), true);
+    const page = joinSections(
+      rowDetails(line, { events, queryTarget, virtualAddresses, nowMs: renderOptions.nowMs, width }),
+      true,
+    );
     return index === 0 ? page : [[], ...page];
   });
 }

@@ -3,7 +3,7 @@
  * the details also show its source and the setting that changes it. The functions are pure. They return separate
  * sections, so that a caller with little space can omit the blank lines between them.
  */
-import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
+import type { HealthCheck, TimelineEvent, VirtualAddress } from '../../model/index.ts';
 import type { Setting } from '../../registrator/index.ts';
 import {
   composeUpCommand,
@@ -22,6 +22,8 @@ import {
   formatList,
   portText,
   isHealthy,
+  describeVirtualAddress,
+  virtualNameOf,
 } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, styleOf } from './row-field-formatting.ts';
 import { type Line, printable, styled, widthOf, wrapText } from './styled-text.ts';
@@ -29,6 +31,8 @@ import { type Line, printable, styled, widthOf, wrapText } from './styled-text.t
 export interface RowDetailsOptions {
   readonly events: readonly TimelineEvent[];
   readonly queryTarget: QueryTarget;
+  /** Undefined if virtual addresses are off. */
+  readonly virtualAddresses?: readonly VirtualAddress[] | undefined;
   readonly nowMs: number;
   /** The maximum line width, in cells. Commands and snippets that the user may copy are never wrapped. */
   readonly width: number;
@@ -75,7 +79,8 @@ const paragraph = (text: string, width: number, indent = 0): Line[] =>
 
 const snippetLines = (text: string): Line[] => text.split('\n').map((part) => [styled(`  ${part}`)]);
 
-function registered(line: HostRow, { events, queryTarget, nowMs }: RowDetailsOptions, width: number): Section[] {
+function registered(line: HostRow, options: RowDetailsOptions, width: number): Section[] {
+  const { events, queryTarget, virtualAddresses, nowMs } = options;
   const { state, since, checks, service, own: agentService } = line;
   const name = nameOf(line);
   const at = since === undefined ? '' : ` since ${formatTime(since, nowMs)}, ${formatDuration(nowMs - since)}`;
@@ -103,7 +108,17 @@ function registered(line: HostRow, { events, queryTarget, nowMs }: RowDetailsOpt
   const exampleQueries = [digCommand(name, queryTarget), curlCommand(name, queryTarget)].filter(
     (each) => each !== undefined,
   );
-  return [[head, ...checkLines, ...earlier], table(decisions, width), exampleQueries.map((each) => [styled(each)])];
+  const virtualName = virtualAddresses && virtualNameOf(name, queryTarget);
+  const addresses = (virtualAddresses ?? []).filter((each) => each.service === name.toLowerCase());
+  const connecting =
+    virtualName === undefined
+      ? []
+      : [`Connect to ${virtualName} on any TCP port.`, ...addresses.flatMap(describeVirtualAddress)];
+  const usage = [
+    ...connecting.flatMap((text) => paragraph(text, width)),
+    ...exampleQueries.map((each) => [styled(each)]),
+  ];
+  return [[head, ...checkLines, ...earlier], table(decisions, width), usage];
 }
 
 /** Formats a check's output, with the check's name if the service has several checks. */

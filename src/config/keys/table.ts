@@ -5,6 +5,7 @@
 import type { Schema, Spec } from '../schema/types-and-merging.ts';
 import { dnsKeys, httpKeys, limitKeys } from './apis.ts';
 import { gossipKeys, joinKeys, serverKeys } from './cluster.ts';
+import { connectByNameKeys } from './connect-by-name.ts';
 import type { Key } from './key-types.ts';
 import { loggingKeys } from './logging.ts';
 import { identityKeys, portKeys } from './node.ts';
@@ -22,6 +23,7 @@ const table = {
   ...httpKeys,
   ...limitKeys,
   ...dnsKeys,
+  ...connectByNameKeys,
   ...encryptionKeys,
   ...inBlock('tls.defaults', tlsListenerKeys),
   ...inBlock('tls.internal_rpc', tlsListenerKeys),

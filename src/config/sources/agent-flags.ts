@@ -72,6 +72,8 @@ export const agentFlags = {
   // These flags are specific to Portolan.
   registrator: 'bool',
   'docker-host': 'list',
+  'virtual-addresses': 'bool',
+  'container-dns': 'bool',
   'hcl-env': 'list',
   'cluster-secret-file': 'string',
 } as const satisfies FlagTable;
@@ -103,6 +105,7 @@ const flagKeys: Readonly<Record<string, string>> = {
   syslog: 'enable_syslog',
   registrator: 'registrator.enabled',
   'docker-host': 'registrator.docker_hosts',
+  'virtual-addresses': 'virtual_addresses.enabled',
 };
 
 const sourceFlags = new Set([

@@ -26,6 +26,10 @@ export function listenTcp(host: string, port: number, dependencies: ListenerDepe
   const limit = new ConnectionLimit(connectionsMax);
   // A client may half-close after its last query and still expect the responses.
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+    if (dependencies.admits?.(socket.remoteAddress ?? '') === false) {
+      socket.destroy();
+      return;
+    }
     sockets.add(socket);
     socket.on(
       'close',

@@ -23,6 +23,8 @@ interface CachedResponses {
 export interface ListenerDependencies {
   readonly respond: Respond;
   readonly cache: () => CachedResponses;
+  /** If it is set, other clients get no response. It is called for each datagram, and for each TCP connection. */
+  readonly admits?: ((client: string, packet?: Buffer) => boolean) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -36,7 +38,7 @@ export interface Listener {
 
 /** Rejects when the address cannot be bound. */
 export async function listenUdp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
-  const { respond, cache, clock, logger, metrics } = dependencies;
+  const { respond, cache, admits, clock, logger, metrics } = dependencies;
   let waiting = 0;
   /** The cached responses of this event loop tick. Sending them as a batch is cheaper. */
   let ready: { readonly reply: Buffer; readonly to: RemoteInfo; readonly via: ReplySender }[] = [];
@@ -48,6 +50,7 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
     cache().countCached(sending.length, (clock.monotonicMs() - readySinceMs) / sending.length);
   };
   const onPacket: OnPacket = (packet, from, via) => {
+    if (admits?.(from.address, packet) === false) return;
     const reply = cache().cached(packet);
     if (reply !== undefined) {
       if (ready.push({ reply, to: from, via }) === 1) {

@@ -40,6 +40,7 @@ import { instancesWithPort } from './named-ports.ts';
 import { type OnOmitted, logOmitted, nameOrNull } from './omitted-records.ts';
 import { inRandomOrder, rotations } from './shuffle.ts';
 import { nodeAddress } from './address-translation.ts';
+import { type VirtualName, virtualTtlSeconds, type VirtualZone } from './virtual-zone.ts';
 
 /** The maximum depth of nested CNAME lookups within the Consul zone. */
 const resolutionDepthMax = 3;
@@ -67,6 +68,7 @@ export interface ConsulZoneDependencies {
   readonly catalog: Catalog;
   readonly authority: Authority;
   readonly forwarder: Forwarder;
+  readonly virtual?: VirtualZone | undefined;
 }
 
 export class ConsulZone {
@@ -77,6 +79,7 @@ export class ConsulZone {
   readonly #catalog: Catalog;
   readonly #authority: Authority;
   readonly #forwarder: Forwarder;
+  readonly #virtual: VirtualZone | undefined;
   readonly #onOmitted: OnOmitted;
   readonly #nodeTtl: number;
   readonly #instances = new InstanceCache();
@@ -91,6 +94,7 @@ export class ConsulZone {
     this.#catalog = dependencies.catalog;
     this.#authority = dependencies.authority;
     this.#forwarder = dependencies.forwarder;
+    this.#virtual = dependencies.virtual;
     this.#onOmitted = logOmitted(dependencies.logger);
     this.#emptyNonTerminals = new EmptyNonTerminals(dependencies.clock, dependencies.catalog);
     this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
@@ -138,6 +142,8 @@ export class ConsulZone {
           return this.#markCacheable(lookup, await this.#lookUpNode(question, lookup, depth));
         case 'service':
           return this.#markCacheable(lookup, await this.#lookUpService(question, lookup, transport, depth));
+        case 'virtual':
+          return await this.#lookUpVirtual(question, lookup);
         case 'query':
           return await this.#lookUpQuery(question, lookup, transport, depth, client);
         case 'address':
@@ -263,6 +269,16 @@ export class ConsulZone {
     settings: InstanceSettings,
   ): () => Iterable<Instance> | null {
     return () => this.#instances.shuffledInstances(found, this.#options.onlyPassing, type, ttl, settings, this.#random);
+  }
+
+  /** The response is not cached, because the kernel's rules must be in place whenever it is sent. */
+  async #lookUpVirtual({ type }: Question, { service, tag, datacenter }: VirtualName): Promise<DnsResponse> {
+    const text = await this.#virtual?.addressOf({ datacenter: datacenter || this.#options.datacenter, service, tag });
+    if (text === undefined) return this.#authority.notFound(responseCode.NXDOMAIN);
+    if (type !== recordType.A && type !== recordType.ANY) return this.#authority.notFound(responseCode.NOERROR);
+    const response = emptyResponse(responseCode.NOERROR);
+    response.answer = [addressRecord(null, virtualTtlSeconds, parseAddress(text)!)];
+    return response;
   }
 
   /**

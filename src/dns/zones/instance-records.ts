@@ -69,7 +69,7 @@ function isHealthy({ Checks }: CheckServiceNode, onlyPassing: boolean): boolean 
 }
 
 /** Returns the SRV weight for the instance's worst check status. An instance without checks counts as passing. */
-function weightOf({ Service, Checks }: CheckServiceNode): number {
+export function weightOf({ Service, Checks }: CheckServiceNode): number {
   const warning = Checks.some((check) => check.Status === 'warning');
   return Service.Weights === null ? 1 : warning ? Service.Weights.Warning : Service.Weights.Passing;
 }

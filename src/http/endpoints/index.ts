@@ -8,6 +8,7 @@ import { containerLogEndpoints } from './agent-container-logs.ts';
 import { agentProblemEndpoints } from './agent-problems.ts';
 import { agentRegistratorEndpoints } from './agent-registrator.ts';
 import { agentTimelineEndpoints } from './agent-timeline.ts';
+import { virtualAddressEndpoints } from './agent-virtual-addresses.ts';
 import { agentEndpoints } from './agent.ts';
 import { catalogEndpoints } from './catalog.ts';
 import { configEntryEndpoints } from './config-entry.ts';
@@ -46,6 +47,7 @@ export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefi
     ...agentRegistratorEndpoints(api),
     ...agentTimelineEndpoints(api),
     ...containerLogEndpoints(api),
+    ...virtualAddressEndpoints(api),
     ...catalogEndpoints(api),
     ...healthEndpoints(api),
     ...kvEndpoints(api),

@@ -439,6 +439,12 @@ const sections = {
         'Lists the [recent events](#timeline) on this host.',
       ],
     },
+    '/v1/agent/virtual-addresses': {
+      GET: [
+        filteredBy(['service:read', 'node:read']),
+        "Lists this host's [virtual addresses](#virtual-addresses). `?service=` selects one service.",
+      ],
+    },
     '/v1/agent/problems': {
       GET: [agentRead, "Lists the agent's [current problems](#agent-problems), each with a cause and a remedy."],
     },

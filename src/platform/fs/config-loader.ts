@@ -2,7 +2,7 @@
  * Builds a configuration from flags, files and host information. The agent uses it at start-up and on reload, and so do
  * the commands that read configuration files.
  */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import {
   type AgentFlags,
@@ -15,7 +15,7 @@ import {
 } from '../../config/index.ts';
 import { runSync } from '../../interfaces/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
-import { idleInterfaces } from '../net/no-carrier-interfaces.ts';
+import { interfacesOnRoutes } from '../net/no-carrier-interfaces.ts';
 import { findDefaultInterface, listInterfaces } from '../net/interfaces.ts';
 import { readConfigFilesSliced } from './config-files.ts';
 
@@ -76,11 +76,5 @@ function readEnvironmentFragment(name: string): { readonly path: string; readonl
  */
 function interfacesOfTemplates(): readonly InterfaceAddress[] {
   const listed = listInterfaces();
-  try {
-    const [routes, trie] = ['route', 'fib_trie'].map((name) => readFileSync(`/proc/net/${name}`, 'utf8'));
-    return [...listed, ...idleInterfaces(routes!, trie!, listed)];
-  } catch {
-    // The `/proc/net` files exist only on Linux, so other systems get only the interfaces that Node.js lists.
-    return listed;
-  }
+  return [...listed, ...interfacesOnRoutes(listed)];
 }

@@ -38,6 +38,21 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     ),
     'server.isLeader': gauge('', '1 if this server is the leader, otherwise 0.'),
   },
+  'Virtual addresses': {
+    'virtual.names': gauge('names', 'Number of names that have a virtual address on this host.'),
+    'virtual.instances': gauge(
+      'instances',
+      'Number of instances that receive the connections to a name.',
+      'name',
+      'address',
+    ),
+    'virtual.connections': gauge(
+      'connections',
+      "Number of connection attempts since the kernel's table was created. It is updated every 10 s.",
+      'name',
+      'address',
+    ),
+  },
   'Containers and health checks': {
     'registrator.engine_up': gauge('', '1 if the Docker daemon is reachable, otherwise 0.'),
     'registrator.backend_up': gauge('', '1 if the agent that receives the registrations is reachable, otherwise 0.'),

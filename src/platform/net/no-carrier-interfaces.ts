@@ -2,6 +2,7 @@
  * Finds the addresses of interfaces that are up but have no carrier, such as `docker0` before the first container
  * starts. Node.js does not list them, so they are derived from the kernel's routes and local addresses.
  */
+import { readFileSync } from 'node:fs';
 import type { InterfaceAddress } from '../../model/index.ts';
 
 const isUp = 1;
@@ -9,6 +10,22 @@ const isUp = 1;
  * Matches a local address of the host in `/proc/net/fib_trie`. Such an address is followed by a `/32 host LOCAL` line.
  */
 const local = /\|-- (\d+\.\d+\.\d+\.\d+)\n\s*\/32 host LOCAL/g;
+
+/** Returns the content of `/proc/net/route`, or "" on a system other than Linux. */
+export const readRouteTable = (): string => readNetFile('route');
+
+/** Returns the addresses of the interfaces that have a direct route, except those in `listed`. */
+export function interfacesOnRoutes(listed: readonly InterfaceAddress[] = []): readonly InterfaceAddress[] {
+  return idleInterfaces(readRouteTable(), readNetFile('fib_trie'), listed);
+}
+
+function readNetFile(name: string): string {
+  try {
+    return readFileSync(`/proc/net/${name}`, 'utf8');
+  } catch {
+    return '';
+  }
+}
 
 /**
  * @param routes the content of `/proc/net/route`.

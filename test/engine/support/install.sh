@@ -13,6 +13,12 @@ command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
 command -v nft >/dev/null 2>&1 || missing="$missing nftables"
 command -v curl >/dev/null 2>&1 || missing="$missing curl"
 command -v patchelf >/dev/null 2>&1 || missing="$missing patchelf"
+# These programs call each other by name.
+command -v dnsmasq >/dev/null 2>&1 || missing="$missing dnsmasq-base"
+command -v dig >/dev/null 2>&1 || missing="$missing bind9-dnsutils"
+command -v nginx >/dev/null 2>&1 || missing="$missing nginx-light"
+command -v redis-server >/dev/null 2>&1 || missing="$missing redis-server"
+ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || missing="$missing postgresql"
 [ -x /usr/lib/systemd/systemd ] || missing="$missing systemd"
 if ! command -v busybox >/dev/null 2>&1 || ldd "$(command -v busybox)" >/dev/null 2>&1; then
   missing="$missing busybox-static"

@@ -101,6 +101,7 @@ const table: Readonly<Record<string, Row>> = {
   'dns_config.recursor_timeout': ['dns.recursorTimeoutMs', 2000, { warns: 2000 }, 'same'],
   'dns_config.udp_answer_limit': ['dns.udpAnswerLimit', 'same', 'error', 'same'],
   'dns_config.a_record_limit': ['dns.aRecordLimit', 'same', 'error', 'same'],
+  'virtual_addresses.max_names': ['virtualAddresses.namesMax', 'error', 'error', 65_536],
   'dns_config.soa.refresh': nonNegative('dns.soa.refresh', 3600),
   'dns_config.soa.retry': nonNegative('dns.soa.retry', 600),
   'dns_config.soa.expire': nonNegative('dns.soa.expire', 86_400),

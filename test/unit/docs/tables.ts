@@ -1,5 +1,6 @@
 // Generates the manual's reference tables from the source and inserts them into its pages.
 import { agentFlags } from '../../../src/config/index.ts';
+import { connectByNameKeys } from '../../../src/config/keys/connect-by-name.ts';
 import { dnsKeys, httpKeys, limitKeys } from '../../../src/config/keys/apis.ts';
 import { gossipKeys, joinKeys, serverKeys } from '../../../src/config/keys/cluster.ts';
 import {
@@ -71,6 +72,7 @@ const sections: Readonly<Record<string, Rows>> = {
   'HTTP and the web UI': httpKeys,
   Limits: limitKeys,
   DNS: dnsKeys,
+  'Connecting by name': connectByNameKeys,
   'Gossip encryption and TLS': { ...encryptionKeys, ...inBlock('tls.LISTENER', tlsListenerKeys) },
   'Gossip tuning': gossipKeys,
   ACLs: aclKeys,

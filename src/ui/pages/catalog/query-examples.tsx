@@ -7,7 +7,7 @@ import { datacenter } from '../../router.ts';
 import { settings } from '../../embedded-settings.ts';
 import { serviceUrl } from './service-url.ts';
 
-function queryTarget(): QueryTarget {
+export function queryTarget(): QueryTarget {
   const { domain, dnsPort } = settings;
   const target = { host: location.hostname, dnsPort, domain, http: location.origin.replace('http://', '') };
   return datacenter.value === settings.datacenter ? target : { ...target, datacenter: datacenter.value };

@@ -18,6 +18,7 @@ import { type DisplayedHealth, healthOf, isDiscoverable } from '../catalog/insta
 import { addressOf, instanceName, instanceUrl, useInstances } from '../catalog/instance-accessors.ts';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
+import { ConnectByName } from './connect-by-name.tsx';
 import { StateChangeTimes } from './state-change-times.ts';
 
 interface Instance extends CheckServiceNode {
@@ -81,9 +82,7 @@ function Service({ name, data }: { readonly name: string; readonly data: readonl
         <section>
           <h2>Query this service</h2>
           <QueryExamples name={name} instances={data} />
-          {new Set(data.map((each) => each.Service.Port)).size > 1 && (
-            <p class="muted">The instances use different ports, so DNS clients must query SRV records.</p>
-          )}
+          <ConnectByName name={name} hasDifferentPorts={new Set(data.map((each) => each.Service.Port)).size > 1} />
         </section>
         <DnsRecords available={instances.filter(({ health }) => isDiscoverable(health.state))} />
         <section>

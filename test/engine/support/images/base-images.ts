@@ -48,7 +48,9 @@ export async function buildSkipReason(): Promise<string | undefined> {
 
 const baseImages = ['node:24-bookworm-slim', 'busybox:1.36'];
 
-interface BuildEngineOptions {
+export interface BuildEngineOptions {
+  /** Additional arguments for dockerd. */
+  readonly args?: readonly string[];
   readonly kind?: EngineKind;
   readonly liveRestore?: boolean;
   readonly mountNamespace?: string;
@@ -72,8 +74,10 @@ export class BuildEngine {
     this.socketDir = dirname(this.socket);
   }
 
-  static async start({ agentImage, ...options }: BuildEngineOptions = {}): Promise<BuildEngine> {
-    const build = new BuildEngine(await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`] }));
+  static async start({ agentImage, args = [], ...options }: BuildEngineOptions = {}): Promise<BuildEngine> {
+    const build = new BuildEngine(
+      await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`, ...args] }),
+    );
     try {
       if (agentImage === undefined) await build.#importBaseImages();
       else await build.#provideAgentImage(agentImage === 'cached');

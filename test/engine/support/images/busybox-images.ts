@@ -104,3 +104,18 @@ async function shellRoot(root: string, busybox: string): Promise<void> {
   for (const applet of applets) await symlink('busybox', join(root, 'bin', applet));
   await writeFile(join(root, 'bin/serve'), serve, { mode: 0o755 });
 }
+
+/** The `docker run` arguments for a container that has this machine's programs, such as psql and nginx. */
+export const withPrograms: readonly string[] = [
+  ...['usr:/usr', 'usr/lib:/lib', 'usr/lib64:/lib64', 'etc/passwd:/etc/passwd', 'etc/group:/etc/group'].map(
+    (mount) => `--volume=/${mount}:ro`,
+  ),
+  ...['--tmpfs=/tmp', 'acme/plain'],
+];
+
+/** Returns a shell command that runs nginx with one `server` block in a container from {@link withPrograms}. */
+export function nginxCommand(server: string): string {
+  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path /tmp;`).join(' ');
+  const config = `user root root; daemon off; pid /tmp/pid; events {} http { access_log off; ${paths} server { listen 80; ${server} } }`;
+  return `echo '${config}' >/tmp/nginx.conf; exec nginx -e stderr -c /tmp/nginx.conf`;
+}

@@ -1,0 +1,26 @@
+#!/bin/sh
+# An alternative entry point for an agent that needs capabilities, which Docker grants only to root. It switches to the
+# image's user, keeps NET_ADMIN and NET_BIND_SERVICE if the container has them, and joins the group of the Docker socket.
+set -eu
+
+effective=$(sed -n 's/^CapEff:[[:space:]]*//p' /proc/self/status)
+# Succeeds if the process has the capability with this number.
+has() { [ $((0x$effective >> $1 & 1)) = 1 ]; }
+
+if ! has 6 || ! has 7; then
+  echo '==> portolan-drop-root needs the options --user 0 --cap-add SETUID --cap-add SETGID' >&2
+  exit 1
+fi
+kept=-all
+! has 12 || kept=$kept,+net_admin
+! has 10 || kept=$kept,+net_bind_service
+
+groups=8500
+for group in $(id -G); do
+  [ "$group" = 0 ] || groups=$groups,$group
+done
+socket=${DOCKER_HOST:-unix:///var/run/docker.sock}
+[ ! -S "${socket#unix://}" ] || groups=$groups,$(stat -c %g "${socket#unix://}")
+
+exec /usr/bin/setpriv --reuid=8500 --regid=8500 --groups="$groups" --inh-caps="$kept" --ambient-caps="$kept" \
+  tini -- portolan-entrypoint "$@"

@@ -1,0 +1,47 @@
+/** The interface between DNS and virtual addresses, which make `NAME.virtual.consul` one stable address. */
+import type { CheckServiceNode } from '../../model/index.ts';
+import type { DnsOptions } from '../options.ts';
+import { recordType } from '../wire/message.ts';
+import { nodeAddress, serviceAddress, servicePort } from './address-translation.ts';
+import { healthy, weightOf } from './instance-records.ts';
+
+/** The TTL of a virtual address, in seconds. The address does not change, so callers may keep it during a restart. */
+export const virtualTtlSeconds = 60;
+
+export interface VirtualName {
+  readonly datacenter: string;
+  readonly service: string;
+  /** The tag that instances must have, or "". */
+  readonly tag: string;
+}
+
+export interface VirtualZone {
+  /**
+   * Resolves with the IPv4 address when connections to it work.
+   * @returns undefined if the name has no address and the catalog does not know it.
+   */
+  addressOf(name: VirtualName): Promise<string | undefined>;
+}
+
+export interface InstanceEndpoint {
+  readonly instance: CheckServiceNode;
+  /** An IP address or a host name. */
+  readonly address: string;
+  readonly port: number;
+  readonly weight: number;
+}
+
+/** Returns the instances that a `.service` lookup would return, with the values of their A and SRV records. */
+export function endpointsOf(
+  instances: readonly CheckServiceNode[],
+  datacenter: string,
+  options: DnsOptions,
+): InstanceEndpoint[] {
+  const wan = options.translateWanAddrs && datacenter !== options.datacenter;
+  return healthy(instances, options.onlyPassing).map((instance) => ({
+    instance,
+    address: serviceAddress(instance.Service, wan, recordType.A) || nodeAddress(instance.Node, wan, recordType.A),
+    port: servicePort(instance.Service, wan),
+    weight: weightOf(instance),
+  }));
+}

@@ -1,0 +1,1 @@
+export { VirtualAddresses, type VirtualAddressesOptions } from './virtual-addresses.ts';
