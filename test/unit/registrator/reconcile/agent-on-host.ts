@@ -1,5 +1,4 @@
 // Connects a fake engine to DNS through the real registrator, local state, anti-entropy and server, on a virtual clock.
-import { onTestFinished } from 'vitest';
 import { AntiEntropy } from '../../../../src/agent/local/anti-entropy.ts';
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import { PersistedDefaultTokens } from '../../../../src/agent/local/persisted-default-tokens.ts';
@@ -101,7 +100,6 @@ export async function agentOnHost(options: Partial<RegistratorOptions> = {}) {
       host.registrator = startRegistrator();
     },
   };
-  onTestFinished(() => void host.registrator.stop('leave-services'));
   await clock.advance(propagationMs);
   return host;
 }

@@ -78,6 +78,14 @@ describe('a signal', () => {
     expect(await isDrained(host)).toBe(true);
   });
 
+  test('that reaches both instances at once leaves one of them in DNS', async () => {
+    const host = await agentOnHost();
+    const ids = [host.run(8001), host.run(8002)];
+    expect(await host.portsAfter()).toEqual([8001, 8002]);
+    for (const id of ids) host.engine.kill(id, signals.SIGTERM);
+    expect(await host.portsAfter()).not.toEqual([]);
+  });
+
   test('does not drain the next run of the container', async () => {
     const { host, id } = await twoInstances();
     host.engine.kill(id, signals.SIGTERM);

@@ -45,6 +45,18 @@ describe('a restart loop', () => {
     expect(stateOf(h)).toBe('critical');
   });
 
+  test('ends when the HEALTHCHECK passes, but only if the other checks pass too', async () => {
+    const h = await host();
+    const id = h.run('web', { labels, healthcheck: { Test: ['CMD', 'true'] } });
+    await crash(h, id, 6);
+    h.engine.setHealth(id, 'healthy');
+    await h.settle(1_100);
+    expect(stateOf(h)).toBe('critical');
+    await pass(h);
+    await h.settle(1_100);
+    expect(stateOf(h)).toBeUndefined();
+  });
+
   test('does not end because of an initial status or a result of the previous run', async () => {
     const h = await host();
     const more = { SERVICE_CHECK_2_TCP: 'true', SERVICE_CHECK_2_INITIAL_STATUS: 'passing' };
