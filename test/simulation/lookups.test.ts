@@ -3,22 +3,18 @@
 import { expect, test } from 'vitest';
 import { seedsOf } from '../helpers/settings.ts';
 import { faultKinds } from './support/lookups/faults.ts';
-import { LookupSimulation } from './support/lookups/lookup-simulation.ts';
+import { type LookupReport, LookupSimulation } from './support/lookups/lookup-simulation.ts';
 
 const seeds = seedsOf({ quick: faultKinds.length, soak: 500 });
 /** The test timeout, in ms. Each seed takes about 0.4 s, and a slow machine may take many times that. */
 const timeoutMs = 120_000 + seeds.length * 5000;
 
 test(`lookups follow the rules under random faults (${seeds.length} seeds)`, { timeout: timeoutMs }, async () => {
-  const events = new Set<string>();
-  for (const seed of seeds) {
-    for (const event of Object.keys(await new LookupSimulation(seed).run())) events.add(event);
-  }
+  const reports: LookupReport[] = [];
+  for (const seed of seeds) reports.push(await new LookupSimulation(seed).run());
+  expect(await new LookupSimulation(seeds[0]!).run(), 'the same seed produces the same run').toEqual(reports[0]);
   if (seeds.length < faultKinds.length) return;
   // Check that every kind of event occurred, because otherwise the run proves nothing.
+  const events = new Set(reports.flatMap((report) => Object.keys(report)));
   expect([...events].sort()).toEqual([...faultKinds, 'error', 'outageResult', 'result', 'wake', 'write'].sort());
-});
-
-test('the same seed produces the same run', async () => {
-  expect(await new LookupSimulation(7).run()).toEqual(await new LookupSimulation(7).run());
 });

@@ -96,7 +96,7 @@ export class LookupRules {
     const next = versions.find(({ number }) => number >= (oldestAllowed ?? 0));
     if (next !== undefined)
       this.#oldestAllowed.set(service, Math.max(next.number, this.#oldestAllowed.get(service) ?? 0));
-    // A server without a leader returns to its own state, which can be older than the results that it forwarded.
+    // A server's own state can be older than the results that it has forwarded.
     else if (!isServer && versions[0]!.number >= this.#history.restoredBefore[service]) {
       violated('monotonic', `which is version ${versions.at(-1)!.number}, after version ${oldestAllowed}`);
     }
