@@ -162,6 +162,7 @@ export class Forwarding {
     let hasLeaderFailed = false;
     for (let request = original; ; request = this.#withRemainingWait(original, startMs)) {
       const attemptMs = this.#clock.monotonicMs();
+      const { leaderAddress } = this.#log;
       const onLeader = request === original ? callOnce : resumeQuery;
       let failure: Error;
       try {
@@ -184,8 +185,11 @@ export class Forwarding {
         if (this.#stopped || hasLeaderFailed || !mayRetry(error, isRead)) throw asCallError(error);
         failure = asCallError(error);
       }
-      hasLeaderFailed = isStaleRead && this.#log.hasCommittedState;
-      if (hasLeaderFailed) continue;
+      if (isStaleRead && this.#log.hasCommittedState) {
+        // The local state is the last resort, so a new leader is tried first.
+        hasLeaderFailed = this.#log.leaderAddress === leaderAddress;
+        continue;
+      }
       // The retry period starts at the failure instead of at the start of the call, because a blocking query may
       // already have waited for minutes.
       const nowMs = this.#clock.monotonicMs();

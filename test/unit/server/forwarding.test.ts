@@ -267,6 +267,15 @@ describe('a follower', () => {
     expect(tookMs).toBeLessThan(2000 + holdMs / 16);
   });
 
+  test('a follower that is behind serves a stale read itself only if the current leader fails', async () => {
+    state.isCurrent = false;
+    respond = frozenAtFirst;
+    clock.after(2000, () => changeLeader(third));
+    expect((await timed(get({ AllowStale: true }))).outcome).toBe('from s3');
+    respond = () => Promise.reject(new RpcError('connect', 'connection refused'));
+    expect((await timed(get({ AllowStale: true }))).outcome).toBe('here');
+  });
+
   test('a follower fails a write after a leader change, because its outcome is unknown', async () => {
     respond = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
