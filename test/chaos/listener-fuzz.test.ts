@@ -4,7 +4,8 @@
  * then sends random mutations. `PORTOLAN_FUZZ_MINUTES` sets a duration, and `PORTOLAN_SEED` the first round's seed.
  */
 import { expect, test } from 'vitest';
-import { print, Report } from '../e2e/write-fuzz/report.ts';
+import { print, Report, stallMsMax } from '../e2e/write-fuzz/report.ts';
+import type { TestAgent } from '../helpers/agents/test-agent.ts';
 import { countFrom, sizeOf } from '../helpers/settings.ts';
 import { Cluster } from './listener-fuzz/cluster.ts';
 import { DnsSource } from './listener-fuzz/dns-source.ts';
@@ -26,6 +27,18 @@ function* inputsOf(sources: readonly Source[], random: FuzzRandom): Generator<In
   for (let left = mutationsPerRound; left > 0; left--) yield random.pick(sources).next();
 }
 
+/** Sends an input, and returns the highest CPU time that a server has used until the target is idle again. */
+async function measure(
+  cluster: Cluster,
+  target: TestAgent,
+  input: Input,
+): Promise<{ isAccepted: boolean; cpuMs: number }> {
+  const beforeMs = cluster.cpuMs();
+  const isAccepted = await input.send(target);
+  await cluster.idle(target);
+  return { isAccepted, cpuMs: Math.round(Math.max(...cluster.cpuMs().map((ms, at) => ms - beforeMs[at]!))) };
+}
+
 /** Sends one input at a time, so that the CPU time of the servers can be attributed to it. */
 async function runRound(random: FuzzRandom, report: Report): Promise<void> {
   const cluster = new Cluster();
@@ -38,17 +51,20 @@ async function runRound(random: FuzzRandom, report: Report): Promise<void> {
     for (const input of inputsOf([rpc, new GossipSource(cluster, random), new DnsSource(cluster, random)], random)) {
       current = `${input.kind}: ${input.description}`;
       const target = random.pick(cluster.servers);
-      const beforeMs = cluster.cpuMs();
-      report.count(input.kind, await input.send(target));
-      await cluster.idle(target);
-      report.stalled(Math.round(Math.max(...cluster.cpuMs().map((ms, at) => ms - beforeMs[at]!))), () => current);
+      const first = await measure(cluster, target, input);
+      report.count(input.kind, first.isAccepted);
+      // The measurement includes the servers' periodic work, of which a busy machine fits seconds into one input. An
+      // expensive input is expensive again, and the probe below reports a single long pause in any case.
+      const cpuMs = first.cpuMs > stallMsMax ? (await measure(cluster, target, input)).cpuMs : first.cpuMs;
+      if (first.cpuMs > stallMsMax) print(`${first.cpuMs} ms, and ${cpuMs} ms when repeated: ${current}`);
+      report.stalled(cpuMs, () => current);
       for (const server of cluster.servers) {
         if (!server.isRunning) throw new Error('a server exited');
         // The probe also reports long work that starts later, such as the leader's reaction to a new member.
         for (const line of server.log.split('\n')) {
           const [, stallMs] = /^PROBE stall (\d+)$/.exec(line) ?? [];
           if (stallMs === undefined) report.scan(line, () => current);
-          else report.stalled(Number(stallMs), () => current);
+          else report.stalled(Number(stallMs), () => `one pause at or before ${current}`);
         }
         server.log = '';
       }

@@ -1,7 +1,7 @@
 /** Collects the failures and statistics of a run. */
 
 /** The longest time for which a request may keep the main thread busy, in ms of CPU time. */
-const stallMsMax = 250;
+export const stallMsMax = 250;
 /** The maximum number of failures that the report keeps. */
 const failuresMax = 30;
 const excerptLength = 700;
