@@ -33,7 +33,7 @@ import type { Action, Outgoing, RaftEvent, RejectionReason, Role } from './actio
 import { commitIndexFor } from './commitment.ts';
 import { ConfigurationHistory, type IndexedConfiguration } from './configuration-history.ts';
 import { Durability } from './durability.ts';
-import { decidePreVote, decideVote, Tally } from './election.ts';
+import { compareLogs, decidePreVote, decideVote, Tally } from './election.ts';
 import { leaseState } from './lease.ts';
 import { LogTerms } from './log-terms.ts';
 import { randomTimeout } from './random-timeout.ts';
@@ -562,6 +562,10 @@ export class RaftCore {
     if (granted) {
       this.#save({ currentTerm: request.Term, votedTerm: request.Term, votedFor: request.Candidate });
       this.#lastContactMs = this.#nowMs;
+    } else if (this.#role === 'candidate' && compareLogs(request, this.#terms.last) > 0) {
+      // The sender may be the only server that can win, and it learns the current term only from this response if the
+      // local configuration lacks it. Another increase of the term would defeat its next election as well.
+      this.#electionDueMs = this.#nowMs + randomTimeout(this.#timing.electionTimeoutMs, this.#random);
     }
     const response = { Granted: granted, Peers: null, ProtocolVersion: protocolVersion, Term: this.term };
     this.#reply(replyId, { rpc: 'requestVote', response }, this.#hardSequence);

@@ -54,7 +54,7 @@ export function decidePreVote(voter: VoterState, request: RequestPreVoteRequest)
 }
 
 /** Returns a positive number if the candidate's log is newer than the local one, and 0 if they end at the same entry. */
-function compareLogs(
+export function compareLogs(
   candidate: { readonly LastLogIndex: number; readonly LastLogTerm: number },
   local: LogPosition,
 ): number {
