@@ -28,9 +28,10 @@ function pathsOf(value: unknown, path: Path = []): { readonly path: Path; readon
   return path.length === 0 ? inner : [{ path, value }, ...inner];
 }
 
-function replace(message: object, path: Path, value: unknown): void {
-  const parent = path.slice(0, -1).reduce((inner, key) => Reflect.get(inner, key), message);
-  Reflect.set(parent, path.at(-1)!, value);
+/** Returns whether the message has the parent of the field. */
+function replace(message: object, path: Path, value: unknown): boolean {
+  const parent = path.slice(0, -1).reduce<unknown>((inner, key) => isContainer(inner) && inner[key], message);
+  return isContainer(parent) && Reflect.set(parent, path.at(-1)!, value);
 }
 
 export function repetitiveText(random: FuzzRandom, lengthMax: number): string {
@@ -61,9 +62,10 @@ export function* withTextInEachField<T extends Template>(
     for (const { path, value } of pathsOf(template.create())) {
       const field = `${template.name} ${path.join('.').replaceAll(/\d+/g, '0')}`;
       if ((typeof value !== 'string' && !(value instanceof Uint8Array)) || seen.has(field)) continue;
-      seen.add(field);
       const [message, text] = [template.create(), repetitiveText(random, lengthMax)];
-      replace(message, path, text);
+      // A template can vary its shape, so this message may lack the field.
+      if (!replace(message, path, text)) continue;
+      seen.add(field);
       yield { template, message, description: `${template.name} with ${describe(path, text)}` };
     }
   }
