@@ -76,7 +76,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
   test('psql and redis-cli reach their servers on other hosts by name and default port', async () => {
     const [version] = readdirSync('/usr/lib/postgresql');
     const bin = `/usr/lib/postgresql/${version}/bin`;
-    const postgres = `${bin}/initdb -N -A trust --locale=C /tmp/db && echo 'host all all all trust' >>/tmp/db/pg_hba.conf && exec ${bin}/postgres -D /tmp/db -h '*' -k /tmp`;
+    const postgres = `${bin}/initdb -N -A trust --locale=C /data/db && echo 'host all all all trust' >>/data/db/pg_hba.conf && exec ${bin}/postgres -D /data/db -h '*' -k /data`;
     await hosts['docker-20'].start(
       'db',
       `--user=${execFileSync('id', ['-u', 'postgres'], { encoding: 'utf8' }).trim()}`,
@@ -84,6 +84,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
       '5432',
       '-l',
       'SERVICE_NAME=db',
+      '--tmpfs=/data:mode=1777',
       ...withPrograms,
       'sh',
       '-c',
@@ -161,7 +162,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     const host = hosts['docker-28'];
     const injection = '1.2.3.4:80 }\nflush ruleset\n"';
     const addresses = [injection, '127.0.0.1', '169.254.0.9', '198.18.0.9', 'fd00::1', 'a.example.org'];
-    const Service = 'x";flush ruleset;#';
+    const Service = 'x}#$flush{';
     for (const [at, Address] of addresses.entries()) {
       const body = {
         Node: `a"\n${at}`,
