@@ -41,6 +41,9 @@ const noiseSeconds = 1;
 const agentPorts = [8500, 8510] as const;
 const traefikPortOffset = 1_000;
 
+/** Each container has a fixed host port, so that a restart changes only whether it responds. */
+let nextHostPort = 10_000;
+
 const applications = {
   /** A program without a signal handler ignores SIGTERM as PID 1. */
   servesUntilKilled: 'echo "$0" >/www/index.html; exec httpd -f -p 80 -h /www',
@@ -130,7 +133,15 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
   const startNew = async (): Promise<string> => {
     const name = `${service}-${started++}`;
     const command = ['acme/one', 'sh', '-c', scenario.application, name];
-    await engine.run('--name', name, '-p', '80', `--stop-timeout=${stopTimeoutSeconds}`, ...labels, ...command);
+    await engine.run(
+      '--name',
+      name,
+      '-p',
+      `${nextHostPort++}:80`,
+      `--stop-timeout=${stopTimeoutSeconds}`,
+      ...labels,
+      ...command,
+    );
     return name;
   };
   const names = await Promise.all(Array.from({ length: scenario.replicas }, startNew));

@@ -43,6 +43,10 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
     // Both instances run in the network namespace of this container, so they reach only the proxy's network.
     const published = [ports.docker, ports.portolan].flatMap((port) => ['-p', `${port}:${port}`]);
     await fixture.run('edge', `--network=${proxyNetwork}`, ...published, '-l', 'SERVICE_IGNORE=yes', 'acme/plain');
+  });
+
+  /** The instances start after the containers, because the Docker provider inspects all containers for every event. */
+  async function startProxies(): Promise<void> {
     const pid = await docker('inspect', '-f', '{{.State.Pid}}', 'edge');
     const start = (port: number, provider: string, ...options: string[]): void => {
       const args = [
@@ -65,12 +69,9 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
       `endpoint.address=${fixture.engine.hostAddress}:${ports.agent}`,
       'refreshInterval=2s',
     );
-  });
+  }
 
-  afterAll(async () => {
-    for (const proxy of proxies) if (proxy.kill('SIGKILL')) await once(proxy, 'exit');
-    await fixture?.close();
-  });
+  afterAll(() => fixture?.close());
 
   /** Returns `CONTAINER:PORT`, or undefined if the request fails. */
   function request(port: number, host: string): Promise<string | undefined> {
@@ -87,8 +88,8 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
     }).catch(() => undefined);
   }
 
-  /** Starts one more container and waits for its route, so that both instances have seen all earlier containers. */
-  async function waitForEarlierContainers(name: string): Promise<void> {
+  /** Starts one more container and both instances of Traefik, and waits until both have the route of that container. */
+  async function waitForRoutes(name: string): Promise<void> {
     const labels = [
       'traefik.enable=true',
       `traefik.http.routers.${name}.rule=Host(\`${name}\`)`,
@@ -105,6 +106,7 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
       name,
       '80',
     );
+    await startProxies();
     for (const port of [ports.docker, ports.portolan]) {
       await waitUntil(
         () => `the route ${name} on port ${port}\n${proxyLog.slice(-3000)}`,
@@ -149,7 +151,7 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
           }),
         );
         await Promise.all(starts);
-        await waitForEarlierContainers(fence);
+        await waitForRoutes(fence);
         const isAccepted = (outcome: string): boolean => ['same', 'explained', 'both fail'].includes(outcome);
         const outcomes = await fixture.settled(
           async () => (await Promise.all(containers.map(compare))).flat(),
@@ -163,6 +165,7 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
         expect(outcomes.filter((each) => !isAccepted(each))).toEqual([]);
         expect(count('same')).toBeGreaterThan(0);
       } finally {
+        for (const proxy of proxies.splice(0)) if (proxy.kill('SIGKILL')) await once(proxy, 'exit');
         await docker('rm', '-f', middleware, fence, ...containers.map(({ name }) => name));
       }
     },
