@@ -163,10 +163,11 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
         const [ours, real] = counters.map(({ counts }) => counts) as [Counts, Counts];
         for (const watch of watches) watch.close();
-        // `Status.Leader` calls are compared separately, because only Portolan's clients send one every five seconds to
-        // check for a leader.
-        const probe = 'Status.Leader';
-        const probesMax = Math.ceil((performance.now() - startMs) / 5_000) + callToleranceMin;
+        // Probes are compared separately, because only Portolan's clients send them. They send one every five seconds,
+        // and at most two per second to each server while calls are slow.
+        const probe = 'Health.NodeChecks';
+        const elapsedMs = performance.now() - startMs;
+        const probesMax = Math.ceil(elapsedMs / 5_000 + (cluster.servers.length * elapsedMs) / 500) + callToleranceMin;
         expect((ours[probe] ?? 0) - (real[probe] ?? 0)).toBeLessThanOrEqual(probesMax);
         const methods = [...new Set([...Object.keys(ours), ...Object.keys(real)])]
           .filter((method) => method !== probe)
