@@ -1,4 +1,4 @@
-// Guards the compatibility promise.
+// Guards the compatibility promise. `npm run manual` adds new entries to the list, and never removes one.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
@@ -14,4 +14,8 @@ beforeAll(async () => {
 
 test('no entry of the public interface has disappeared', () => {
   expect(listed.filter((entry) => !current.has(entry))).toEqual([]);
+});
+
+test('the list has every entry of the public interface', async () => {
+  await expect(`${[...new Set([...listed, ...current])].sort().join('\n')}\n`).toMatchFileSnapshot(listFile);
 });
