@@ -34,7 +34,7 @@ let latest = restart();
 let debounce;
 watch(`${root}/src`, { recursive: true }, () => {
   clearTimeout(debounce);
-  debounce = setTimeout(() => (latest = latest.then(restart)), debounceMs);
+  debounce = setTimeout(() => void (latest = latest.then(restart)), debounceMs);
 });
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.once(signal, () => void latest.then(stopAgent).then(() => process.exit()));

@@ -26,7 +26,6 @@ export {
   serveSnapshot,
   type SnapshotHandler,
   snapshotOps,
-  type SnapshotReply,
 } from './snapshot-protocol.ts';
 export { YamuxSession } from './yamux.ts';
 export {

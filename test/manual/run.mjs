@@ -90,7 +90,7 @@ async function withAgent(command, cwd, work) {
     );
   while (!(await hasLeader())) {
     if (agent.exitCode !== null || Date.now() > until) {
-      console.log(`FAILED ${command}\n${Buffer.concat(output)}`);
+      console.log(`FAILED ${command}\n${Buffer.concat(output).toString()}`);
       process.exitCode = 1;
       break;
     }
@@ -98,7 +98,7 @@ async function withAgent(command, cwd, work) {
   }
   if (agent.exitCode === null) {
     work();
-    process.kill(-agent.pid, 'SIGTERM');
+    process.kill(-Number(agent.pid), 'SIGTERM');
   }
   await ended;
 }
@@ -129,7 +129,7 @@ const scripts = {
 
 async function pages() {
   const docs = join(clone, 'docs');
-  for (const name of readdirSync(docs, { recursive: true }).filter((file) => file.endsWith('.md'))) {
+  for (const name of readdirSync(docs, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.md'))) {
     const blocks = commandBlocks(readFileSync(join(docs, name), 'utf8')).filter(({ mark }) => mark in scripts);
     if (blocks.length === 0) continue;
     const agent = blocks.find(({ mark }) => mark === 'run beside')?.detail;

@@ -59,6 +59,5 @@ async function end() {
   rmSync(directory, { recursive: true, force: true });
   process.exit(0);
 }
-process.on('SIGTERM', end);
-process.on('SIGINT', end);
-for (const child of children) child.once('exit', end);
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => void end());
+for (const child of children) child.once('exit', () => void end());

@@ -32,9 +32,11 @@ describe('compileHil', () => {
     },
   );
 
+  test.each(['nope', 'toString'])('the error for the unknown variable %s names it', (name) => {
+    expect(() => compileHil(`\${${name}}`)(scope)).toThrow(new HilError(`unknown variable accessed: ${name}`, name));
+  });
+
   test.each([
-    ['${nope}', 'unknown variable accessed: nope'],
-    ['${toString}', 'unknown variable accessed: toString'],
     ['${upper(1)}', 'unknown function called: upper'],
     ['${match(name.full)}', 'not a number: geo-db'],
     ['${1 / 0}', 'divide by zero'],
