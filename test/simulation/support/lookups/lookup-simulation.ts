@@ -88,6 +88,8 @@ export class LookupSimulation {
       // The first fault depends only on the seed, so that a few consecutive seeds cover every kind.
       const fault = await faults.inject(i === 0 ? faultKinds[this.#seed % faultKinds.length] : undefined);
       if (fault === undefined) continue;
+      // Until the next periodic check, a server that this fault has stopped would still count as healthy.
+      this.#checkLinks();
       this.#count(fault.kind);
       this.#timeline.push(`${atMs} ms: ${fault.kind} ${fault.subject} (leader: ${leader})`);
     }
@@ -134,7 +136,7 @@ export class LookupSimulation {
     for (const machine of cluster.machines) this.#startLookups(serverAgent(cluster, machine));
     for (const address of clientAddresses) this.#startClient(address);
     this.#repeat(cluster.clock, writePauseMs, () => this.#write());
-    this.#checkLinks();
+    this.#checkLinksPeriodically();
     return faults;
   }
 
@@ -245,7 +247,11 @@ export class LookupSimulation {
       for (const machine of links.keys()) if (!reachable.includes(machine)) links.delete(machine);
       for (const machine of reachable) if (!links.has(machine)) links.set(machine, clock.monotonicMs());
     }
-    clock.after(connectivityIntervalMs, () => this.#checkLinks());
+  }
+
+  #checkLinksPeriodically(): void {
+    this.#checkLinks();
+    this.#cluster.clock.after(connectivityIntervalMs, () => this.#checkLinksPeriodically());
   }
 
   /** Returns how long the agent has been able to reach one healthy server, or a negative number if it reaches none. */
