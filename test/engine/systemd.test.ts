@@ -226,4 +226,22 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     expect([await show('ActiveState'), await show('Result')]).toEqual(['inactive', 'success']);
     expect((await log()).trim().split('\n').at(-1)).not.toContain('Graceful exit completed');
   });
+
+  test('virtual addresses name the missing capability, and work with the documented drop-in', async () => {
+    const service = 'service { name = "tide" address = "192.0.2.9" port = 80 }';
+    const config = `${service}\nvirtual_addresses { enabled = true }`;
+    await inside('sh', '-c', `echo '${config}' > /etc/portolan/config/tide.hcl`);
+    await inside('systemctl', 'start', 'portolan');
+    await pollCommand('the problem', async () => (await log()).includes('AmbientCapabilities'));
+
+    const capabilities = 'CAP_NET_ADMIN CAP_NET_BIND_SERVICE';
+    const dropIn = `[Service]\nAmbientCapabilities=${capabilities}\nCapabilityBoundingSet=${capabilities}`;
+    await inside('sh', '-c', `echo '${dropIn}' > /etc/systemd/system/portolan.service.d/capabilities.conf`);
+    await inside('sh', '-c', `echo 'ports { dns = 53 }' >> /etc/portolan/config/tide.hcl`);
+    await inside('systemctl', 'daemon-reload');
+    await inside('systemctl', 'restart', 'portolan');
+    const lookUp = (): Promise<string> => inside('dig', '+short', '@127.0.0.1', 'tide.virtual.consul');
+    await expect.poll(lookUp, { timeout: 60_000 }).toMatch(/^198\.1[89]\./);
+    await expect.poll(() => inside('nft', 'list', 'table', 'ip', 'portolan')).toContain('192.0.2.9:80');
+  });
 });

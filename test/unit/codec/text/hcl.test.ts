@@ -88,14 +88,18 @@ describe('parseHcl', () => {
     expect(positions.sourceText(object, 'a')).toBe('02');
     expect(positions.of(object['t'] as object, 0)).toEqual({ line: 2, column: 6 });
     expect(positions.of(object['t'] as object, 1)).toEqual({ line: 4, column: 2 });
-    expect(positions.repeated).toEqual([{ key: 'a', isSameValue: false, first: { line: 1, column: 5 }, last: { line: 5, column: 5 } }]);
+    expect(positions.repeated).toEqual([
+      { key: 'a', isSameValue: false, first: { line: 1, column: 5 }, last: { line: 5, column: 5 } },
+    ]);
   });
 
   test('the parser records a position for each key of a large object, and the last position for a duplicate key', () => {
     const positions = new SourcePositions();
     const lines = Array.from({ length: 100 }, (_, i) => `k${i} = ${i}`);
     const object = parseHcl([...lines, 'k7 = 8', ...lines.map((line) => `x${line}`)].join('\n'), positions);
-    expect(positions.repeated).toEqual([{ key: 'k7', isSameValue: false, first: { line: 8, column: 6 }, last: { line: 101, column: 6 } }]);
+    expect(positions.repeated).toEqual([
+      { key: 'k7', isSameValue: false, first: { line: 8, column: 6 }, last: { line: 101, column: 6 } },
+    ]);
     expect(['k0', 'k7', 'k99', 'xk99'].map((key) => positions.of(object, key)?.line)).toEqual([1, 101, 100, 201]);
     expect(positions.of(object, 'k100')).toBeUndefined();
   });
