@@ -78,7 +78,7 @@ async function measureConnections(haproxy: Client): Promise<Section> {
     120_000,
   );
   const container = await caller.run(...withPrograms);
-  const addresses = [virtual, `${target.hostAddress}:${publishedPort}`, `${caller.hostAddress}:${proxyPort}`];
+  const addresses = [`${virtual}:80`, `${target.hostAddress}:${publishedPort}`, `${caller.hostAddress}:${proxyPort}`];
 
   const rows = [];
   const data: Record<string, unknown> = {};
