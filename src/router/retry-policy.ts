@@ -29,7 +29,21 @@ const notExecutedErrors = [
 /**
  * Errors from a server that lost its leader, or the connection to it, during the call. The call may have had an effect.
  */
-const unknownOutcomeErrors = ['rpc error making call: EOF', 'leadership lost', 'raft is already shutdown'];
+const unknownOutcomeErrors = [
+  'leadership lost',
+  'raft is already shutdown',
+  ...[
+    'EOF',
+    'unexpected EOF',
+    'read tcp ',
+    'write tcp ',
+    'stream closed',
+    'session shutdown',
+    'connection reset',
+    'connection write timeout',
+    'i/o deadline reached',
+  ].map((connectionError) => `rpc error making call: ${connectionError}`),
+];
 
 /**
  * Returns whether a server rejected the call because of overload. The call had no effect, and retries must back off.

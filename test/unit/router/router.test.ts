@@ -122,6 +122,13 @@ describe('retries', () => {
       tries: 2,
     },
     {
+      what: 'a read that the server could not send to its crashed leader',
+      method: 'KVS.Get',
+      request: read,
+      failure: fails('server', 'rpc error making call: write tcp 10.0.0.1:58803->10.0.0.2:8300: write: broken pipe'),
+      tries: 2,
+    },
+    {
       what: 'a write whose connection was lost after the server forwarded it',
       method: 'KVS.Apply',
       request: write,
