@@ -126,7 +126,8 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
       // The Docker provider routes a container on the host network to loopback, which fails from another container.
       const expected = args.includes('--network=host') && args.includes(intended.split(':')[1]!) ? intended : control;
       if (actual === expected && (actual ?? intended) === intended) return actual === undefined ? 'both fail' : 'same';
-      if (actual === undefined && warnings.some((each) => each.includes(`"${router}" is omitted`))) return 'explained';
+      const reason = new RegExp(`"${router}" (?:is omitted|follows the health of port)`);
+      if (actual === undefined && warnings.some((each) => reason.test(each))) return 'explained';
       return `${router}: ${expected} with the Docker provider, but ${actual} through Portolan: docker run ${args.join(' ')}`;
     });
     return await Promise.all(outcomes);

@@ -119,6 +119,11 @@ function placeServices(
     const port = candidateOf(service, ports) ?? service.port;
     const other = service.portLabel && port && main && portAt(main, port, ports) !== undefined ? main : undefined;
     const endpoint = service.routers.length > 0 ? (own ?? other) : (other ?? own);
+    if (service.routers.length > 0 && own === undefined && other !== undefined) {
+      notes.add(
+        `the Traefik router "${service.routers[0]!.name}" follows the health of port ${other.candidate!.port}, because its own port ${port!.port} is not registered; register the port`,
+      );
+    }
     if (endpoint !== undefined) byEndpoint.set(endpoint, [...(byEndpoint.get(endpoint) ?? []), service]);
     else if (service.isPlaceholder) notes.addInformation(whyOmitted(service, ports));
     else notes.add(whyOmitted(service, ports));

@@ -37,6 +37,12 @@ const cases: Readonly<Record<string, Case>> = {
     tags: {},
     warning: 'port 80 is not registered',
   },
+  "a route to an ignored port is kept, with a warning that it follows another port's health": {
+    spec: { publish: { 80: ['8080'], 9100: ['9100'] }, labels: { SERVICE_80_IGNORE: 'yes' } },
+    labels: [rule, `${port('s')}=80`],
+    tags: { 9100: [rule, `${port('s')}=8080`] },
+    warning: 'the Traefik router "r" follows the health of port 9100',
+  },
   'the port label gets the host port of the registered binding': {
     spec: { publish: { 80: ['127.0.0.1:7001', `${hostAddress}:7002`] } },
     labels: [rule, `${port('s')}=80`],
