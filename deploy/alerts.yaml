@@ -75,12 +75,12 @@ groups:
           summary: "Prometheus cannot scrape the agent on {{ $labels.instance }}"
           description: The agent is down or unreachable, or it rejects the token of the scrape request.
       - alert: PortolanCertificateInvalid
-        expr: consul_agent_problems{code=~"certificate_expired|certificate_not_yet_valid"} > 0
+        expr: consul_agent_problems{code=~"certificate_expired|certificate_not_yet_valid|certificate_missing"} > 0
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "A TLS certificate of {{ $labels.instance }} has expired or is not yet valid"
-          description: New TLS connections fail. Install a valid certificate and run `portolan reload`.
+          summary: "A TLS certificate of {{ $labels.instance }} is missing, has expired or is not yet valid"
+          description: New TLS connections fail. `portolan doctor` on this host names the certificate and the remedy.
       - alert: PortolanCertificateExpiring
         expr: consul_agent_problems{code="certificate_expiring"} > 0
         for: 10m
@@ -116,6 +116,13 @@ groups:
         annotations:
           summary: "Containers on {{ $labels.instance }} cannot connect by name"
           description: The agent cannot write its nftables rules or serve DNS on port 53. `portolan doctor` names the cause.
+      - alert: PortolanConnectByNameLimited
+        expr: consul_agent_problems{code="virtual_addresses_limited"} > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Virtual addresses on {{ $labels.instance }} work only in part"
+          description: Some names or instances cannot be reached from this host. `portolan doctor` names the cause.
       - alert: PortolanRegistrationFails
         expr: rate(consul_registrator_error[5m]) > 0
         for: 10m

@@ -1,11 +1,12 @@
 // Runs Prometheus, configured as in the manual, against a real agent. It evaluates the alert rules and all
 // dashboard queries, and checks that the metrics that they use exist.
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { problemKinds } from '../../../src/agent/problems/kinds.ts';
+import { metricHelp } from '../../../src/platform/metrics/metric-help.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { waitUntil } from '../../helpers/wait.ts';
@@ -120,19 +121,13 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
   test('every metric in the manual, the rules and the dashboard exists in the agent', async () => {
     const named = ['docs/operations/monitoring.md', 'deploy/alerts.yaml', 'deploy/grafana.json'].map(read).join('\n');
     const { text } = await agent.get('/v1/agent/metrics?format=prometheus');
-    const source = readdirSync(join(repository, 'src'), { recursive: true, encoding: 'utf8' })
-      .filter((file) => file.endsWith('.ts'))
-      .map((file) => read(join('src', file)))
-      .join('\n');
-    const missing = [...new Set(named.match(/\b(?:consul|process)_\w+/g))].filter((metric) => {
-      // The agent may not have emitted the metric in this test. Then its name must appear in the source code as an
-      // array of parts, such as ['registrator', 'error'].
-      const parts = metric
-        .replace(/^consul_/, '')
-        .replace(/_(?:count|sum)$/, '')
-        .split('_');
-      return !text.includes(metric) && !source.includes(parts.map((part) => `'${part}'`).join(', '));
-    });
+    // The agent may not have emitted a metric in this test. A unit test compares the declared metrics with the source.
+    const declared = Object.values(metricHelp)
+      .flatMap((section) => Object.keys(section))
+      .map((name) => `consul_${name.replaceAll(/[.-]/g, '_')}`);
+    const missing = [...new Set(named.match(/\b(?:consul|process)_\w+/g))].filter(
+      (metric) => !text.includes(metric) && !declared.includes(metric.replace(/_(?:count|sum)$/, '')),
+    );
     expect(missing).toEqual([]);
   });
 });
