@@ -28,6 +28,11 @@ beforeAll(async () => {
       retry_join_wan: [`127.0.0.1:${primary.ports.serf_wan}`],
     },
   });
+  // Until the secondary has stored its first tokens, it returns the primary's list.
+  await waitUntil('the first replication of tokens', async () => {
+    const { json } = await secondary.get('/v1/acl/replication');
+    return ((json as { ReplicatedTokenIndex?: number } | undefined)?.ReplicatedTokenIndex ?? 0) > 0;
+  });
 });
 afterAll(() => Promise.all([secondary?.close(), primary?.close()]));
 
