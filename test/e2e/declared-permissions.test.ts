@@ -239,7 +239,8 @@ describe('HTTP routes', () => {
     },
   );
 
-  test.each(ofKind('filtered'))(
+  // Virtual addresses need nftables, so a unit test of the endpoint covers their filter.
+  test.each(ofKind('filtered').filter(({ pattern }) => pattern !== '/v1/agent/virtual-addresses'))(
     '$method $pattern returns protected objects only to a token that has its declared permissions',
     async (route) => {
       await waitForDelayedWrites();
