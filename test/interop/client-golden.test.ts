@@ -89,7 +89,7 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
       ...(name === 'http-basics' && disabledUiIsExplained),
       ...(name === 'catalog-bad-requests' && serviceFilterIsValidated),
     };
-    expect(plain(ours.get(name))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : expected);
+    expect(plain(withoutAgeOfCachedReads(ours.get(name)))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : expected);
   });
 });
 
@@ -185,6 +185,20 @@ function normalize(text: string): string {
     .replaceAll(/(Port\\*":)6[1-5]\d{3}\b/g, '$1<port>')
     .replaceAll(/(index=|Index\\?":)\d+/gi, '$1<index>')
     .replaceAll(/"\d+"/g, '<number>');
+}
+
+/**
+ * For a result from the agent cache, Consul repeats the `X-Consul-LastContact` of the original response. Portolan reports
+ * the result's current age, which differs from run to run.
+ */
+function withoutAgeOfCachedReads(steps: ReturnType<Deviations['get']>): ReturnType<Deviations['get']> {
+  const remaining = [...(steps ?? [])].map(([step, fields]) => {
+    const isCached = /\?cached|\/v1\/agent\/connect\/ca\/roots/.test(step);
+    const isAge = ([field, value]: [string, string]): boolean =>
+      isCached && field === 'header x-consul-lastcontact' && value === '<number>';
+    return [step, new Map([...fields].filter((entry) => !isAge(entry)))] as const;
+  });
+  return new Map(remaining.filter(([, fields]) => fields.size > 0));
 }
 
 function plain(steps: ReadonlyMap<string, ReadonlyMap<string, string>> | undefined): object {
