@@ -89,7 +89,9 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
       ...(name === 'http-basics' && disabledUiIsExplained),
       ...(name === 'catalog-bad-requests' && serviceFilterIsValidated),
     };
-    expect(plain(withoutAgeOfCachedReads(ours.get(name)))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : expected);
+    expect(plain(withoutAgeOfCachedReads(ours.get(name)))).toEqual(
+      name === 'size-limits' ? chunkedValueIsRefused : expected,
+    );
   });
 });
 

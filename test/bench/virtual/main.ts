@@ -23,7 +23,8 @@ import type { ChurnResult } from './churn-process.ts';
 const isQuick = process.argv.includes('--quick');
 const [rounds, roundSeconds, churnSeconds] = isQuick ? [1, 1, 5] : [5, 2, 30];
 const changesPerSecond = 30;
-const [publishedPort, proxyPort] = [8080, 8081];
+const [firstPublishedPort, firstProxyPort] = [8000, 9000];
+const paths = ['virtual address', 'published port', 'HAProxy'];
 /** The share of the published port's performance that a virtual address must reach. */
 const targetRatio = 0.9;
 
@@ -57,9 +58,21 @@ function startAgent({ netns, host }: typeof caller, name: string, ...flags: read
 }
 
 async function measureConnections(haproxy: Client): Promise<Section> {
-  const site = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginxCommand('root /tmp; sendfile on; location = / { return 200; }')}`;
-  await target.run('-p', `${publishedPort}:80`, '-l', 'SERVICE_NAME=web', ...withPrograms, 'sh', '-c', site);
-  const proxy = `listen web\n mode tcp\n bind :${proxyPort}\n server web ${target.hostAddress}:${publishedPort}\n`;
+  // Each measurement has its own port. On a shared port, the TIME_WAIT sockets of one would slow down the next.
+  const slots = Array.from({ length: rounds * paths.length }, (_, slot) => slot);
+  const listen = slots.map((slot) => `listen ${firstPublishedPort + slot};`).join(' ');
+  const site = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginxCommand(`${listen} root /tmp; sendfile on; location = / { return 200; }`)}`;
+  const published = slots.flatMap((slot) => [
+    `--publish=${firstPublishedPort + slot}:${firstPublishedPort + slot}`,
+    `--label=SERVICE_${firstPublishedPort + slot}_NAME=web-${slot}`,
+  ]);
+  await target.run(...published, ...withPrograms, 'sh', '-c', site);
+  const proxy = slots
+    .map(
+      (slot) =>
+        `listen web-${slot}\n mode tcp\n bind :${firstProxyPort + slot}\n server web ${target.hostAddress}:${firstPublishedPort + slot}\n`,
+    )
+    .join('');
   writeFileSync(join(directory, 'haproxy.cfg'), `global\n maxconn 1000\n${proxy}`);
   router.spawn(
     caller.netns,
@@ -70,23 +83,22 @@ async function measureConnections(haproxy: Client): Promise<Section> {
     '-f',
     join(directory, 'haproxy.cfg'),
   );
-  const lookUp = (): Promise<string> =>
-    runIn(caller.netns, 'dig', '+short', '@127.0.0.1', '-p', '8600', 'web.virtual.consul');
-  const virtual = await waitUntil(
-    'the virtual address',
-    async () => (await lookUp().catch(() => '')) || false,
-    120_000,
-  );
+  const addressOf = async (slot: number): Promise<string> => {
+    if (paths[slot % paths.length] === 'published port') return `${target.hostAddress}:${firstPublishedPort + slot}`;
+    if (paths[slot % paths.length] === 'HAProxy') return `${caller.hostAddress}:${firstProxyPort + slot}`;
+    const lookUp = (): Promise<string> =>
+      runIn(caller.netns, 'dig', '+short', '@127.0.0.1', '-p', '8600', `web-${slot}.virtual.consul`);
+    return `${await waitUntil('the virtual address', async () => (await lookUp().catch(() => '')) || false, 120_000)}:80`;
+  };
+  const addresses = await Promise.all(slots.map(addressOf));
   const container = await caller.run(...withPrograms);
-  const addresses = [`${virtual}:80`, `${target.hostAddress}:${publishedPort}`, `${caller.hostAddress}:${proxyPort}`];
 
   const rows = [];
   const data: Record<string, unknown> = {};
   for (const { name, args, path, read, isCost } of workloads) {
     progress(name);
-    const samples = addresses.map((): number[] => []);
-    for (let round = 0; round < rounds * addresses.length; round++) {
-      const at = round % addresses.length;
+    const samples = paths.map((): number[] => []);
+    for (const [slot, address] of addresses.entries()) {
       const output = await caller.docker(
         'exec',
         container,
@@ -94,10 +106,10 @@ async function measureConnections(haproxy: Client): Promise<Section> {
         '-t1',
         `-d${roundSeconds}`,
         ...args,
-        `http://${addresses[at]}${path}`,
+        `http://${address}${path}`,
       );
-      if (/Non-2xx|Socket errors/.test(output)) throw new Error(`requests to ${addresses[at]} failed:\n${output}`);
-      samples[at]!.push(read(output));
+      if (/Non-2xx|Socket errors/.test(output)) throw new Error(`requests to ${address} failed:\n${output}`);
+      samples[slot % paths.length]!.push(read(output));
     }
     data[name] = samples;
     const ratioTo = (peer: number): number => median(samples[0]!.map((value, round) => value / samples[peer]![round]!));
@@ -108,7 +120,7 @@ async function measureConnections(haproxy: Client): Promise<Section> {
   }
   return {
     title: 'Connections through a virtual address',
-    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. HAProxy runs in TCP mode on the caller's host. The three paths alternate for ${rounds} rounds of ${roundSeconds} s. Figures and ratios are medians.`,
+    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. HAProxy runs in TCP mode on the caller's host. The three paths alternate for ${rounds} rounds of ${roundSeconds} s, each on a port of its own. Figures and ratios are medians.`,
     columns: ['Benchmark', 'Virtual address', 'Published port', 'HAProxy', 'Ratio to the port', 'Ratio to HAProxy'],
     rows,
     data,
