@@ -535,9 +535,10 @@ export class RaftNode {
     if (dueMs >= this.#timerDueMs) return;
     this.#timer?.cancel();
     this.#timerDueMs = dueMs;
-    this.#timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
+    const nowMs = clock.monotonicMs();
+    this.#timer = clock.after(Math.max(0, dueMs - nowMs), () => {
       this.#timerDueMs = Number.POSITIVE_INFINITY;
-      this.#step({ kind: 'tick' });
+      this.#step({ kind: 'tick', lateMs: clock.monotonicMs() - Math.max(dueMs, nowMs) });
       this.#schedule();
     });
   }

@@ -30,7 +30,8 @@ interface Proposal {
  * value.
  */
 export type RaftEvent =
-  | { readonly kind: 'tick' }
+  /** `lateMs` is how long after its due time the timer fired. A large value means that this process was paused. */
+  | { readonly kind: 'tick'; readonly lateMs?: number }
   /** The disk has failed or recovered. `failure` is why it cannot be written, or undefined after a recovery. */
   | { readonly kind: 'disk'; readonly failure: string | undefined }
   /** A write has become durable. */

@@ -34,7 +34,7 @@ import { commitIndexFor } from './commitment.ts';
 import { ConfigurationHistory, type IndexedConfiguration } from './configuration-history.ts';
 import { Durability } from './durability.ts';
 import { compareLogs, decidePreVote, decideVote, Tally } from './election.ts';
-import { leaseState } from './lease.ts';
+import { Lease, pauseMsMin } from './lease.ts';
 import { LogTerms } from './log-terms.ts';
 import { randomTimeout } from './random-timeout.ts';
 import { Follower } from './replication.ts';
@@ -77,6 +77,9 @@ export interface RaftCoreOptions {
 export interface LeaderCommit extends LogPosition {
   readonly atMs: number;
 }
+
+/** The time that a follower allows after a pause for reading the requests that have queued up, in ms. */
+const queuedRequestsWaitMs = 100;
 
 type DeferredAction = Action | { readonly kind: 'ownVote'; readonly term: number };
 
@@ -125,7 +128,7 @@ interface Leadership {
   readonly followers: Map<string, Follower>;
   readonly verification: LeaderVerification;
   readonly changes: QueuedChange[];
-  leaseDueMs: number;
+  readonly lease: Lease;
   transfer: Transfer | undefined;
   restoring: boolean;
 }
@@ -150,6 +153,7 @@ export class RaftCore {
   #snapshot: LogPosition;
   #lastContactMs: number;
   #electionDueMs: number;
+  #isElectionPostponed = false;
   /** Why the disk cannot be written. While it is set, this server takes no part in elections and replication. */
   #diskFailure: string | undefined;
   #leaderSeenMs = Number.NEGATIVE_INFINITY;
@@ -241,20 +245,20 @@ export class RaftCore {
   /**
    * The time before which no other server can be elected, in monotonic ms. A follower starts an election only after its
    * heartbeat timeout, which expires later than the leader lease. The result lies halfway between those two times,
-   * which leaves a margin for clock drift. The next `tick` is always due before it.
+   * which leaves a margin for clock drift. A pause of this process never extends it.
    */
   get safeUntilMs(): number {
     const { heartbeatTimeoutMs, leaderLeaseMs } = this.#timing;
     if (this.#leadership === undefined) return Number.NEGATIVE_INFINITY;
     if (this.#leadership.followers.size === 0) return Number.POSITIVE_INFINITY;
-    return this.#leadership.leaseDueMs + (heartbeatTimeoutMs - leaderLeaseMs) / 2;
+    return this.#leadership.lease.endMs + (heartbeatTimeoutMs - leaderLeaseMs) / 2;
   }
 
   /** The time at which the next `tick` event is due, in monotonic ms. */
   get dueMs(): number {
     const leadership = this.#leadership;
     if (leadership === undefined) return this.#electionDueMs;
-    let due = Math.min(leadership.leaseDueMs, leadership.transfer?.deadlineMs ?? Number.POSITIVE_INFINITY);
+    let due = Math.min(leadership.lease.checkDueMs, leadership.transfer?.deadlineMs ?? Number.POSITIVE_INFINITY);
     for (const follower of leadership.followers.values()) {
       due = Math.min(due, follower.dueMs(follower.nextIndex <= this.#terms.last.index));
     }
@@ -267,7 +271,7 @@ export class RaftCore {
     this.#actions = [];
     switch (event.kind) {
       case 'tick':
-        this.#tick();
+        this.#tick(event.lateMs ?? 0);
         break;
       case 'disk':
         this.#diskChanged(event.failure);
@@ -325,13 +329,14 @@ export class RaftCore {
 
   // --- handling of expired election, lease and transfer timeouts ----------------------------------------------------
 
-  #tick(): void {
+  #tick(lateMs: number): void {
     const leadership = this.#leadership;
     if (leadership === undefined) {
-      if (this.#nowMs >= this.#electionDueMs) this.#electionTimeout();
+      if (this.#nowMs >= this.#electionDueMs && !this.#postponeElection(lateMs)) this.#electionTimeout();
       return;
     }
-    if (this.#nowMs >= leadership.leaseDueMs && !this.#checkLease(leadership)) return;
+    leadership.lease.recordDelay(lateMs);
+    if (this.#nowMs >= leadership.lease.checkDueMs && !this.#checkLease(leadership)) return;
     if (leadership.transfer !== undefined && this.#nowMs >= leadership.transfer.deadlineMs) {
       this.#reject(leadership.transfer.id, 'transfer timed out');
       leadership.transfer = undefined;
@@ -339,6 +344,16 @@ export class RaftCore {
     this.#continueChanges(leadership);
     if (this.#leadership === undefined) return;
     this.#replicate(leadership);
+  }
+
+  /**
+   * After a pause, timers fire before the sockets are read. A follower therefore waits once more, so that it sees the
+   * requests that the leader has sent in the meantime.
+   */
+  #postponeElection(lateMs: number): boolean {
+    this.#isElectionPostponed = !this.#isElectionPostponed && this.#leader !== '' && lateMs >= pauseMsMin;
+    if (this.#isElectionPostponed) this.#electionDueMs = this.#nowMs + queuedRequestsWaitMs;
+    return this.#isElectionPostponed;
   }
 
   #electionTimeout(): void {
@@ -456,7 +471,7 @@ export class RaftCore {
       followers: new Map(),
       verification: new LeaderVerification(),
       changes: [],
-      leaseDueMs: this.#nowMs + this.#timing.leaderLeaseMs,
+      lease: new Lease(this.#timing, this.#nowMs),
       transfer: undefined,
       restoring: false,
     };
@@ -1027,10 +1042,9 @@ export class RaftCore {
     const ages = this.#otherVoters().map(
       ({ ID }) => this.#nowMs - (leadership.followers.get(ID)?.lastContactMs ?? Number.NEGATIVE_INFINITY),
     );
-    const lease = leaseState(ages, self !== undefined && isVoter(self), this.#timing.leaderLeaseMs);
-    leadership.leaseDueMs = this.#nowMs + lease.checkInMs;
-    if (!lease.held) this.#becomeFollower('');
-    return lease.held;
+    const mayLead = leadership.lease.check(ages, self !== undefined && isVoter(self), this.#nowMs);
+    if (!mayLead) this.#becomeFollower('');
+    return mayLead;
   }
 
   #verify(id: number): void {

@@ -106,6 +106,16 @@ test('a leader whose process was suspended reports its lease as expired before a
   clock.mockRestore();
 });
 
+test('a pause of all servers that is longer than the lease causes no election', async () => {
+  const cluster = await bootstrapped('a', 'b', 'c');
+  const leader = await cluster.leader();
+  const { term } = leader;
+  const monotonicMs = cluster.clock.monotonicMs.bind(cluster.clock);
+  vi.spyOn(cluster.clock, 'monotonicMs').mockImplementation(() => monotonicMs() + 1.5 * raftOptions(1).leaderLeaseMs);
+  await cluster.clock.advance(10_000);
+  expect([leader.isLeaseHeld, leader.term]).toEqual([true, term]);
+});
+
 describe('a single server', () => {
   test('a single server does nothing before it is bootstrapped', async () => {
     const cluster = new Cluster();

@@ -10,7 +10,7 @@ import { commitIndexFor } from '../../../src/raft/core/commitment.ts';
 import { ConfigurationHistory } from '../../../src/raft/core/configuration-history.ts';
 import { Durability } from '../../../src/raft/core/durability.ts';
 import { type VoterState, decidePreVote, decideVote, Tally } from '../../../src/raft/core/election.ts';
-import { leaseState } from '../../../src/raft/core/lease.ts';
+import { Lease } from '../../../src/raft/core/lease.ts';
 import { LogTerms } from '../../../src/raft/core/log-terms.ts';
 import { backoffMs } from '../../../src/raft/core/replication.ts';
 import { LeaderVerification } from '../../../src/raft/core/leader-verification.ts';
@@ -126,13 +126,14 @@ test.each([
 });
 
 test.each([
-  ['a leader that is the only voter holds the lease', [], true, { held: true, checkInMs: 500 }],
-  ['the lease is held if one of two other voters responded recently', [100, 900], true, { held: true, checkInMs: 400 }],
-  ['the lease is lost if no other voter responded recently', [600, 900], true, { held: false, checkInMs: 500 }],
-  ['the next check of the lease is at least 10 ms away', [499, 900], true, { held: true, checkInMs: 10 }],
-  ['a non-voting leader needs recent responses from both voters', [100, 900], false, { held: false, checkInMs: 400 }],
+  ['a leader that is the only voter holds the lease', [], true, [true, 1500]],
+  ['the lease is held if one of two other voters responded recently', [100, 900], true, [true, 1400]],
+  ['the lease is lost if no other voter responded recently', [600, 900], true, [false, 500]],
+  ['the next check of the lease is at least 10 ms away', [499, 900], true, [true, 1010]],
+  ['a non-voting leader needs recent responses from both voters', [100, 900], false, [false, 500]],
 ])('the leader lease follows the quorum rule: %s', (_, ages, selfVotes, expected) => {
-  expect(leaseState(ages, selfVotes, 500)).toEqual(expected);
+  const lease = new Lease({ leaderLeaseMs: 500, heartbeatTimeoutMs: 1000 }, 0);
+  expect([lease.check(ages, selfVotes, 1000), lease.endMs]).toEqual(expected);
 });
 
 test.each([
