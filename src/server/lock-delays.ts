@@ -4,7 +4,7 @@
  * state, so every server records the delays as it applies commands, and the leader checks them before it proposes a
  * lock. The delays are lost on restart.
  */
-import type { Clock } from '../interfaces/index.ts';
+import type { Clock, Timer } from '../interfaces/index.ts';
 import { type ByteString, Heap, nsPerMs } from '../lib/index.ts';
 import { lockDelayNsMax } from '../model/index.ts';
 import type { SessionChange, StateStore } from '../state/index.ts';
@@ -17,6 +17,8 @@ export class LockDelays {
    * The keys of `#untilMs`, ordered by expiry so that expired ones can be removed. A key appears once for each delay.
    */
   readonly #expiries = new Heap<ByteString>();
+  /** The delays of sessions that held too many keys to record them one by one. Each timer removes its entry. */
+  readonly #sets = new Map<{ readonly has: (key: ByteString) => boolean }, Timer>();
   readonly #unsubscribe: () => void;
 
   constructor(options: { readonly store: StateStore; readonly clock: Clock }) {
@@ -27,7 +29,8 @@ export class LockDelays {
   /** Returns whether the key is still in its lock delay. */
   isDelayed(key: ByteString): boolean {
     const untilMs = this.#untilMs.get(key);
-    return untilMs !== undefined && untilMs > this.#clock.monotonicMs();
+    if (untilMs !== undefined && untilMs > this.#clock.monotonicMs()) return true;
+    return [...this.#sets.keys()].some((keys) => keys.has(key));
   }
 
   /** The number of tracked keys. */
@@ -37,13 +40,21 @@ export class LockDelays {
 
   stop(): void {
     this.#unsubscribe();
+    for (const timer of this.#sets.values()) timer.cancel();
   }
 
   #onSessionChange(change: SessionChange): void {
     this.#removeExpired();
     if (change.kind !== 'ended' || change.session.LockDelay <= 0) return;
-    const untilMs = this.#clock.monotonicMs() + Math.min(change.session.LockDelay, lockDelayNsMax) / nsPerMs;
-    for (const key of change.heldKeys) {
+    const { heldKeys, session } = change;
+    const delayMs = Math.min(session.LockDelay, lockDelayNsMax) / nsPerMs;
+    if ('has' in heldKeys) {
+      const timer = this.#clock.after(delayMs, () => this.#sets.delete(heldKeys));
+      this.#sets.set(heldKeys, timer);
+      return;
+    }
+    const untilMs = this.#clock.monotonicMs() + delayMs;
+    for (const key of heldKeys) {
       this.#untilMs.set(key, untilMs);
       this.#expiries.push(untilMs, key);
     }

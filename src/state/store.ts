@@ -8,6 +8,7 @@
  * Three results are rebuilt for each request: the entries under a KV prefix, the dump of one node, and the services of
  * selected nodes (see catalog.ts and kv.ts).
  */
+import { runSync } from '../interfaces/index.ts';
 import { type ByteString, invariant } from '../lib/index.ts';
 import {
   type ByName,
@@ -49,7 +50,8 @@ import { applyCaLeaf, applyConnectCa, type ConnectCaTables } from './tables/conn
 import { applyCoordinates, type CoordinateTable } from './tables/coordinates.ts';
 import { applyFederationState, type FederationStateTable } from './tables/federation-states.ts';
 import { applyIntention, type IntentionTable } from './tables/intention.ts';
-import type { KvTable, Tombstone } from './tables/kv.ts';
+import type { Tombstone } from './tables/kv-tombstones.ts';
+import type { KvTable } from './tables/kv.ts';
 import { applyPreparedQuery, type PreparedQueryTable } from './tables/prepared-query.ts';
 import type { SessionTable } from './tables/session.ts';
 
@@ -106,10 +108,17 @@ export class StateStore {
   #lastIndex = 0;
   #replacements = 0;
   readonly #onChange: () => void;
+  readonly #runDeferred: (work: Iterator<void, void>) => void;
+  #isRunningDeferred = false;
 
-  /** @param onChange is called before each command and each restore, because both can change query results. */
-  constructor(onChange: () => void = () => undefined) {
+  /**
+   * @param onChange is called before each command and each restore, because both can change query results.
+   * @param runDeferred runs work that a command leaves behind and that changes no result. A server runs it in time
+   * slices; see {@link KvTable.deferredWork}.
+   */
+  constructor(onChange: () => void = () => undefined, runDeferred: (work: Iterator<void, void>) => void = runSync) {
     this.#onChange = onChange;
+    this.#runDeferred = runDeferred;
   }
 
   /** Index of the last command applied, failed ones included. */
@@ -194,7 +203,21 @@ export class StateStore {
     }
     tx.commit();
     for (const change of tx.sessionChanges) for (const listener of this.#sessionListeners) listener(change);
+    if (!this.#isRunningDeferred && this.#kv.hasDeferredWork) {
+      this.#isRunningDeferred = true;
+      this.#runDeferred(this.#deferredSteps());
+    }
     return result;
+  }
+
+  *#deferredSteps(): Generator<void, void> {
+    while (this.#kv.hasDeferredWork) {
+      const { replacements } = this;
+      const work = this.#kv.deferredWork();
+      // The work on a table that a restore has replaced is abandoned, so that its memory is freed.
+      while (replacements === this.replacements && work.next().done !== true) yield;
+    }
+    this.#isRunningDeferred = false;
   }
 
   /** The number of restores so far. Indexes from before a restore are not comparable with later ones. */
@@ -286,6 +309,15 @@ export class StateStore {
   /** Returns one service of a node. The result has no query index. */
   nodeService(node: string, serviceId: string): NodeService | undefined {
     return this.#catalog.node(node)?.services.get(serviceId.toLowerCase())?.service;
+  }
+
+  nodeServiceCount(node: string): number {
+    return this.#catalog.node(node)?.services.size ?? 0;
+  }
+
+  /** Returns up to `limit` services of a node, ordered by ID. The result has no query index. */
+  firstNodeServices(node: string, limit: number): readonly NodeService[] {
+    return (this.#catalog.node(node)?.services.firstOfPrefix('', limit) ?? []).map(({ service }) => service);
   }
 
   /** Returns the union of the tags for each service name. */
@@ -459,9 +491,9 @@ export class StateStore {
     return runTxn(this.#tables, new Transaction(this.#lastIndex, this.#watches), ops);
   }
 
-  /** Returns all tombstones, for tests and snapshots. */
+  /** Returns all tombstones, for tests. */
   tombstones(): readonly Tombstone[] {
-    return this.#kv.tombstones();
+    return [...this.#kv.tombstones()];
   }
 
   #kvPrefixIndex(prefix: ByteString, entries: readonly DirEntry[]): number {

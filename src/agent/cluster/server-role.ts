@@ -5,19 +5,20 @@
 import { goNetError } from '../../api-client/index.ts';
 import { type Config, ConfigError } from '../../config/index.ts';
 import { ConfigEntryError, decodeConfigEntry } from '../../http/index.ts';
-import type {
-  Clock,
-  Disk,
-  FileStore,
-  HttpClient,
-  Logger,
-  Metrics,
-  ProblemReporter,
-  Random,
-  StreamListener,
-  StreamNetwork,
-  TlsClient,
-  TlsServer,
+import {
+  type Clock,
+  type Disk,
+  type FileStore,
+  type HttpClient,
+  type Logger,
+  type Metrics,
+  type ProblemReporter,
+  type Random,
+  runSliced,
+  type StreamListener,
+  type StreamNetwork,
+  type TlsClient,
+  type TlsServer,
 } from '../../interfaces/index.ts';
 import { hostPort, nsPerMs, splitServerAddress } from '../../lib/index.ts';
 import {
@@ -99,7 +100,7 @@ interface ServerRoleOptions {
 export async function openServerRole(options: ServerRoleOptions): Promise<ClusterRole> {
   const { config, nodeId, address, clock, random, logger, metrics, streams, tls } = options;
   const { datacenter, ports } = config;
-  const store = new StateStore(options.onClusterChange);
+  const store = new StateStore(options.onClusterChange, (work) => void runSliced(clock, work));
   const serviceGenerations = new ServiceCacheGenerations(store);
   const rpc = createOutgoingRpc(config, { clock, streams, tls: tls.client });
   const wan = new WanDatacenters({ pool: () => options.membership()?.wan, datacenter, random });

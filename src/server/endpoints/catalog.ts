@@ -15,6 +15,7 @@ import {
 } from '../../model/index.ts';
 import { type IndexedResult, meshNodes } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { deregister } from './node-removal.ts';
 import { validatedRegister } from './register-validation.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
 import { mergeServiceTags } from './filtered-service-names.ts';
@@ -40,7 +41,7 @@ export function catalogHandlers(endpoint: Endpoint): Handlers<CatalogCall> {
 }
 
 function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catalog.Deregister'> {
-  const { log } = endpoint;
+  const { store, log } = endpoint;
   return {
     'Catalog.Register': async (request) => {
       requireDatacenter(endpoint, request);
@@ -50,7 +51,7 @@ function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catal
     'Catalog.Deregister': async (request) => {
       requireDatacenter(endpoint, request);
       if (!request.Node) throw new CallError('Must provide node');
-      return await timed(endpoint, deregisterSample, () => log.propose({ type: 'Deregister', request }));
+      return await timed(endpoint, deregisterSample, () => deregister(store, log, request));
     },
   };
 }

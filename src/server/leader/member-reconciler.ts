@@ -7,6 +7,7 @@ import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../i
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
 import type { Server as RaftServer } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
+import { deregister } from '../endpoints/node-removal.ts';
 import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 import { reconciledMember, reconcileMember, type ReconciledMember } from './member-to-catalog.ts';
@@ -141,7 +142,9 @@ export class MemberReconciler {
     if (command === undefined) return;
     // The gossip layer has already logged the event, so the debug level is enough.
     this.#logger.debug('reconciling member', { node: member.name, status: member.status });
-    await this.#log.propose(command);
+    await (command.type === 'Deregister'
+      ? deregister(this.#store, this.#log, command.request)
+      : this.#log.propose(command));
   }
 
   /** Removes a catalog node that is no longer in the gossip pool. */

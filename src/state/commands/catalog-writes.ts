@@ -33,7 +33,8 @@ export function writeNode({ catalog, rows }: CatalogTables, tx: Transaction, nod
 
 /** Deletes the node with its services, checks, coordinates and sessions. */
 export function deleteNode(tables: CatalogTables, tx: Transaction, entry: NodeEntry): void {
-  for (const instance of entry.services.values()) deleteService(tables, tx, instance);
+  // The instances are not collected first, so that the memory of each one is freed before the next one is deleted.
+  while (entry.services.size > 0) deleteService(tables, tx, entry.services.eachValue().next().value as Instance);
   for (const check of entry.checks.list) deleteCheck(tables, tx, entry, check);
   const { node } = entry;
   tables.coordinates.deleteOfNode(tx, node.Node);

@@ -2,7 +2,6 @@
  * Applies KVS commands: set, compare-and-set, delete, compare-and-delete, delete-tree, lock and unlock. The semantics
  * match Consul's, including its quirks.
  */
-import type { ByteString } from '../../lib/index.ts';
 import { CallError, type DirEntry, type KVSRequest } from '../../model/index.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import type { Transaction } from '../storage/transaction.ts';
@@ -30,12 +29,12 @@ export function applyKvs(tables: LockTables, tx: Transaction, request: KVSReques
     case 'cas':
       return compareAndSet(tables, tx, requested);
     case 'delete':
-      deleteKey(tables, tx, requested.Key);
+      tables.kv.delete(tables.rows, tx, requested.Key);
       return null;
     case 'delete-cas':
       return compareAndDelete(tables, tx, requested);
     case 'delete-tree':
-      deleteTree(tables, tx, requested.Key);
+      tables.kv.deleteTree(tables.rows, tx, requested.Key);
       return null;
     case 'lock':
       return lock(tables, tx, requested);
@@ -117,12 +116,6 @@ export function unlock(tables: KvTables, tx: Transaction, requested: RequestedEn
   return true;
 }
 
-/** Releases the lock of a key whose session has ended, and keeps the value. */
-export function releaseKey(tables: KvTables, tx: Transaction, key: ByteString): void {
-  const before = tables.kv.get(key);
-  if (before !== undefined) write(tables, tx, before, before.LockIndex, '');
-}
-
 export function compareAndSet(tables: KvTables, tx: Transaction, requested: RequestedEntry): boolean {
   // Index 0 matches only a key that does not exist.
   if ((tables.kv.get(requested.Key)?.ModifyIndex ?? 0) !== (requested.ModifyIndex ?? 0)) return false;
@@ -130,38 +123,13 @@ export function compareAndSet(tables: KvTables, tx: Transaction, requested: Requ
   return true;
 }
 
-export function deleteKey({ kv, rows }: KvTables, tx: Transaction, key: ByteString): void {
-  if (kv.get(key) === undefined) return;
-  kv.putTombstone(rows, tx, key);
-  kv.remove(rows, tx, key);
-}
-
 /** Succeeds for a key that does not exist, regardless of the given index. */
 export function compareAndDelete(tables: KvTables, tx: Transaction, requested: RequestedEntry): boolean {
   const before = tables.kv.get(requested.Key);
   if (before === undefined) return true;
   if (before.ModifyIndex !== (requested.ModifyIndex ?? 0)) return false;
-  deleteKey(tables, tx, requested.Key);
+  tables.kv.delete(tables.rows, tx, requested.Key);
   return true;
-}
-
-/**
- * Deletes all keys with the prefix and writes one tombstone for the whole prefix. The empty prefix needs no tombstone,
- * because a query for it reports the index of the whole table.
- */
-export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: ByteString): void {
-  const keys: ByteString[] = [];
-  kv.forPrefix(prefix, (entry) => {
-    keys.push(entry.Key);
-  });
-  if (keys.length === 0) return;
-  for (const key of keys) kv.remove(rows, tx, key);
-  // Older tombstones under the prefix are removed, so that a query for a longer prefix notices this deletion. Such a
-  // query does not see the new tombstone and would keep reporting an old one's index. Without any tombstone, it reports
-  // the index of the whole KV table, which this deletion increases.
-  for (const longer of new Set(keys.map((key) => key.slice(0, prefix.length + 1))))
-    kv.removeTombstonesUnder(tx, longer);
-  if (prefix !== '') kv.putTombstone(rows, tx, prefix);
 }
 
 function sameBytes(a: Uint8Array | null, b: Uint8Array | null): boolean {
@@ -171,8 +139,7 @@ function sameBytes(a: Uint8Array | null, b: Uint8Array | null): boolean {
 
 /** Applies a Tombstone command, which removes tombstones that are old enough for every watcher to have seen them. */
 export function applyTombstone({ kv }: { readonly kv: KvTable }, tx: Transaction, request: TombstoneRequest): null {
-  for (const tombstone of kv.tombstones()) {
-    if (tombstone.ModifyIndex <= request.ReapIndex) kv.removeTombstone(tx, tombstone);
-  }
+  // The index is capped, so that the command does not affect later deletions.
+  kv.reapTombstones(Math.min(request.ReapIndex, tx.index));
   return null;
 }

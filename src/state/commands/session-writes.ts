@@ -4,7 +4,7 @@ import type { Transaction } from '../storage/transaction.ts';
 import { watchKeys } from '../storage/watches.ts';
 import type { PreparedQueryTable } from '../tables/prepared-query.ts';
 import type { SessionTable } from '../tables/session.ts';
-import { deleteKey, releaseKey, type KvTables } from './kvs.ts';
+import type { KvTables } from './kvs.ts';
 
 export interface SessionTables extends KvTables {
   readonly sessions: SessionTable;
@@ -20,12 +20,8 @@ export function writeSession({ sessions, rows }: SessionTables, tx: Transaction,
 
 /** Ends the session and deletes its prepared queries. Its locked keys are released, or deleted with a tombstone. */
 export function endSession(tables: SessionTables, tx: Transaction, session: Session): void {
-  const heldKeys = tables.kv.heldBy(session.ID);
   removeRow(tables, tx, session);
-  for (const key of heldKeys) {
-    if (session.Behavior === 'delete') deleteKey(tables, tx, key);
-    else releaseKey(tables, tx, key);
-  }
+  const heldKeys = tables.kv.endSession(tables.rows, tx, session);
   tables.queries.deleteOfSession(tx, session.ID);
   tx.sessionChanges.push({ kind: 'ended', session, heldKeys });
 }

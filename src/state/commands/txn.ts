@@ -24,7 +24,7 @@ import type { Transaction } from '../storage/transaction.ts';
 import type { IntentionTable } from '../tables/intention.ts';
 import { isUuid } from '../uuid-validation.ts';
 import { type CatalogTables, deleteCheck, deleteNode, deleteService } from './catalog-writes.ts';
-import { compareAndDelete, compareAndSet, deleteKey, deleteTree, lock, set, unlock } from './kvs.ts';
+import { compareAndDelete, compareAndSet, lock, set, unlock } from './kvs.ts';
 import { ensureCheck, ensureNode, ensureService } from './register.ts';
 import { removeSessionRow } from './session-writes.ts';
 
@@ -80,13 +80,13 @@ function runKv(tables: CatalogTables, tx: Transaction, { Verb, DirEnt }: TxnKVOp
       failUnless(compareAndSet(tables, tx, DirEnt), `failed to set key ${key}, index is stale`);
       return written();
     case 'delete':
-      deleteKey(tables, tx, Key);
+      tables.kv.delete(tables.rows, tx, Key);
       return [];
     case 'delete-cas':
       failUnless(compareAndDelete(tables, tx, DirEnt), `failed to delete key ${key}, index is stale`);
       return [];
     case 'delete-tree':
-      deleteTree(tables, tx, Key);
+      tables.kv.deleteTree(tables.rows, tx, Key);
       return [];
     case 'lock':
       failUnless(lock(tables, tx, DirEnt), `failed to lock key ${key}, lock is already held`);

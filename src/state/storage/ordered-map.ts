@@ -1,30 +1,23 @@
 /**
- * A map that is sorted by key, with range queries and O(1) clones. It is a copy-on-write B+ tree. All sorted
- * collections (nodes, instances, checks, KV keys) use it.
+ * A map that is sorted by key, with range queries and O(1) clones. All sorted collections (nodes, instances, checks, KV
+ * keys) use it. Values must not be undefined.
  */
-import sortedBTree from 'sorted-btree';
-
-type BTree<V> = InstanceType<typeof sortedBTree.default<string, V>>;
-// The tree class is looked up in two places, because `sorted-btree` is a CommonJS package. Some loaders return its
-// `default` export, and others return the whole exports object.
-const exported = sortedBTree as { readonly default?: typeof sortedBTree.default };
-const BTree = exported.default ?? (sortedBTree as unknown as typeof sortedBTree.default);
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
-}
+import { BTree, type KeyRange } from './b-tree.ts';
 
 const codeUnitMax = 0xffff;
+const allKeys: KeyRange = { low: '' };
 
-/** Returns the range of keys that start with `prefix`, as arguments for the tree's range methods. */
-function rangeOf<V>(tree: BTree<V>, prefix: string): readonly [low: string, high: string, includeHigh: boolean] {
+/** Returns the range of keys that start with `prefix`. */
+function rangeOf(prefix: string): KeyRange {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const unit = prefix.charCodeAt(at);
-    if (unit < codeUnitMax) return [prefix, prefix.slice(0, at) + String.fromCharCode(unit + 1), false];
+    if (unit < codeUnitMax) return { low: prefix, high: prefix.slice(0, at) + String.fromCharCode(unit + 1) };
   }
-  const highest = tree.maxKey() ?? prefix;
-  return [prefix, highest < prefix ? prefix : highest, true];
+  return { low: prefix };
 }
+
+const valueOf = <V>(value: V): V => value;
+const pairOf = <V>(value: V, key: string): [string, V] => [key, value];
 
 /** A sorted collection: a whole map or a prefix view of one. */
 export interface Ordered<V> {
@@ -60,7 +53,7 @@ export class OrderedMap<V> implements Ordered<V> {
   }
 
   has(key: string): boolean {
-    return this.#tree?.has(key) ?? key === this.#onlyKey;
+    return this.get(key) !== undefined;
   }
 
   set(key: string, value: V): void {
@@ -69,18 +62,24 @@ export class OrderedMap<V> implements Ordered<V> {
   }
 
   delete(key: string): boolean {
-    if (key !== this.#onlyKey) return this.#tree?.delete(key) ?? false;
+    if (key !== this.#onlyKey) return this.#tree?.deleteRange({ low: key, high: key, includesHigh: true }) === 1;
     this.#keepOnly(undefined, undefined);
     return true;
   }
 
+  /** Deletes the keys that start with `prefix`. The cost does not depend on their number. */
+  deletePrefix(prefix: string): void {
+    this.#ensureTree().deleteRange(rangeOf(prefix));
+  }
+
   values(): V[] {
-    return this.#tree?.valuesArray() ?? (this.#onlyKey === undefined ? [] : [this.#onlyValue as V]);
+    if (this.#tree === undefined) return this.#onlyKey === undefined ? [] : [this.#onlyValue as V];
+    return this.#firstValues(allKeys, Infinity);
   }
 
   /** Iterates over the values in key order. The map must not change during iteration; use a clone if it might. */
   eachValue(): IterableIterator<V> {
-    return (this.#tree ?? this.values()).values();
+    return this.#tree?.map(allKeys, valueOf) ?? this.values().values();
   }
 
   /** Returns a point-in-time view of the values in O(1), like {@link clone}. */
@@ -91,12 +90,13 @@ export class OrderedMap<V> implements Ordered<V> {
 
   /** Iterates over the entries in key order. The map must not change during iteration; use a clone if it might. */
   [Symbol.iterator](): IterableIterator<[string, V]> {
-    return this.#tree?.entries() ?? this.#onlyPairs().values();
+    if (this.#tree !== undefined) return this.#tree.map(allKeys, pairOf);
+    return (this.#onlyKey === undefined ? [] : [pairOf(this.#onlyValue as V, this.#onlyKey)]).values();
   }
 
   /** Calls `visit` in key order. The map must not be changed meanwhile. */
   forEach(visit: (value: V, key: string) => void): void {
-    this.#tree?.forEachPair((key, value) => {
+    this.#tree?.forRange(allKeys, (value, key) => {
       visit(value, key);
     });
     if (this.#onlyKey !== undefined) visit(this.#onlyValue as V, this.#onlyKey);
@@ -104,39 +104,35 @@ export class OrderedMap<V> implements Ordered<V> {
 
   /** Like {@link forEach} for the keys that start with `prefix`. The cost is proportional to the number of matches. */
   forPrefix(prefix: string, visit: (value: V, key: string) => void): void {
-    const tree = this.#ensureTree();
-    tree.forRange(...rangeOf(tree, prefix), (key, value) => {
+    this.#ensureTree().forRange(rangeOf(prefix), (value, key) => {
       visit(value, key);
     });
   }
 
   /** Returns a live view of the keys that start with `prefix`. */
   prefixView(prefix: string): Ordered<V> {
+    const range = rangeOf(prefix);
     return {
-      hasAtLeast: (count) => {
-        let found = 0;
-        const tree = this.#ensureTree();
-        tree.forRange(...rangeOf(tree, prefix), () => (++found < count ? undefined : { break: found }));
-        return found >= count;
-      },
+      hasAtLeast: (count) => this.#firstValues(range, count).length >= count,
       get: (key) => this.get(key),
-      values: () => {
-        const values: V[] = [];
-        this.forPrefix(prefix, (value) => {
-          values.push(value);
-        });
-        return values;
-      },
-      snapshotValues: () => valuesWithPrefix(prefix, this.#ensureTree().clone()),
+      values: () => this.#firstValues(range, Infinity),
+      snapshotValues: () => this.#ensureTree().clone().map(range, valueOf),
     };
   }
 
   /** Up to `limit` values whose keys begin with `prefix`. */
   firstOfPrefix(prefix: string, limit: number): V[] {
-    const tree = this.#ensureTree();
-    // The result is sliced, because `getRange` returns one more pair than the limit.
-    const pairs = tree.getRange(...rangeOf(tree, prefix), limit);
-    return pairs.slice(0, limit).map(([, value]) => value);
+    return this.#firstValues(rangeOf(prefix), limit);
+  }
+
+  /** Returns the first key that is not less than `low`. */
+  firstKeyFrom(low: string): string | undefined {
+    let first: string | undefined;
+    this.#ensureTree().forRange({ low }, (_, key) => {
+      first = key;
+      return false;
+    });
+    return first;
   }
 
   /**
@@ -150,28 +146,33 @@ export class OrderedMap<V> implements Ordered<V> {
     return copy;
   }
 
+  /** Saves the content in O(1), and returns a function that restores it once. */
+  checkpoint(): () => void {
+    const saved = this.clone();
+    return () => {
+      this.#tree = saved.#tree;
+      this.#keepOnly(saved.#onlyKey, saved.#onlyValue);
+    };
+  }
+
+  #firstValues(range: KeyRange, limit: number): V[] {
+    const values: V[] = [];
+    if (limit > 0) this.#ensureTree().forRange(range, (value) => values.push(value) < limit);
+    return values;
+  }
+
   /** Returns the tree, and creates it if needed. */
   #ensureTree(): BTree<V> {
     if (this.#tree === undefined) {
-      this.#tree = new BTree<string, V>(this.#onlyPairs(), compare);
+      this.#tree = new BTree<V>();
+      if (this.#onlyKey !== undefined) this.#tree.set(this.#onlyKey, this.#onlyValue as V);
       this.#keepOnly(undefined, undefined);
     }
     return this.#tree;
   }
 
-  #onlyPairs(): [string, V][] {
-    return this.#onlyKey === undefined ? [] : [[this.#onlyKey, this.#onlyValue as V]];
-  }
-
   #keepOnly(key: string | undefined, value: V | undefined): void {
     this.#onlyKey = key;
     this.#onlyValue = value;
-  }
-}
-
-function* valuesWithPrefix<V>(prefix: string, tree: BTree<V>): Generator<V, void> {
-  for (const [key, value] of tree.entries(prefix)) {
-    if (!key.startsWith(prefix)) return;
-    yield value;
   }
 }

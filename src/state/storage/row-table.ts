@@ -8,12 +8,20 @@ import type { IndexRows } from './index-rows.ts';
 import { OrderedMap } from './ordered-map.ts';
 import type { Transaction } from './transaction.ts';
 
+interface RowTableOptions<T> {
+  /** Returns a second unique key. */
+  readonly nameOf?: (row: T) => string;
+  /** Is called after each write and each rollback, so that the caller can update its own indexes. */
+  readonly onReplace?: (before: T | undefined, after: T | undefined) => void;
+}
+
 export class RowTable<T> {
   readonly #name: string;
   readonly #rows: IndexRows;
   readonly #keyOf: (row: T) => string;
   readonly #byKey = new OrderedMap<T>();
-  readonly #nameOf: ((row: T) => string) | undefined;
+  readonly #nameOf: RowTableOptions<T>['nameOf'];
+  readonly #onReplace: RowTableOptions<T>['onReplace'];
   /** Maps the second unique key of each row (see `nameOf`) to its primary key. */
   readonly #named = new Map<string, string>();
   #list: readonly T[] | undefined;
@@ -21,13 +29,18 @@ export class RowTable<T> {
   /**
    * @param name the name of the table, which is also the key under which its last Raft index is stored.
    * @param keyOf returns the normalized key of a row.
-   * @param nameOf returns an optional second unique key.
    */
-  constructor(name: string, rows: IndexRows, keyOf: (row: T) => string, nameOf?: (row: T) => string) {
+  constructor(
+    name: string,
+    rows: IndexRows,
+    keyOf: (row: T) => string,
+    { nameOf, onReplace }: RowTableOptions<T> = {},
+  ) {
     this.#name = name;
     this.#rows = rows;
     this.#keyOf = keyOf;
     this.#nameOf = nameOf;
+    this.#onReplace = onReplace;
   }
 
   /** All rows in key order. The array is cached until a row changes. */
@@ -93,8 +106,8 @@ export class RowTable<T> {
   }
 
   #replace(key: string, row: T | undefined): void {
+    const before = this.#byKey.get(key);
     if (this.#nameOf !== undefined) {
-      const before = this.#byKey.get(key);
       // Another row may now use this row's old name, so the name's entry is deleted only if it still points to this
       // row.
       if (before !== undefined && this.#named.get(this.#nameOf(before)) === key)
@@ -104,5 +117,6 @@ export class RowTable<T> {
     if (row === undefined) this.#byKey.delete(key);
     else this.#byKey.set(key, row);
     this.#list = undefined;
+    this.#onReplace?.(before, row);
   }
 }

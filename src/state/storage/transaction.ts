@@ -4,7 +4,10 @@
  */
 import type { ByteString } from '../../lib/index.ts';
 import type { Session } from '../../model/index.ts';
-import type { Watches, WatchGroup } from './watches.ts';
+import type { KvKeySet, Watches, WatchGroup } from './watches.ts';
+
+/** The keys that a session had locked when it ended. Many keys are given as a set, so that nothing has to visit them. */
+export type HeldKeys = readonly ByteString[] | Pick<KvKeySet, 'has'>;
 
 /**
  * Reports that a session started or ended. The TTL and lock-delay timers run outside the state store, which has no
@@ -12,8 +15,7 @@ import type { Watches, WatchGroup } from './watches.ts';
  */
 export type SessionChange =
   | { readonly kind: 'created'; readonly session: Session }
-  /** `heldKeys` are the keys that the session had locked when it ended. */
-  | { readonly kind: 'ended'; readonly session: Session; readonly heldKeys: readonly ByteString[] };
+  | { readonly kind: 'ended'; readonly session: Session; readonly heldKeys: HeldKeys };
 
 export class Transaction {
   /** The log index of the command. It becomes the ModifyIndex of the rows that the command writes. */
@@ -43,6 +45,11 @@ export class Transaction {
   /** Marks a KV key as changed, so that the watchers of the key and of all its prefixes are notified on commit. */
   touchKv(key: string): void {
     this.#watches.addGroupsOfKv(key, this.#touched);
+  }
+
+  /** Like {@link touchKv} for all keys of a set. The cost depends on the number of watched keys, not on the set's size. */
+  touchKvSet(keys: KvKeySet): void {
+    this.#watches.addGroupsOfKvSet(keys, this.#touched);
   }
 
   commit(): void {

@@ -35,6 +35,13 @@ export const watchKeys = {
 const kvMark = 'kv:';
 const kvPrefixMark = 'kv-prefix:';
 
+/** A set of KV keys that may be too large to iterate over. */
+export interface KvKeySet {
+  readonly has: (key: ByteString) => boolean;
+  /** Returns whether any key of the set starts with `prefix`. */
+  readonly hasPrefix: (prefix: ByteString) => boolean;
+}
+
 interface Watcher {
   readonly keys: readonly string[];
   readonly callback: () => void;
@@ -94,6 +101,16 @@ export class Watches {
       if (length > key.length) continue;
       const group = this.#groups.get(kvPrefixMark + key.slice(0, length));
       if (group !== undefined) touched.add(group);
+    }
+  }
+
+  /** Like {@link addGroupsOfKv} for all keys of a set. */
+  addGroupsOfKvSet({ has, hasPrefix }: KvKeySet, touched: Set<WatchGroup>): void {
+    for (const [key, group] of this.#groups) {
+      const isTouched = key.startsWith(kvMark)
+        ? has(key.slice(kvMark.length))
+        : key.startsWith(kvPrefixMark) && hasPrefix(key.slice(kvPrefixMark.length));
+      if (isTouched) touched.add(group);
     }
   }
 

@@ -17,6 +17,7 @@ import {
   type LegacyACLRequest,
 } from '../../model/index.ts';
 import type { IndexedResult } from '../indexed-result.ts';
+import { GroupedRows } from '../storage/grouped-rows.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import { RowTable } from '../storage/row-table.ts';
@@ -85,6 +86,9 @@ export interface AclSnapshot {
 export const bootstrapRow = 'acl-token-bootstrap';
 const lower = (text: string): string => text.toLowerCase();
 const nameOf = ({ Name }: { readonly Name: string }): string => lower(Name);
+const secretOf = ({ SecretID }: ACLToken): string => SecretID;
+const loginGroup = (method: string, isLocal: boolean): string =>
+  method === '' ? '' : `${isLocal ? 'local' : 'global'} ${lower(method)}`;
 
 export class AclTables {
   readonly #rows: IndexRows;
@@ -95,15 +99,19 @@ export class AclTables {
   readonly #rules: RowTable<ACLBindingRule>;
   /** Tokens by {@link accessorKey}. */
   readonly #byAccessors = new OrderedMap<ACLToken>();
+  /** The tokens that auth methods have issued, by {@link loginGroup}. */
+  readonly #byMethod = new GroupedRows<ACLToken>(({ AuthMethod, Local }) => loginGroup(AuthMethod, Local), secretOf);
   /** The tokens that have an expiration time. */
   readonly #expiring = new Map<string, ACLToken>();
   readonly #compact = new CompactTokens();
 
   constructor(rows: IndexRows) {
     this.#rows = rows;
-    this.#tokens = new RowTable('acl-tokens', rows, ({ SecretID }) => SecretID);
-    this.#policies = new RowTable<ACLPolicy>('acl-policies', rows, ({ ID }) => lower(ID), nameOf);
-    this.#roles = new RowTable<ACLRole>('acl-roles', rows, ({ ID }) => lower(ID), nameOf);
+    this.#tokens = new RowTable('acl-tokens', rows, secretOf, {
+      onReplace: (before, after) => this.#byMethod.replace(before, after),
+    });
+    this.#policies = new RowTable<ACLPolicy>('acl-policies', rows, ({ ID }) => lower(ID), { nameOf });
+    this.#roles = new RowTable<ACLRole>('acl-roles', rows, ({ ID }) => lower(ID), { nameOf });
     this.#methods = new RowTable('acl-auth-methods', rows, ({ Name }) => lower(Name));
     this.#rules = new RowTable('acl-binding-rules', rows, ({ ID }) => lower(ID));
   }
@@ -177,6 +185,18 @@ export class AclTables {
   tokensIndex(watch?: WatchList): number {
     this.#watchTokens(watch);
     return this.#tokens.index;
+  }
+
+  /**
+   * Returns the number of tokens that would be deleted together with the auth method, and up to `limit` of them. If the
+   * method's `TokenLocality` is `global`, these are its global tokens. Otherwise they are its local tokens.
+   */
+  tokensOfMethod(
+    method: ACLAuthMethod,
+    limit: number,
+  ): { readonly count: number; readonly first: readonly ACLToken[] } {
+    const group = loginGroup(method.Name, method.TokenLocality !== 'global');
+    return { count: this.#byMethod.size(group), first: this.#byMethod.rowsOf(group, limit) };
   }
 
   /** Returns the tokens that have an expiration time. */
@@ -426,19 +446,13 @@ export class AclTables {
     }
   }
 
-  /**
-   * Deletes auth methods together with their binding rules and issued tokens. If a method's `TokenLocality` is
-   * `global`, only its global tokens are deleted. Otherwise only its local tokens are deleted.
-   */
+  /** Deletes auth methods together with their binding rules and tokens; see {@link tokensOfMethod}. */
   deleteAuthMethods(tx: Transaction, names: readonly string[]): void {
     for (const name of names) {
       const method = this.#methods.get(lower(name));
       if (method === undefined) continue;
       for (const rule of this.bindingRules(name).result) this.#rules.remove(tx, lower(rule.ID));
-      const global = method.TokenLocality === 'global';
-      for (const token of this.#tokens.list) {
-        if (lower(token.AuthMethod) === lower(name) && token.Local !== global) this.#dropToken(tx, token);
-      }
+      for (const token of this.tokensOfMethod(method, Infinity).first) this.#dropToken(tx, token);
       this.#methods.remove(tx, lower(name));
     }
   }

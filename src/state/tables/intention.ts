@@ -39,7 +39,10 @@ export class IntentionTable {
   #list: readonly Intention[] | undefined;
 
   constructor(rows: IndexRows) {
-    this.#table = new RowTable<Intention>('connect-intentions', rows, ({ ID }) => ID.toLowerCase(), intentionEndsKey);
+    this.#table = new RowTable<Intention>('connect-intentions', rows, ({ ID }) => ID.toLowerCase(), {
+      nameOf: intentionEndsKey,
+      onReplace: (before, after) => this.#reorder(before, after),
+    });
   }
 
   /** Returns all intentions, the most specific first. The array is cached until one changes. */
@@ -145,11 +148,8 @@ export class IntentionTable {
   }
 
   #write(tx: Transaction, id: string, intention: Intention | undefined): void {
-    const before = this.#table.get(id.toLowerCase());
     if (intention === undefined) this.#table.remove(tx, id.toLowerCase());
     else this.#table.put(tx, Object.freeze(intention));
-    this.#reorder(before, intention);
-    tx.onRollback(() => this.#reorder(intention, before));
   }
 
   #reorder(from: Intention | undefined, to: Intention | undefined): void {

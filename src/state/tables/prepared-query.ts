@@ -5,6 +5,7 @@
 import { CallError, type PreparedQuery, type PreparedQueryRequest } from '../../model/index.ts';
 import type { IndexedResult } from '../indexed-result.ts';
 import { compileQueryTemplate, isTemplate, type RenderQuery } from '../query-template.ts';
+import { GroupedRows } from '../storage/grouped-rows.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
 import type { Transaction } from '../storage/transaction.ts';
@@ -13,23 +14,22 @@ import type { SessionTable } from './session.ts';
 
 type WatchList = string[] | undefined;
 
-/** Named queries and templates by lower-cased name. */
-interface Names {
-  readonly of: readonly PreparedQuery[];
-  readonly exact: ReadonlyMap<string, PreparedQuery>;
-  readonly templates: ReadonlyMap<string, PreparedQuery>;
-  /** The length of the longest template name. */
-  readonly longest: number;
-}
+const idOf = ({ ID }: PreparedQuery): string => ID.toLowerCase();
+const nameOf = ({ Name }: PreparedQuery): string => Name.toLowerCase();
 
 const compiled = new WeakMap<PreparedQuery, RenderQuery>();
 
 export class PreparedQueryTable {
   readonly #table: RowTable<PreparedQuery>;
-  #names: Names | undefined;
+  readonly #bySession = new GroupedRows<PreparedQuery>(({ Session }) => Session.toLowerCase(), idOf);
+  /** The templates by lower-cased name, which may be empty. */
+  readonly #templates = new Map<string, PreparedQuery>();
+  /** No template has a longer name. */
+  #templateNameMax = -1;
 
   constructor(rows: IndexRows) {
-    this.#table = new RowTable('prepared-queries', rows, ({ ID }) => ID.toLowerCase());
+    const onReplace = (before?: PreparedQuery, after?: PreparedQuery): void => this.#index(before, after);
+    this.#table = new RowTable('prepared-queries', rows, idOf, { nameOf, onReplace });
   }
 
   /** Returns all queries ordered by ID. The array is cached until one changes. */
@@ -60,11 +60,10 @@ export class PreparedQueryTable {
       }
       if (found !== undefined) return found;
     }
-    const { exact, templates, longest } = this.#byName();
     const name = idOrName.toLowerCase();
-    let found = exact.get(name);
-    for (let length = Math.min(name.length, longest); found === undefined && length >= 0; length--) {
-      found = templates.get(name.slice(0, length));
+    let found = name === '' ? undefined : this.#table.getByName(name);
+    for (let length = Math.min(name.length, this.#templateNameMax); found === undefined && length >= 0; length--) {
+      found = this.#templates.get(name.slice(0, length));
     }
     return found === undefined || !isTemplate(found) ? found : renderOf(found)(idOrName, segment);
   }
@@ -89,9 +88,7 @@ export class PreparedQueryTable {
 
   /** Deletes the queries that are bound to the session. */
   deleteOfSession(tx: Transaction, session: string): void {
-    for (const query of this.#table.list) {
-      if (query.Session.toLowerCase() === session.toLowerCase()) this.#table.remove(tx, query.ID.toLowerCase());
-    }
+    for (const query of this.#bySession.rowsOf(session.toLowerCase())) this.#table.remove(tx, idOf(query));
   }
 
   #set(tx: Transaction, requested: PreparedQuery, sessions: SessionTable): void {
@@ -117,13 +114,12 @@ export class PreparedQueryTable {
   }
 
   #requireFreeName({ ID, Name, Template }: PreparedQuery): void {
-    const { exact, templates } = this.#byName();
     const isOther = (found: PreparedQuery | undefined): boolean =>
       found !== undefined && found.ID.toLowerCase() !== ID.toLowerCase();
-    if (Name !== '' && isOther(exact.get(Name.toLowerCase()))) {
+    if (Name !== '' && isOther(this.#table.getByName(Name.toLowerCase()))) {
       throw new CallError(`name '${Name}' aliases an existing query name`);
     }
-    if (Name === '' && Template.Type !== '' && isOther(templates.get(''))) {
+    if (Name === '' && Template.Type !== '' && isOther(this.#templates.get(''))) {
       throw new CallError('a query template with an empty name already exists');
     }
     if (isUuid(Name) && this.get(Name).result !== undefined) {
@@ -131,20 +127,12 @@ export class PreparedQueryTable {
     }
   }
 
-  #byName(): Names {
-    const { list } = this.#table;
-    if (this.#names?.of === list) return this.#names;
-    const exact = new Map<string, PreparedQuery>();
-    const templates = new Map<string, PreparedQuery>();
-    let longest = -1;
-    for (const query of list) {
-      const name = query.Name.toLowerCase();
-      if (name !== '') exact.set(name, query);
-      if (!isTemplate(query)) continue;
-      templates.set(name, query);
-      longest = Math.max(longest, name.length);
-    }
-    return (this.#names = { of: list, exact, templates, longest });
+  #index(before: PreparedQuery | undefined, after: PreparedQuery | undefined): void {
+    this.#bySession.replace(before, after);
+    if (before !== undefined && this.#templates.get(nameOf(before)) === before) this.#templates.delete(nameOf(before));
+    if (after === undefined || !isTemplate(after)) return;
+    this.#templates.set(nameOf(after), after);
+    this.#templateNameMax = Math.max(this.#templateNameMax, nameOf(after).length);
   }
 }
 

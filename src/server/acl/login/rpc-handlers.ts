@@ -30,6 +30,9 @@ const validatorTypes: Readonly<Record<string, (config: ACLAuthMethod['Config'], 
     kubernetes: kubernetesValidator,
   };
 
+/** The number of tokens that one log entry deletes when their auth method is deleted. That takes a few ms. */
+const tokensPerEntry = 1000;
+
 const validators = new WeakMap<ACLAuthMethod, Validator>();
 
 /** Returns a cached validator, so that keys are parsed once for each version of the method. */
@@ -74,6 +77,12 @@ export function authMethodHandlers(endpoint: AclEndpoint): Handlers<MethodCall> 
       requireLogins(endpoint);
       const method = store.acl.authMethod(request.AuthMethodName).result;
       if (method === null) return false;
+      // Applying one log entry blocks every server, so a large number of tokens is first deleted in batches.
+      const batches = Math.ceil(store.acl.tokensOfMethod(method, 0).count / tokensPerEntry) - 1;
+      for (let batch = 0; batch < batches; batch++) {
+        const TokenIDs = store.acl.tokensOfMethod(method, tokensPerEntry).first.map(({ AccessorID }) => AccessorID);
+        await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs } });
+      }
       await log.propose({ type: 'ACLAuthMethodDelete', request: { AuthMethodNames: [method.Name] } });
       return true;
     },
