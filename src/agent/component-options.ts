@@ -54,6 +54,7 @@ export function httpOptions(config: Config, uiDirectory: string): HttpOptions {
     pretty: config.devMode,
     responseHeaders: config.http.responseHeaders,
     blockEndpoints: config.http.blockEndpoints,
+    hasClusterSecret: config.tls.embeddedFiles !== undefined,
     allowWriteHttpFrom: config.http.allowWriteFrom,
     allowedOrigins: config.http.allowedOrigins,
     useCache: config.http.useCache,

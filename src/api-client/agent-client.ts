@@ -8,6 +8,7 @@ import type { Readable } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { parseGoJson } from '../codec/index.ts';
 import type { Clock } from '../interfaces/index.ts';
+import { sufficientTokenHeader } from '../model/index.ts';
 import type { ClientOptions } from './client-options.ts';
 import { goNetError } from './go-net-error.ts';
 import { type SimpleResponse, simpleGet } from './simple-get.ts';
@@ -36,7 +37,8 @@ export interface ClientRequest {
   readonly query?: ClientQuery;
   /** Sends the path unchanged, because it is already an encoded request target. `query` is then ignored. */
   readonly isEncoded?: true;
-  readonly body?: Uint8Array | string;
+  /** A stream is sent as it is read, in chunked encoding unless `headers` has a `Content-Length`. */
+  readonly body?: Uint8Array | string | Readable;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal | undefined;
   /**
@@ -99,6 +101,7 @@ export class AgentClient {
   readonly #clock: Clock;
   /** The connection pool, created on first use. */
   #connections: Agent | undefined;
+  #sufficientToken: string | undefined;
 
   constructor(options: ClientOptions, clock: Clock) {
     this.#options = options;
@@ -111,6 +114,11 @@ export class AgentClient {
     return `${unix ? 'unix' : scheme}://${address}`;
   }
 
+  /** The token file that the agent has named in its latest denial. Only an agent with a cluster secret names one. */
+  get sufficientToken(): string | undefined {
+    return this.#sufficientToken;
+  }
+
   /**
    * Sends one request and reads the whole response, regardless of its status.
    * @param path The absolute path, **not** percent-encoded (`/v1/kv/a b`). It is encoded the way Go encodes paths.
@@ -121,6 +129,7 @@ export class AgentClient {
       const startedMs = this.#clock.monotonicMs();
       const timeoutMs = options.timeoutMs ?? requestTimeoutMs;
       const response = await this.#trySimpleGet(path, options, timeoutMs);
+      this.#noteDenial(response?.headers);
       if (response !== undefined) return response;
       const { isSimpleGet: _, ...others } = options;
       const remainingMs = Math.max(1, timeoutMs - (this.#clock.monotonicMs() - startedMs));
@@ -179,6 +188,11 @@ export class AgentClient {
     this.#connections?.destroy();
   }
 
+  #noteDenial(headers: IncomingHttpHeaders | undefined): void {
+    const name = headers?.[sufficientTokenHeader.toLowerCase()];
+    if (typeof name === 'string' && /^[a-z]+\.token$/.test(name)) this.#sufficientToken = name;
+  }
+
   async #trySimpleGet(
     path: string,
     { query, headers }: ClientRequest,
@@ -209,6 +223,7 @@ export class AgentClient {
     const effectiveTimeoutMs =
       timeoutMs === undefined ? (query.index === undefined ? requestTimeoutMs : null) : timeoutMs;
     const payload = typeof body === 'string' ? Buffer.from(body) : body;
+    const isStreamed = payload !== undefined && 'pipe' in payload;
     let timedOut = false;
     const fail = (error: unknown): AgentConnectionError => {
       if (error instanceof AgentConnectionError) return error;
@@ -231,7 +246,7 @@ export class AgentClient {
       headers: {
         ...commonHeaders(token),
         ...(compressed && { 'Accept-Encoding': 'gzip' }),
-        ...(payload ? { 'Content-Length': payload.length } : method !== 'GET' && { 'Content-Length': 0 }),
+        ...(!isStreamed && (payload || method !== 'GET') && { 'Content-Length': payload?.length ?? 0 }),
         ...headers,
       },
     });
@@ -251,8 +266,10 @@ export class AgentClient {
           socket.destroy();
           reject(new Error('unexpected response: 101 Switching Protocols'));
         });
-        request.end(payload);
+        if (isStreamed) payload.on('error', (error) => request.destroy(error)).pipe(request);
+        else request.end(payload);
       });
+      this.#noteDenial(response.headers);
       const gzipped = response.headers['content-encoding'] === 'gzip';
       return {
         status: response.statusCode ?? 0,

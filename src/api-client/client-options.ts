@@ -200,6 +200,7 @@ export const errnoTexts: Readonly<Record<string, string>> = {
   ENOTDIR: 'not a directory',
   EPERM: 'operation not permitted',
   EPIPE: 'broken pipe',
+  EROFS: 'read-only file system',
 };
 
 const booleans: Readonly<Record<string, boolean>> = {

@@ -18,6 +18,7 @@ import { catalogServices } from './commands/catalog-services.ts';
 import { clusterExport } from './commands/cluster-export.ts';
 import { clusterInit } from './commands/cluster-init.ts';
 import { clusterSecrets } from './commands/cluster-secrets.ts';
+import { clusterTokens } from './commands/cluster-tokens.ts';
 import { compare } from './commands/compare.ts';
 import { completion } from './commands/completion.ts';
 import { configDelete } from './commands/config-delete.ts';
@@ -98,6 +99,7 @@ export const commands: readonly Command[] = [
   clusterExport,
   clusterInit,
   ...clusterSecrets,
+  clusterTokens,
   compare,
   completion(completionNodes),
   configDelete,

@@ -11,7 +11,10 @@ import { suggestion } from './typo-suggestion.ts';
 import { wrap } from './text-formatting.ts';
 
 interface CliOutput {
+  /** Returns false if the data is buffered because the reader is slow. */
   write(data: string | Uint8Array): unknown;
+  /** Resolves when the buffered data has been written. */
+  flushed?(): Promise<void>;
   /** The file descriptor, which lets a child process write to the same output directly. */
   readonly descriptor?: number;
 }
@@ -20,7 +23,7 @@ interface CliOutput {
  * The streams, environment and signals of one invocation. `process-main.ts` passes the real ones and tests pass fakes.
  */
 export interface CliIo {
-  readonly stdin: AsyncIterable<Uint8Array | string>;
+  readonly stdin: AsyncIterable<Uint8Array | string> & { readonly isTTY?: boolean };
   readonly stdout: CliOutput;
   readonly stderr: CliOutput;
   /**
@@ -123,6 +126,11 @@ export interface CommandDefinition<S extends FlagSpecs> {
    * back outdated data.
    */
   readonly allowsStaleReads?: true;
+  /**
+   * The token file to suggest after a denial, instead of the one that the agent names for a single request. It is null
+   * if the command explains denials itself.
+   */
+  readonly sufficientToken?: string | null;
   run(context: CommandContext<S>): Promise<number> | number;
 }
 
@@ -181,9 +189,16 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
       let client: AgentClient | undefined;
       // The system clock's timers are unreferenced, so this interval keeps the process alive while a command waits.
       const keepAliveTimer = setInterval(() => undefined, keepAliveMs);
+      /** Names the token to use if the command has failed after the agent denied one of its requests. */
+      const withTokenHint = (exitCode: number): number => {
+        if (exitCode === 0 || client?.sufficientToken === undefined || definition.sufficientToken === null)
+          return exitCode;
+        io.stderr.write(`${tokenHint(definition.sufficientToken ?? client.sufficientToken)}\n`);
+        return exitCode;
+      };
       try {
         const { values, args } = parseFlags(table, argv);
-        return await definition.run({
+        const exitCode = await definition.run({
           io,
           dependencies,
           values: values as ValuesOf<S>,
@@ -196,6 +211,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
           warn: (line) => void io.stderr.write(`${line}\n`),
           client: () => (client ??= openClient(io, definition, values)),
         });
+        return withTokenHint(exitCode);
       } catch (error) {
         if (error instanceof FlagError) {
           io.stderr.write(formatFlagError(error, help(), Object.keys(flags)));
@@ -203,13 +219,21 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
         }
         if (!(error instanceof CliError)) throw error;
         io.stderr.write(`${error.message}\n${error.usage ? `\n${help()}\n` : ''}`);
-        return error.exitCode;
+        return withTokenHint(error.exitCode);
       } finally {
         clearInterval(keepAliveTimer);
         client?.close();
       }
     },
   };
+}
+
+function tokenHint(file: string): string {
+  return (
+    `This command needs the token in ${file}: export CONSUL_HTTP_TOKEN="$(cat ${file})"\n` +
+    'Pass it into a container with: docker compose exec -e CONSUL_HTTP_TOKEN portolan portolan COMMAND\n' +
+    'If you did, run "portolan doctor", because an agent that reaches no server cannot check tokens.'
+  );
 }
 
 /** Returns whether the arguments contain a help flag. As in Consul, it may appear anywhere before `--`. */

@@ -18,6 +18,7 @@ import { QueryString, queryParametersMax } from './query-string.ts';
 import { ApiRequest, type RequestContext } from './request.ts';
 import type { ResponseWriter } from './response-writer.ts';
 import { type HttpResponse, empty, type Header, text } from './response.ts';
+import { sufficientTokenHeaderOf } from './routes/sufficient-token.ts';
 import { UnsupportedParameters } from './routes/unsupported-parameters.ts';
 import { bodyLimitOf, unfinishedBytesMax } from './transport/body-limits.ts';
 import { type Connections, abortResponse } from './transport/connections.ts';
@@ -175,7 +176,10 @@ export class Dispatcher {
 
   /** The error handler for all routes. */
   readonly onError = (error: unknown, { exchange }: FastifyRequest, reply: FastifyReply): void => {
-    const result = errorResponseOf(error, exchange, { logger: this.#logger, isStopping: this.#connections.ended });
+    let result = errorResponseOf(error, exchange, { logger: this.#logger, isStopping: this.#connections.ended });
+    if (result?.status === 403 && this.#options().hasClusterSecret) {
+      result = { ...result, headers: [...result.headers, sufficientTokenHeaderOf(exchange)] };
+    }
     if (result !== null && !exchange.response.headersSent) return this.#send(exchange, reply, result);
     abortResponse(exchange.response);
     reply.hijack();

@@ -29,6 +29,8 @@ export interface HttpOptions {
    * agent.
    */
   readonly allowedOrigins: readonly string[];
+  /** Whether the agent was started with a cluster secret, so that the tokens of `cluster init` apply. */
+  readonly hasClusterSecret: boolean;
   /** `http_config.use_cache`: whether `?cached` has an effect. */
   readonly useCache: boolean;
   /** `limits.http_max_conns_per_client`, or 0 for no limit. After a reload it applies to new connections. */
@@ -67,6 +69,7 @@ export const httpOptionDefaults: Omit<HttpOptions, 'datacenter'> = {
   pretty: false,
   responseHeaders: {},
   blockEndpoints: [],
+  hasClusterSecret: false,
   allowWriteHttpFrom: [],
   allowedOrigins: [],
   useCache: true,

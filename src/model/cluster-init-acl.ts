@@ -5,8 +5,14 @@ export interface TokenIds {
   readonly secret: string;
 }
 
-/** The tokens that the first leader creates for the operator, the servers and the other hosts. */
-export type InitialTokens = Readonly<Record<'admin' | 'server' | 'host', TokenIds>>;
+/** The tokens for work that needs no management token, from the fewest permissions to the most. */
+export const everydayTokenKinds = ['viewer', 'deploy'] as const;
+type EverydayTokenKind = (typeof everydayTokenKinds)[number];
+
+/** The tokens that the first leader creates. Secrets from older releases have no everyday tokens. */
+export type InitialTokens = Readonly<
+  Record<'admin' | 'server' | 'host', TokenIds> & Partial<Record<EverydayTokenKind, TokenIds>>
+>;
 
 export const initialPolicies = {
   lookup: {
@@ -24,7 +30,51 @@ export const initialPolicies = {
     Description: 'Join the cluster under any node name',
     Rules: 'node_prefix "" { policy = "write" }\n',
   },
+  view: {
+    Name: 'portolan-view',
+    Description: 'View agents, nodes, services and the health of the servers',
+    Rules:
+      'agent_prefix "" { policy = "read" }\nnode_prefix "" { policy = "read" }\n' +
+      'service_prefix "" { policy = "read" }\noperator = "read"\n',
+  },
+  deploy: {
+    Name: 'portolan-deploy',
+    Description: 'Drain or change any service except that of the servers',
+    Rules: 'service_prefix "" { policy = "write" }\nservice "consul" { policy = "read" }\n',
+  },
 } as const;
+
+export type InitialPolicy = (typeof initialPolicies)[keyof typeof initialPolicies];
+
+interface EverydayToken {
+  readonly file: string;
+  readonly description: string;
+  readonly policies: readonly InitialPolicy[];
+  /** What the policies permit, in the notation of the route table. */
+  readonly rights: readonly string[];
+}
+
+const viewerRights = ['agent:read', 'node:read', 'service:read', 'intention:read', 'operator:read'];
+
+export const everydayTokens: Readonly<Record<EverydayTokenKind, EverydayToken>> = {
+  viewer: {
+    file: 'viewer.token',
+    description: 'Viewer (viewer.token)',
+    policies: [initialPolicies.view],
+    rights: viewerRights,
+  },
+  deploy: {
+    file: 'deploy.token',
+    description: 'Deployments (deploy.token)',
+    policies: [initialPolicies.view, initialPolicies.deploy],
+    rights: [...viewerRights, 'service:write'],
+  },
+};
+
+export const adminTokenFile = 'admin.token';
+
+/** The header of a 403 response in which an agent with a cluster secret names the token file for the request. */
+export const sufficientTokenHeader = 'X-Portolan-Sufficient-Token';
 
 /**
  * Returns the policy of a host that may register only some services.

@@ -1,7 +1,6 @@
 import { randomBytes, randomUUID } from 'node:crypto';
-import { join } from 'node:path';
 import { encodeClusterSecret } from '../../config/index.ts';
-import type { TokenIds } from '../../model/index.ts';
+import { everydayTokenKinds, everydayTokens, type TokenIds } from '../../model/index.ts';
 import { CliError, command } from '../command.ts';
 import { createAuthority, issueCertificate } from '../shared/certificate-issuance.ts';
 import { clusterFiles, createFiles } from '../shared/cluster-init-directory.ts';
@@ -23,7 +22,7 @@ export const clusterInit = command({
   operands: 'DIRECTORY',
   summary: 'Create the secrets of a new secure cluster',
   description: [
-    'Creates a CA, a server certificate, a gossip key and ACL tokens, and writes them to DIRECTORY. Start each server with server.secret and every other host with host.secret, using "portolan agent -cluster-secret-file".',
+    'Creates a CA, a server certificate, a gossip key and ACL tokens, and writes them to DIRECTORY. Start each server with server.secret and every other host with host.secret, using compose/host or "portolan agent -cluster-secret-file". People and scripts use viewer.token, deploy.token or admin.token.',
     'This command does not need a running agent, and it never overwrites a file.',
   ],
   flags: {
@@ -60,7 +59,7 @@ export const clusterInit = command({
     const authority = await createAuthority(authorityDays);
     const request = { kind: 'server', datacenter, domain, days: serverCertificateDays } as const;
     const { certificate: cert, key } = await issueCertificate(authority, request);
-    const tokens = { admin: newToken(), server: newToken(), host: newToken() };
+    const tokens = { admin: newToken(), server: newToken(), host: newToken(), viewer: newToken(), deploy: newToken() };
     const gossipKey = randomBytes(gossipKeyBytes).toString('base64');
     const common = { datacenter, domain, gossipKey, ca: authority.certificate, join: joinEntries };
     createFiles(
@@ -69,30 +68,42 @@ export const clusterInit = command({
         [clusterFiles.ca, authority.certificate],
         [clusterFiles.caKey, authority.key],
         [clusterFiles.adminToken, tokens.admin.secret],
+        ...everydayTokenKinds.map((kind) => [everydayTokens[kind].file, tokens[kind].secret] as const),
         [clusterFiles.host, encodeClusterSecret({ kind: 'host', ...common, token: tokens.host, nodeName: '' })],
         [clusterFiles.server, encodeClusterSecret({ kind: 'server', ...common, tokens, cert, key, serverCount })],
       ]),
     );
 
-    const start = (file: string): string =>
-      `  portolan agent -cluster-secret-file=${file} -data-dir=/var/lib/portolan` +
-      (joinEntries.length === 0 ? ' -retry-join=SERVER_ADDRESS' : '');
+    const servers = serverCount === 1 ? 'the server' : `each of the ${serverCount} servers`;
     out(
       [
         `Created the secrets of datacenter ${datacenter} in ${directory}. Keep that directory private, and back it up.`,
         '',
-        `Copy ${clusterFiles.server} to ${serverCount === 1 ? 'the server' : `each of the ${serverCount} servers`}, and run there:`,
-        start(clusterFiles.server),
+        `Copy ${clusterFiles.server} to ${servers} and ${clusterFiles.host} to every other host, as cluster.secret.`,
+        startInstructions(joinEntries),
         '',
-        `Copy ${clusterFiles.host} to every other host, and run there:`,
-        `${start(clusterFiles.host)} -registrator`,
-        '',
-        `The token in ${join(directory, clusterFiles.adminToken)} has all permissions. Pass it to commands with -token-file.`,
+        'Commands read a token from CONSUL_HTTP_TOKEN:',
+        `  ${everydayTokens.viewer.file}  for the web UI, ps, top, members and doctor`,
+        `  ${everydayTokens.deploy.file}  also for drain and wait`,
+        `  ${clusterFiles.adminToken}   for everything, including backups`,
       ].join('\n'),
     );
     return 0;
   },
 });
+
+/** Explains how to start an agent whose secret is in the file `cluster.secret`. */
+export function startInstructions(joinEntries: readonly string[]): string {
+  const needsJoin = joinEntries.length === 0;
+  return [
+    'Put compose/host/compose.yaml in the same directory, and run there:',
+    ...(needsJoin ? [`  echo 'PORTOLAN_LOCAL_CONFIG={"retry_join":["SERVER_ADDRESS"]}' >> .env`] : []),
+    '  docker compose up -d --wait',
+    'Or, with the installed program:',
+    '  portolan agent -cluster-secret-file=cluster.secret -data-dir=/var/lib/portolan -registrator' +
+      (needsJoin ? ' -retry-join=SERVER_ADDRESS' : ''),
+  ].join('\n');
+}
 
 function newToken(): TokenIds {
   return { accessor: randomUUID(), secret: randomUUID() };

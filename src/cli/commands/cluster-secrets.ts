@@ -20,13 +20,12 @@ import {
   isTaken,
   readSecret,
   requireNewFiles,
+  usesAdminToken,
 } from '../shared/cluster-init-directory.ts';
-import { serverCertificateDays } from './cluster-init.ts';
+import { serverCertificateDays, startInstructions } from './cluster-init.ts';
 import type { KeyringPool } from './keyring.ts';
 
 type Headers = Readonly<Record<string, string>>;
-
-const usesAdminToken = 'The command uses admin.token in DIRECTORY unless you provide another token.';
 
 const invite = command({
   name: 'cluster invite',
@@ -81,9 +80,8 @@ const invite = command({
       for (const path of createdPaths) await agent.ok('DELETE', path, { headers }).catch(() => undefined);
       throw error;
     }
-    out(`Created ${join(directory, file)}. Copy it to ${values.shared ? 'the hosts' : 'the host'}, and run there:`);
-    const joinFlag = joinEntries.length === 0 ? ' -retry-join=SERVER_ADDRESS' : '';
-    out(`  portolan agent -cluster-secret-file=${file} -data-dir=/var/lib/portolan${joinFlag} -registrator`);
+    out(`Created ${join(directory, file)}. Copy it to ${values.shared ? 'the hosts' : 'the host'} as cluster.secret.`);
+    out(startInstructions(joinEntries));
     return 0;
   },
 });

@@ -2,16 +2,18 @@ import {
   createWriteStream,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { gzipSync } from 'node:zlib';
-import { type AgentClient, goFileError } from '../../api-client/index.ts';
+import type { AgentClient } from '../../api-client/index.ts';
 import { formatGoDurationMs, writeTar } from '../../codec/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
 import { trimTrailing } from '../../lib/index.ts';
@@ -19,7 +21,9 @@ import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../shared-flags.ts';
 import { indentedJson } from '../json-output.ts';
+import { requireRedirectedOutput, standardStream } from '../shared/binary-output.ts';
 import { createFileDurably } from '../shared/durable-file.ts';
+import { describeWriteError } from '../shared/write-error.ts';
 
 const durationMsDefault = 120_000;
 const intervalMsDefault = 30_000;
@@ -56,7 +60,7 @@ export const debug = command({
     output: {
       kind: 'string',
       value: 'PATH',
-      help: 'Output directory, or the archive name without .tar.gz. Default: consul-debug-TIME.',
+      help: 'Output directory, or the archive name without .tar.gz, or - to write the archive to standard output. Default: consul-debug-TIME.',
     },
     archive: { kind: 'bool', help: 'Compress the output directory into an archive. Default: true.' },
     capture: {
@@ -65,7 +69,7 @@ export const debug = command({
       help: `Data to capture: ${targets.join(', ')}. Can be repeated. Default: all.`,
     },
   },
-  async run({ io, values, args, out, warn, client }) {
+  async run({ io, values, args, out: printLine, warn, client }) {
     if (args.length > 0) throw new CliError('==> debug: Too many arguments provided, expected 0');
     const clock = new SystemClock();
     const {
@@ -73,9 +77,14 @@ export const debug = command({
       interval: intervalMs = intervalMsDefault,
       archive = true,
     } = values;
-    const output = values.output ?? `consul-debug-${unixSeconds(clock)}`;
+    const isStreamed = values.output === standardStream;
+    if (isStreamed && !archive) throw new CliError('-output=- cannot be used with -archive=false');
+    if (isStreamed) requireRedirectedOutput(io);
+    const out = isStreamed ? warn : printLine;
+    const output = (isStreamed ? undefined : values.output) ?? `consul-debug-${unixSeconds(clock)}`;
     // A trailing slash is removed. Otherwise the archive would be created inside the directory and be deleted with it.
-    const folder = trimTrailing(output, '/') || output;
+    let folder = trimTrailing(output, '/') || output;
+    const destination = isStreamed ? 'standard output' : archive ? `${folder}.tar.gz` : folder;
     const agent = client();
     const { self, selectedTargets } = await attempt(
       '==> Capture validation failed',
@@ -87,7 +96,7 @@ export const debug = command({
     const summary = {
       'Agent Version': self.Config.Version,
       ...timing,
-      Output: archive ? `${folder}.tar.gz` : folder,
+      Output: destination,
       Capture: selectedTargets.join(', '),
     };
     for (const [name, value] of Object.entries(summary)) out(`${name.padStart(18)}: '${value}'`);
@@ -97,7 +106,12 @@ export const debug = command({
 
     const stop = new AbortController();
     const removeHandler = io.onSignal(() => stop.abort());
+    let temporaryFolder: string | undefined;
     try {
+      if (isStreamed) {
+        temporaryFolder = mkdtempSync(join(tmpdir(), 'portolan-debug-'));
+        folder = join(temporaryFolder, folder);
+      }
       const save = (name: string, content: unknown): void =>
         writeFileSync(join(folder, name), jsonFile(content), fileOptions);
       mkdirSync(folder, { mode: folderMode });
@@ -125,7 +139,8 @@ export const debug = command({
         out(`==> Capture successful ${goTimeText(clock).replace(/\.\d+/, '')} (${round})`);
         await Promise.all(running);
       }
-      if (archive) {
+      if (isStreamed) io.stdout.write(gzipSync(archiveOf(folder)));
+      else if (archive) {
         createFileDurably(`${folder}.tar.gz`, gzipSync(archiveOf(folder)), fileMode);
         rmSync(folder, { recursive: true });
       }
@@ -133,11 +148,13 @@ export const debug = command({
       const { syscall, path = folder } = error as NodeJS.ErrnoException;
       if (syscall === undefined)
         throw new CliError(`==> Capture failed: ${(error as Error).message}`, { cause: error });
-      throw new CliError(`==> Capture failed: ${goFileError(syscall, path, error)}`, { cause: error });
+      const reason = describeWriteError(syscall, path, error, '-output=-');
+      throw new CliError(`==> Capture failed: ${reason}`, { cause: error });
     } finally {
+      if (temporaryFolder !== undefined) rmSync(temporaryFolder, { recursive: true, force: true });
       removeHandler();
     }
-    out(`    Saved debug archive: ${archive ? `${folder}.tar.gz` : folder}`);
+    out(`    Saved debug archive: ${destination}`);
     return 0;
   },
 });

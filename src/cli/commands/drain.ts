@@ -1,6 +1,7 @@
 import type { AgentClient } from '../../api-client/index.ts';
 import { formatGoDurationMs } from '../../codec/index.ts';
 import { sleep } from '../../interfaces/index.ts';
+import { everydayTokens } from '../../model/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../shared-flags.ts';
@@ -52,6 +53,7 @@ export const drain = command({
       help: 'Time limit for the servers to confirm the change. Default: 30s.',
     },
   },
+  sufficientToken: everydayTokens.deploy.file,
   async run({ values, args, out, warn, client }) {
     const { undo = false, wait: waitMs = waitMsDefault, timeout: timeoutMs = timeoutMsDefault } = values;
     const { 'min-healthy': minimum = 0 } = values;

@@ -1,12 +1,15 @@
 /** The `snapshot` commands save the servers' state to a file, restore it and inspect it. */
-import { createWriteStream, readFileSync, rmSync } from 'node:fs';
+import { createWriteStream, rmSync, statSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { goFileError } from '../../api-client/index.ts';
-import { attempt, CliError, command } from '../command.ts';
+import { messageOf } from '../../lib/index.ts';
+import { attempt, CliError, type CliIo, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
+import { copyToOutput, requireRedirectedOutput, standardStream } from '../shared/binary-output.ts';
 import { renameDurably } from '../shared/durable-file.ts';
-import { checkReadable, verifySnapshot } from '../shared/snapshot-verification.ts';
+import { checkReadable, openSnapshot, type SnapshotSource, verifySnapshot } from '../shared/snapshot-verification.ts';
+import { describeWriteError } from '../shared/write-error.ts';
 import { formatTable } from '../text-formatting.ts';
 
 const path = '/v1/snapshot';
@@ -26,26 +29,54 @@ function fileOf(args: readonly string[]): string {
   return file;
 }
 
+/**
+ * Returns the path of a readable snapshot file, or standard input.
+ * @throws CliError
+ */
+function sourceOf(file: string, { stdin }: CliIo): SnapshotSource {
+  if (file === standardStream) {
+    if (!stdin.isTTY) return stdin;
+    throw new CliError(
+      'Standard input is a terminal. Redirect it from the snapshot file. Use "docker compose exec" with -T, and "docker exec" with -i and without -t.',
+    );
+  }
+  try {
+    checkReadable(file);
+    return file;
+  } catch (error) {
+    throw new CliError(`Error opening snapshot file: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+const readsStandardInput = 'If FILE is -, the snapshot is read from standard input.';
+
 const save = command({
   name: 'snapshot save',
   operands: 'FILE',
   summary: 'Save a snapshot of the server state',
   description: [
     'Saves a snapshot of the server state (including the catalog, KV store, sessions and ACLs) to a file and verifies it. The file contains secrets, so store it securely.',
+    'If FILE is -, the snapshot is written to standard output while it is verified. Keep the output only if the exit code is 0.',
   ],
   flags: serverFlags,
-  async run({ values, args, out, client }) {
+  async run({ io, values, args, out, warn, client }) {
     const file = fileOf(args);
+    if (file === standardStream) requireRedirectedOutput(io);
     const { body } = await attempt(
       'Error saving snapshot',
       client().stream('GET', path, { query: { stale: values.stale } }),
     );
+    if (file === standardStream) {
+      const { Index } = await attempt('Error verifying snapshot', verifySnapshot(copyToOutput(body, io.stdout)));
+      warn(`Saved and verified snapshot to index ${Index}`);
+      return 0;
+    }
     // The download goes to a temporary file, so the target file is always a complete, verified snapshot.
     const temporaryPath = `${file}.unverified.tmp${process.pid}`;
     try {
       await pipeline(body, createWriteStream(temporaryPath, { mode: snapshotMode })).catch((error: unknown) => {
         const isFile = (error as NodeJS.ErrnoException).syscall !== undefined;
-        const reason = isFile ? goFileError('open', temporaryPath, error) : (error as Error).message;
+        const reason = isFile ? describeWriteError('open', temporaryPath, error, '"-"') : (error as Error).message;
         throw new CliError(`Error writing unverified snapshot file: ${reason}`, { cause: error });
       });
       const { Index } = await attempt('Error verifying snapshot', verifySnapshot(temporaryPath));
@@ -68,17 +99,23 @@ const restore = command({
   summary: 'Restore the server state from a snapshot',
   description: [
     'Replaces the entire server state with a snapshot. All changes made after the snapshot was saved are lost.',
+    readsStandardInput,
   ],
   flags: serverFlags,
-  async run({ args, out, client }) {
-    const file = fileOf(args);
-    let body: Buffer;
+  async run({ io, args, out, client }) {
+    const source = sourceOf(fileOf(args), io);
+    const body = openSnapshot(source);
+    // The size of a pipe is unknown, so its content is sent in chunks.
+    const stats = typeof source === 'string' ? statSync(source) : undefined;
+    const headers = stats?.isFile() ? { 'Content-Length': String(stats.size) } : {};
     try {
-      body = readFileSync(file);
-    } catch (error) {
-      throw new CliError(`Error opening snapshot file: ${goFileError('open', file, error)}`, { cause: error });
+      await attempt(
+        'Error restoring snapshot',
+        client().ok('PUT', path, { body, headers, timeoutMs: restoreTimeoutMs }),
+      );
+    } finally {
+      body.destroy();
     }
-    await attempt('Error restoring snapshot', client().ok('PUT', path, { body, timeoutMs: restoreTimeoutMs }));
     out('Restored snapshot');
     return 0;
   },
@@ -88,16 +125,15 @@ const inspect = command({
   name: 'snapshot inspect',
   operands: 'FILE',
   summary: 'Show the metadata of a snapshot',
-  description: ['Verifies a snapshot file and shows its metadata. This command does not need a running agent.'],
+  description: [
+    'Verifies a snapshot file and shows its metadata. This command does not need a running agent.',
+    readsStandardInput,
+  ],
   flags: formatFlag,
   async run({ io, values, args, out }) {
     const json = wantsJson(values.format);
-    const file = fileOf(args);
-    await attempt(
-      'Error opening snapshot file',
-      Promise.resolve().then(() => checkReadable(file)),
-    );
-    const { ID, Size, Index, Term, Version } = await attempt('Error verifying snapshot', verifySnapshot(file));
+    const source = sourceOf(fileOf(args), io);
+    const { ID, Size, Index, Term, Version } = await attempt('Error verifying snapshot', verifySnapshot(source));
     const summary = { ID, Size, Index, Term, Version };
     if (json) writeJson(io, summary);
     else

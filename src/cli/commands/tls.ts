@@ -1,6 +1,5 @@
 /** The `tls` commands create a private certificate authority and agent certificates. They do not need an agent. */
 import { existsSync } from 'node:fs';
-import { goFileError } from '../../api-client/index.ts';
 import { parseIp } from '../../config/index.ts';
 import { CliError, command } from '../command.ts';
 import {
@@ -10,6 +9,7 @@ import {
   readAuthority,
 } from '../shared/certificate-issuance.ts';
 import { createFileDurably } from '../shared/durable-file.ts';
+import { describeWriteError } from '../shared/write-error.ts';
 
 const caDaysDefault = 1825;
 const certificateDaysDefault = 365;
@@ -123,7 +123,7 @@ function save(
     try {
       createFileDurably(path, text, mode);
     } catch (error) {
-      throw new CliError(`Error writing: ${goFileError('open', path, error)}`, { cause: error });
+      throw new CliError(`Error writing: ${describeWriteError('open', path, error)}`, { cause: error });
     }
     out(`==> Saved ${path}`);
   };

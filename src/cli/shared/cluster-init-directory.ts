@@ -1,19 +1,24 @@
 /** Reads and writes the directory that `portolan cluster init` creates. No file in it is ever overwritten. */
 import { lstatSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { goFileError, resolveClientOptions } from '../../api-client/index.ts';
+import { resolveClientOptions } from '../../api-client/index.ts';
 import type { ClusterSecret } from '../../config/index.ts';
+import { adminTokenFile } from '../../model/index.ts';
 import { readClusterSecretFile } from '../../platform/fs/cluster-secret-file.ts';
 import { CliError, orCliError } from '../command.ts';
 import { createFileDurably } from './durable-file.ts';
+import { describeWriteError } from './write-error.ts';
 
 export const clusterFiles = {
   server: 'server.secret',
   host: 'host.secret',
-  adminToken: 'admin.token',
+  adminToken: adminTokenFile,
   ca: 'ca.pem',
   caKey: 'ca-key.pem',
 } as const;
+
+/** The help text of the commands that call {@link adminHeaders}. */
+export const usesAdminToken = 'The command uses admin.token in DIRECTORY unless you provide another token.';
 
 const directoryMode = 0o700;
 const secretMode = 0o600;
@@ -51,7 +56,7 @@ export function createFiles(directory: string, files: ReadonlyMap<string, string
     }
   } catch (error) {
     for (const each of created) rmSync(each, { force: true });
-    throw new CliError(`Error writing: ${goFileError('open', path, error)}`, { cause: error });
+    throw new CliError(`Error writing: ${describeWriteError('open', path, error)}`, { cause: error });
   }
 }
 

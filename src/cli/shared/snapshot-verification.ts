@@ -5,6 +5,7 @@
  */
 import { createHash, type Hash } from 'node:crypto';
 import { closeSync, createReadStream, openSync } from 'node:fs';
+import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { goFileError } from '../../api-client/index.ts';
 import { parseGoJson, TarReader } from '../../codec/index.ts';
@@ -22,11 +23,18 @@ export interface SnapshotMeta {
   readonly Version: number;
 }
 
+/** The path of a file, or the content as a stream. */
+export type SnapshotSource = string | AsyncIterable<Uint8Array | string>;
+
+export function openSnapshot(source: SnapshotSource): Readable {
+  return typeof source === 'string' ? createReadStream(source) : Readable.from(source, { objectMode: false });
+}
+
 /**
- * Verifies the archive at `path`.
+ * Verifies an archive.
  * @throws Error with Consul's message if the archive is not gzipped, is truncated or fails a checksum.
  */
-export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
+export async function verifySnapshot(source: SnapshotSource): Promise<SnapshotMeta> {
   const hashes = new Map<string, Hash>();
   const buffered = new Map<string, Buffer[]>();
   let current = '';
@@ -49,10 +57,12 @@ export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
       buffered.get(current)!.push(Buffer.from(chunk));
     },
   });
-  const file = createReadStream(path);
-  const archive = file.pipe(createGunzip());
-  // File read errors are passed to the gunzip stream explicitly, because `pipe` does not forward errors.
-  file.on('error', (error) => archive.destroy(new Error(goFileError('read', path, error))));
+  const input = openSnapshot(source);
+  const archive = input.pipe(createGunzip());
+  // Read errors are passed to the gunzip stream explicitly, because `pipe` does not forward errors.
+  input.on('error', (error) =>
+    archive.destroy(typeof source === 'string' ? new Error(goFileError('read', source, error)) : error),
+  );
   let hasReceivedData = false;
   try {
     for await (const chunk of archive as AsyncIterable<Uint8Array>) {
@@ -68,7 +78,7 @@ export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
     const isTruncated = code === 'Z_BUF_ERROR';
     throw readError(isTruncated ? 'failed to read or write snapshot data: unexpected EOF' : messageOf(error));
   } finally {
-    file.destroy();
+    input.destroy();
     archive.destroy();
   }
   const text = (name: string): string => Buffer.concat(buffered.get(name) ?? []).toString('utf8');

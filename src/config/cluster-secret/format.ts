@@ -4,7 +4,7 @@
  * base64url and is not encrypted.
  */
 import { crc32 } from '../../lib/index.ts';
-import type { InitialTokens, TokenIds } from '../../model/index.ts';
+import { everydayTokenKinds, type InitialTokens, type TokenIds } from '../../model/index.ts';
 import { ConfigError } from '../schema/types-and-merging.ts';
 
 interface CommonFields {
@@ -89,6 +89,7 @@ function parsePayload(kind: string, payload: string): ClusterSecret | undefined 
     kind === 'host'
       ? isToken(token) && typeof nodeName === 'string'
       : ['admin', 'server', 'host'].every((name) => isToken(fieldsOf(tokens)[name])) &&
+        everydayTokenKinds.every((name) => !(name in fieldsOf(tokens)) || isToken(fieldsOf(tokens)[name])) &&
         hasText(fields, 'cert', 'key') &&
         Number.isSafeInteger(serverCount);
   return hasCommonFields && hasOwnFields ? ({ ...fields, kind } as ClusterSecret) : undefined;

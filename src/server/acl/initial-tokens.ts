@@ -7,13 +7,21 @@ import {
   anonymousTokenSecret,
   emptyPolicy,
   emptyToken,
+  everydayTokenKinds,
+  everydayTokens,
   initialPolicies,
+  type InitialPolicy,
   type InitialTokens,
   type TokenIds,
 } from '../../model/index.ts';
 import { aclPolicyHash, aclTokenHash } from '../../state/index.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
 import { managementToken, nowTimestamp } from './tokens.ts';
+
+interface TokenDefinition extends TokenIds {
+  readonly description: string;
+  readonly policies: readonly InitialPolicy[];
+}
 
 /**
  * Creates the initial policies and tokens, and then marks ACLs as bootstrapped. If it is interrupted before that last
@@ -24,31 +32,34 @@ export async function createInitialTokens(endpoint: AclEndpoint, tokens: Initial
   const { store, log, random } = endpoint;
   if (store.acl.bootstrapIndex !== 0) return;
 
-  const policyOf = (definition: Pick<ACLPolicy, 'Name' | 'Description' | 'Rules'>): ACLPolicy => {
+  const agentPolicies = [initialPolicies.services, initialPolicies.anyNode];
+  const anonymous = { accessor: anonymousTokenAccessor, secret: anonymousTokenSecret };
+  const definitions: readonly TokenDefinition[] = [
+    { ...anonymous, description: 'Anonymous Token', policies: [initialPolicies.lookup] },
+    { ...tokens.server, description: 'Cluster secret server.secret', policies: agentPolicies },
+    { ...tokens.host, description: 'Cluster secret host.secret', policies: agentPolicies },
+    ...everydayTokenKinds.flatMap((kind) => (tokens[kind] ? [{ ...tokens[kind], ...everydayTokens[kind] }] : [])),
+  ];
+
+  const records = new Map<InitialPolicy, ACLPolicy>();
+  for (const definition of new Set(definitions.flatMap(({ policies }) => policies))) {
     const ID = store.acl.policyByName(definition.Name).result?.ID ?? random.uuid();
     const policy = { ...emptyPolicy, ...definition, ID };
-    return { ...policy, Hash: aclPolicyHash(policy) };
-  };
-  const lookup = policyOf(initialPolicies.lookup);
-  const agentPolicies = [policyOf(initialPolicies.services), policyOf(initialPolicies.anyNode)];
-  await log.propose({ type: 'ACLPolicySet', request: { Policies: [lookup, ...agentPolicies] } });
+    records.set(definition, { ...policy, Hash: aclPolicyHash(policy) });
+  }
+  await log.propose({ type: 'ACLPolicySet', request: { Policies: [...records.values()] } });
 
-  const tokenOf = ({ accessor, secret }: TokenIds, Description: string, policies: readonly ACLPolicy[]): ACLToken => {
+  const Tokens = definitions.map(({ accessor, secret, description, policies }): ACLToken => {
     const token = {
       ...emptyToken,
       AccessorID: accessor,
       SecretID: secret,
-      Description,
-      Policies: policies.map(({ ID }) => ({ ID, Name: '' })),
+      Description: description,
+      Policies: policies.map((policy) => ({ ID: records.get(policy)!.ID, Name: '' })),
       CreateTime: nowTimestamp(endpoint),
     };
     return { ...token, Hash: aclTokenHash(token) };
-  };
-  const Tokens = [
-    tokenOf({ accessor: anonymousTokenAccessor, secret: anonymousTokenSecret }, 'Anonymous Token', [lookup]),
-    tokenOf(tokens.server, 'Cluster secret server.secret', agentPolicies),
-    tokenOf(tokens.host, 'Cluster secret host.secret', agentPolicies),
-  ];
+  });
   await log.propose({ type: 'ACLTokenSet', request: { Tokens } });
 
   const Token = managementToken(endpoint, tokens.admin.secret, 'Administrator (admin.token)', tokens.admin.accessor);

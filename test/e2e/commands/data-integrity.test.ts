@@ -131,3 +131,20 @@ test('exec returns the complete output of a command that prints quickly', { time
   expect(stdout.length - stdout.replaceAll('#', '').length).toBe(bytes);
   expect(code).toBe(0);
 });
+
+test('a snapshot is saved, inspected and restored through pipes, without a file', async () => {
+  await agent.put('/v1/kv/piped', 'before');
+  const saved = await shell(
+    agent,
+    'mkdir piped && cd piped && $PORTOLAN snapshot save - | cat >../piped.snap',
+  ).result();
+  expect(saved).toMatchObject({ code: 0, stderr: expect.stringContaining('Saved and verified snapshot') });
+  expect(readdirSync(path('piped'))).toEqual([]);
+  expect((await shell(agent, '$PORTOLAN snapshot inspect - <piped.snap').result()).stdout).toContain('Index');
+  await agent.put('/v1/kv/piped', 'after');
+  const truncated = await shell(agent, 'head -c -30 piped.snap | $PORTOLAN snapshot restore -').result();
+  expect([truncated.code, (await agent.get('/v1/kv/piped?raw')).text]).toEqual([1, 'after']);
+  const restored = await shell(agent, 'cat piped.snap | $PORTOLAN snapshot restore -').result();
+  expect(restored).toEqual({ code: 0, stdout: 'Restored snapshot\n', stderr: '' });
+  expect((await agent.get('/v1/kv/piped?raw')).text).toBe('before');
+});

@@ -9,6 +9,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { readConfigEntry } from '../../../src/cli/commands/config-write.ts';
 import { withService } from '../../../src/cli/commands/connect-expose.ts';
 import { formatPool } from '../../../src/cli/commands/keyring.ts';
+import { copyToOutput } from '../../../src/cli/shared/binary-output.ts';
 import { verifySnapshot } from '../../../src/cli/shared/snapshot-verification.ts';
 import { type TarFile, writeTar } from '../../../src/codec/index.ts';
 import { type FakeAgent, fakeAgent, run } from './in-process.ts';
@@ -92,6 +93,40 @@ describe('a snapshot file', () => {
     expect(await agent.run(['snapshot', 'save', 'y.tgz'])).toMatchObject({ exit: 1, stdout: '' });
     expect(readdirSync('.')).toEqual(['x.tgz']);
     await agent.close();
+  });
+
+  test('a damaged snapshot on standard output fails the command, and a terminal gets no snapshot', async () => {
+    const agent = await fakeAgent({ 'GET /v1/snapshot': (_, response) => void response.end(good.subarray(0, 100)) });
+    const stderr = expect.stringContaining('unexpected EOF');
+    expect(await agent.run(['snapshot', 'save', '-'])).toMatchObject({ exit: 1, stderr });
+    for (const argv of [
+      ['snapshot', 'save', '-'],
+      ['debug', '-output=-'],
+    ]) {
+      const refusal = { exit: 1, stdout: '', stderr: expect.stringContaining('with -T') };
+      expect(await agent.run(argv, { isTTY: true })).toMatchObject(refusal);
+    }
+    expect(readdirSync('.')).toEqual([]);
+    await agent.close();
+  });
+
+  test('snapshot save - reads no further while standard output is blocked', async () => {
+    const events: string[] = [];
+    const stdout = {
+      write(): boolean {
+        events.push('write');
+        return false;
+      },
+      flushed: () => new Promise((resolve) => setImmediate(resolve)).then(() => void events.push('flushed')),
+    };
+    async function* download(): AsyncGenerator<Uint8Array> {
+      for (const chunk of [good.subarray(0, 50), good.subarray(50)]) {
+        events.push('read');
+        yield chunk;
+      }
+    }
+    expect(await verifySnapshot(copyToOutput(download(), stdout))).toMatchObject({ Index: 7 });
+    expect(events).toEqual(['read', 'write', 'flushed', 'read', 'write', 'flushed']);
   });
 });
 

@@ -1,0 +1,16 @@
+/** Names the token file of `portolan cluster init` that is sufficient for a route, for the response to a denied request. */
+import { adminTokenFile, everydayTokenKinds, everydayTokens, sufficientTokenHeader } from '../../model/index.ts';
+import type { Exchange } from '../exchange.ts';
+import type { Header } from '../response.ts';
+import { routes } from './route-table.ts';
+
+/** A header carries the name, because clients compare the body of a denial with Consul's. */
+export function sufficientTokenHeaderOf({ endpoint, method }: Exchange): Header {
+  const pattern = endpoint?.declaredAs ?? endpoint?.pattern;
+  const permission = routes.find((route) => route.pattern === pattern && route.method === method)?.permission;
+  const needed: readonly string[] | undefined = permission && 'rights' in permission ? permission.rights : undefined;
+  const token = everydayTokenKinds
+    .map((kind) => everydayTokens[kind])
+    .find(({ rights }) => needed?.every((right) => rights.includes(right)));
+  return [sufficientTokenHeader, token?.file ?? adminTokenFile];
+}
