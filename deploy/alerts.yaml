@@ -25,6 +25,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.instance }} cannot reach another server"
           description: "`portolan doctor` on this server names the other server and the error."
+      - alert: PortolanVotersMissing
+        expr: consul_agent_problems{code="voters_missing"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has fewer voters than bootstrap_expect"
+          description: "The cluster tolerates fewer failures than intended. `portolan doctor` on this server lists the voters."
       - alert: PortolanDiskFailure
         expr: consul_agent_problems{code="disk_failure"} > 0
         for: 30s
@@ -88,6 +95,13 @@ groups:
         annotations:
           summary: "A TLS certificate of {{ $labels.instance }} expires soon"
           description: "`portolan doctor` on this host names the certificate and its expiry date."
+      - alert: PortolanTokenExpiry
+        expr: consul_agent_problems{code=~"token_expiring|token_expired"} > 0
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "An ACL token of {{ $labels.instance }} expires soon or has expired"
+          description: "`portolan doctor` on this host names the token and its expiry time."
       - alert: PortolanDuplicateNode
         expr: consul_agent_problems{code=~"duplicate_node_id|duplicate_node_name"} > 0
         for: 2m

@@ -25,6 +25,7 @@ import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
 import { tokensOf } from './security/acl-settings.ts';
 import type { CertificateMonitor } from './security/certificate-monitor.ts';
+import type { TokenMonitor } from './security/token-monitor.ts';
 import type { AgentTokens } from './security/tokens.ts';
 import type { SignalHandler } from './signals.ts';
 import { type Addresses, registersPorts, usesHostAddress } from './startup/addresses.ts';
@@ -45,6 +46,7 @@ export interface Components {
   readonly cacheGeneration: Pick<CacheGeneration, 'allChanged'>;
   readonly tokens: AgentTokens;
   readonly certificates: CertificateMonitor;
+  readonly tokenMonitor: TokenMonitor;
   readonly role: ClusterRole;
   readonly membership: Membership;
   readonly cache: AgentCache;
@@ -178,6 +180,7 @@ export class AgentLifecycle {
     const steps: readonly (() => Promise<void> | void)[] = [
       () => tokens.load(),
       () => components.certificates.check(),
+      () => components.tokenMonitor.start(),
       () => role.prepare(),
       async () => {
         await membership.start();
@@ -258,6 +261,7 @@ export class AgentLifecycle {
     ]);
     cache.stop();
     components.certificates.stop();
+    components.tokenMonitor.stop();
     await role.stop();
     this.#logger.info('shutdown complete');
     telemetry.stop();

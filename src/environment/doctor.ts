@@ -101,7 +101,8 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
       ...(advertise.error === null ? [] : [{ text: advertise.error, fix: 'set -advertise, or -bind to one address' }]),
       ...(isTaskSidecar ? await taskWarnings(deps) : missingWarnings(hostAddress)),
       ...engineWarnings(facts),
-      ...dnsWarnings(dns.nameservers, network),
+      // A running agent has already bound its ports.
+      ...(settings.pool === undefined ? dnsWarnings(dns.nameservers, network) : []),
       ...descriptorWarnings(fileDescriptors.soft, facts),
     ],
   };
@@ -208,24 +209,36 @@ function decisionJson({ candidates, ...rest }: AdvertiseDecision | HostAddressDe
   return { ...rest, rungs: candidates };
 }
 
-/** Formats the report as text (`table`) or as JSON (`json`). */
+/** Formats the report as text (`table`) or as JSON (`json`). Both start with the verdict. */
 export function formatDoctor(
   report: DoctorReport,
   options: {
     readonly color: boolean;
     readonly format: 'table' | 'json';
+    /** The verdict if the agent has a problem or could not be examined. */
+    readonly failure?: string | undefined;
     /** Additional lines for the table format, by their title. */
     readonly sections?: Readonly<Record<string, readonly string[]>>;
   },
 ): string {
+  const { warnings } = report;
+  const warningCount = warnings.length === 1 ? 'is 1 warning' : `are ${warnings.length} warnings`;
+  const verdict =
+    options.failure ??
+    (warnings.length === 0 ? 'No problems found.' : `The agent reports no problems, but there ${warningCount}.`);
   if (options.format === 'json') {
     const decisions = { advertise: decisionJson(report.advertise), hostAddress: decisionJson(report.hostAddress) };
-    return `${JSON.stringify({ ...report, ...decisions }, null, 4)}\n`;
+    return `${JSON.stringify({ verdict, ...report, ...decisions }, null, 4)}\n`;
   }
   const paint = (code: string, text: string): string => (options.color ? `\u001b[${code}m${text}\u001b[0m` : text);
   const title = (text: string): string => paint('1', text);
   const { facts, advertise } = report;
-  const blocks: string[][] = [];
+  const blocks: string[][] = [
+    [
+      paint(options.failure !== undefined ? '31' : warnings.length > 0 ? '33' : '32', verdict),
+      ...warnings.flatMap(({ text, fix }) => [`  ${paint('33', '!')} ${text}`, `      fix: ${fix}`]),
+    ],
+  ];
 
   blocks.push([
     title('Environment'),
@@ -236,7 +249,11 @@ export function formatDoctor(
       ['Network mode', `${report.network.mode} (${report.network.why})`],
       [
         'Interfaces',
-        facts.interfaces.map(({ name, address, prefixLength }) => `${name} ${address}/${prefixLength}`).join(', '),
+        // Each container adds a veth interface, which is never a useful address.
+        facts.interfaces
+          .filter(({ name }) => !name.startsWith('veth'))
+          .map(({ name, address, prefixLength }) => `${name} ${address}/${prefixLength}`)
+          .join(', '),
       ],
       ['Default route', facts.defaultInterface ?? 'none'],
       [
@@ -307,14 +324,6 @@ export function formatDoctor(
     ]);
   }
 
-  blocks.push(
-    report.warnings.length === 0
-      ? [paint('32', 'No problems found.')]
-      : [
-          title('Problems'),
-          ...report.warnings.flatMap(({ text, fix }) => [`  ${paint('33', '!')} ${text}`, `      fix: ${fix}`]),
-        ],
-  );
   return `${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 

@@ -17,7 +17,7 @@ import { type Header, HttpError } from './response.ts';
  */
 export async function authorize(api: EndpointContext, request: ApiRequest): Promise<Authorizer | null> {
   const { acl } = api.agent;
-  return acl?.enabled === true ? await acl.resolve(request.token) : null;
+  return acl?.enabled === true ? await acl.resolve(request.token, request.method === 'GET') : null;
 }
 
 export function permissionDenied(missing?: string): HttpError {

@@ -102,9 +102,10 @@ export interface AgentAcl {
   readonly defaultToken: () => string;
   /**
    * Resolves a token's permissions. It also handles the agent master token, which is not stored on the servers.
+   * @param isRead whether the request only reads. Such a request can use a cluster secret's tokens before they exist.
    * @throws CallError `ACL not found`.
    */
-  readonly resolve: (token: string) => Promise<Authorizer | null>;
+  readonly resolve: (token: string, isRead?: boolean) => Promise<Authorizer | null>;
   /** Replaces one of the agent's own tokens. */
   readonly setToken: (name: AgentTokenName, secret: string) => Promise<void>;
 }
@@ -198,6 +199,8 @@ export interface AgentApi {
   readonly isServer: boolean;
   self(): Promise<AgentSelf>;
   problems(): readonly AgentProblem[];
+  /** Returns the problems that explain a missing leader, even if they are too recent for {@link problems}. */
+  connectivityProblems(): readonly AgentProblem[];
   /** Undefined unless virtual addresses are enabled. */
   readonly virtualAddresses?: { status(): Promise<readonly VirtualAddress[]> } | undefined;
   members(options: { readonly wan: boolean }): readonly Member[];

@@ -9,7 +9,7 @@ export type { FileStore } from './file-store.ts';
 export type { HttpClient } from './http-client.ts';
 export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.ts';
 export type { MetricLabels, Metrics } from './metrics.ts';
-export type { ProblemCode, ProblemReport, ProblemReporter } from './problems.ts';
+export { type ProblemCode, type ProblemReport, type ProblemReporter, ReportedProblems } from './problems.ts';
 export type { ProcessResult, ProcessRunner } from './process-runner.ts';
 export { type Random, shuffled } from './random.ts';
 export { rateLimitedLogger } from './rate-limited-logger.ts';

@@ -4,6 +4,8 @@ export type ProblemCode =
   | 'no_leader'
   /** A server cannot reach another server. The subject is the other server's name or address. */
   | 'peer_unreachable'
+  /** The cluster has fewer voters than `bootstrap_expect`. This problem has no subject. */
+  | 'voters_missing'
   /** The disk is full, hung, failing or missing. The subject is the directory. */
   | 'disk_failure'
   /** Servers of two clusters are in one gossip pool. The subject, if any, is a server of the other cluster. */
@@ -28,6 +30,9 @@ export type ProblemCode =
   | 'certificate_expiring'
   /** The servers have not signed a client agent's certificate. This problem has no subject. */
   | 'certificate_missing'
+  /** One of the agent's own ACL tokens has expired or is about to. The subject of both codes is the setting. */
+  | 'token_expired'
+  | 'token_expiring'
   /** ACLs reject a registration. The subject is the node, service or check. */
   | 'registration_blocked'
   /** The agent cannot write the nftables rules of the virtual addresses. This problem has no subject. */
@@ -69,4 +74,23 @@ export interface ProblemReporter {
   raise(report: ProblemReport): void;
   /** Ends the problem with this code and subject, if there is one. */
   clear(code: ProblemCode, subject?: string): void;
+}
+
+/** The problems of a component that determines all of them at once. */
+export class ReportedProblems {
+  readonly #reporter: ProblemReporter;
+  #current: readonly ProblemReport[] = [];
+
+  constructor(reporter: ProblemReporter) {
+    this.#reporter = reporter;
+  }
+
+  /** Raises these problems, and ends those of the previous call that are not among them. */
+  replace(next: readonly ProblemReport[]): void {
+    for (const { code, subject } of this.#current) {
+      if (!next.some((each) => each.code === code && each.subject === subject)) this.#reporter.clear(code, subject);
+    }
+    for (const problem of next) this.#reporter.raise(problem);
+    this.#current = next;
+  }
 }

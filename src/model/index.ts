@@ -23,7 +23,7 @@ export type * from './interface-address.ts';
 export * from './kv.ts';
 export * from './member.ts';
 export * from './prepared-query.ts';
-export type * from './problem.ts';
+export * from './problem.ts';
 export * from './operator.ts';
 export * from './query-options.ts';
 export type * from './internal-calls.ts';

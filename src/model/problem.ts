@@ -12,3 +12,22 @@ export interface AgentProblem {
   /** The time at which the problem began, in RFC 3339 format. */
   readonly since: string;
 }
+
+/**
+ * Describes the problem `voters_missing`, which servers report and which `doctor` also derives from the member list.
+ * @param failed the addresses among `voters` at which no server runs.
+ */
+export function missingVotersTexts(
+  voters: readonly string[],
+  failed: readonly string[],
+  expected: number,
+): Pick<AgentProblem, 'title' | 'cause' | 'remedy'> {
+  const available = voters.filter((address) => !failed.includes(address));
+  const cause =
+    `The cluster has ${available.length} of the ${expected} expected voters (${available.join(', ')}), so it tolerates ` +
+    `fewer failures than intended.${failed.length === 0 ? '' : ` No server responds at ${failed.join(', ')}.`}`;
+  const remedy =
+    'Start the missing servers, or replace them. If the cluster is meant to be smaller, remove failed servers with ' +
+    '"portolan force-leave", and lower bootstrap_expect on the others.';
+  return { title: 'Too few voters', cause, remedy };
+}

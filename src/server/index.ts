@@ -15,6 +15,7 @@ export {
   provenBy,
   type RemoteAclSettings,
   requires,
+  TokensPendingError,
   translateRulesSliced,
 } from './acl/index.ts';
 export { type Cluster, type Wan, type WanCoordinates } from './cluster-interface.ts';

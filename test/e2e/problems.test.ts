@@ -65,8 +65,8 @@ test('validate and doctor report an expired CA certificate, and the problem ends
   expect((await agent.get('/v1/agent/problems', token)).json).toEqual({ problems: [] });
 });
 
-test('doctor says that it cannot read the problems without agent:read', async () => {
+test('doctor fails and says that it cannot read the problems without agent:read', async () => {
   const { code, stdout } = await cli(['doctor', '-metadata=never'], '');
-  expect(code).toBe(0);
-  expect(stdout).toMatch(/problems cannot be read.*403.*\n.*agent:read/);
+  expect(code).toBe(1);
+  expect(stdout).toMatch(/^The agent at .* cannot be read\.\n.*403.*\n.*agent:read.*viewer\.token/);
 });

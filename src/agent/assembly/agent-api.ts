@@ -33,6 +33,7 @@ export function assembleAgentApi(
       defaultAllows: config.acl.defaultPolicy !== 'deny',
       nodeName: config.nodeName,
       tokens,
+      initialTokens: config.acl.initialTokens,
       server: role,
     }),
     registrator: {
@@ -42,6 +43,7 @@ export function assembleAgentApi(
       logs: config.registrator.exposeLogs ? new ContainerLogReader(clock, registrators, context.engines) : undefined,
     },
     problems: () => context.problems.current,
+    connectivityProblems: () => (role.hasLeader() ? [] : context.problems.connectivity),
     members: (options) => membership.members(options),
     services: () => state.serviceRecords,
     checks: () => state.checkRecords,

@@ -21,12 +21,14 @@ import { RetryJoin } from '../cluster/retry-join.ts';
 import type { ClusterRole } from '../cluster/role.ts';
 import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
+import { withJoinDiagnosis } from '../problems/join-diagnosis.ts';
 import { localSource, ReadStore } from '../read-store/read-store.ts';
-import { tokensOf } from '../security/acl-settings.ts';
+import { tokensBySetting, tokensOf } from '../security/acl-settings.ts';
 import { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { CertificateMonitor } from '../security/certificate-monitor.ts';
 import { serverNameWarnings } from '../security/server-name.ts';
 import { createRemoteSigner, serverHosts } from '../security/signing-servers.ts';
+import { TokenMonitor } from '../security/token-monitor.ts';
 import { AgentTokens } from '../security/tokens.ts';
 import { registersPorts } from '../startup/addresses.ts';
 import { ReachabilityWarning } from '../startup/reachability-warning.ts';
@@ -50,6 +52,7 @@ export interface ClusterComponents {
   readonly membership: Membership;
   readonly knownServers: KnownServers;
   readonly certificates: CertificateMonitor;
+  readonly tokenMonitor: TokenMonitor;
   readonly cache: AgentCache;
   readonly coordinateReports: CoordinateReports;
   readonly joins: readonly RetryJoin[];
@@ -109,6 +112,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     membership: () => created.membership,
     memberCount: () => membership.memberCount,
     isJoining: () => membership.lan.isRejoining || joins[0]!.isFirstAttemptPending,
+    joinErrors: () => joins[0]!.errors,
     onServerUp: hooks.onServersChange,
   });
   const knownServers = new KnownServers(config.datacenter);
@@ -198,6 +202,15 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     logger,
   });
 
+  const tokenMonitor = new TokenMonitor({
+    caller: role.caller,
+    datacenter: config.datacenter,
+    tokens: () => (config.acl.enabled ? tokensBySetting(config, tokens) : {}),
+    hasLeader: () => role.hasLeader(),
+    clock,
+    problems,
+  });
+
   const joins = createRetryJoins(context, { membership, role, knownServers }, discover);
   return {
     reachabilityWarning,
@@ -208,6 +221,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     membership,
     knownServers,
     certificates,
+    tokenMonitor,
     cache,
     coordinateReports,
     joins,
@@ -223,6 +237,7 @@ interface RoleDeps {
   readonly membership: () => Membership | undefined;
   readonly memberCount: () => number;
   readonly isJoining: () => boolean;
+  readonly joinErrors: () => readonly string[];
   readonly onServerUp: () => void;
 }
 
@@ -275,6 +290,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         logger,
       })
     : undefined;
+  const problems = withJoinDiagnosis(context.problems, deps.joinErrors);
   const role = config.server.enabled
     ? await openServerRole({
         config,
@@ -287,7 +303,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         membership: deps.membership,
         clock,
         raftClock: systemClock,
-        problems: context.problems,
+        problems,
         random,
         logger,
         metrics,
@@ -306,7 +322,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         random,
         logger,
         metrics,
-        problems: context.problems,
+        problems,
         streams,
         tls: tlsClient,
         autoEncrypt,

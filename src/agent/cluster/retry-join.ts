@@ -39,6 +39,7 @@ export class RetryJoin {
   readonly #options: RetryJoinOptions;
   readonly #stop = new AbortController();
   #hasTried = false;
+  #errors: readonly string[] = [];
 
   constructor(options: RetryJoinOptions) {
     this.#options = options;
@@ -47,6 +48,11 @@ export class RetryJoin {
   /** Whether there are addresses to join, and the first attempt has not ended yet. */
   get isFirstAttemptPending(): boolean {
     return !this.#hasTried && this.#options.entries().length > 0;
+  }
+
+  /** The errors of the latest attempt. A server that lists its own address joins itself, and may still have some. */
+  get errors(): readonly string[] {
+    return this.#errors;
   }
 
   start(): void {
@@ -72,7 +78,10 @@ export class RetryJoin {
       await sleep(clock, pauseMs, signal).catch(() => undefined);
       if (signal.aborted) return;
       pauseMs = checkMs;
-      if (entries().length === 0 || !isIsolated()) continue;
+      if (entries().length === 0 || !isIsolated()) {
+        this.#errors = [];
+        continue;
+      }
       logger.info('Running retry_join again to find servers', { cluster });
       const addresses = await this.#addresses();
       // `Membership.join` logs the result, so it is not logged here.
@@ -116,11 +125,11 @@ export class RetryJoin {
   }
 
   async #join(addresses: readonly string[]): Promise<JoinResult> {
-    try {
-      return await this.#options.join(addresses);
-    } catch (error) {
-      return { joined: 0, errors: [messageOf(error)] };
-    }
+    const result = await this.#options
+      .join(addresses)
+      .catch((error: unknown): JoinResult => ({ joined: 0, errors: [messageOf(error)] }));
+    this.#errors = result.errors;
+    return result;
   }
 
   async #addresses(): Promise<readonly string[]> {

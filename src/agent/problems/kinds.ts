@@ -15,6 +15,7 @@ export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'titl
   servers_unreachable: { title: 'Servers are unreachable', severity: 'critical' },
   no_leader: { title: 'No cluster leader', severity: 'critical' },
   docker_unreachable: { title: 'Docker daemon is unreachable', severity: 'critical' },
+  token_expired: { title: 'ACL token has expired', severity: 'critical' },
   registration_blocked: { title: 'Registration is blocked', severity: 'critical' },
   replication_stalled: { title: 'Replication from the primary datacenter has stalled', severity: 'critical' },
   virtual_addresses_unavailable: { title: 'Virtual addresses do not work', severity: 'critical' },
@@ -22,5 +23,18 @@ export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'titl
   virtual_addresses_limited: { title: 'Virtual addresses work only in part', severity: 'warning' },
   last_known_results: { title: 'Lookups return last known results', severity: 'warning' },
   peer_unreachable: { title: 'Server is unreachable', severity: 'warning' },
+  voters_missing: { title: 'Too few voters', severity: 'warning' },
   certificate_expiring: { title: 'TLS certificate expires soon', severity: 'warning' },
+  token_expiring: { title: 'ACL token expires soon', severity: 'warning' },
 };
+
+/** The problems that can keep an agent from reaching a leader, and therefore from checking tokens. */
+export const connectivityCodes: readonly ProblemCode[] = [
+  'certificate_expired',
+  'certificate_not_yet_valid',
+  'certificate_missing',
+  'duplicate_node_id',
+  'no_known_server',
+  'servers_unreachable',
+  'no_leader',
+];

@@ -1,7 +1,7 @@
 /** The agent's list of current problems. The log, the HTTP API and the metrics all report this one list. */
 import type { Clock, Logger, ProblemCode, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
 import type { AgentProblem } from '../../model/index.ts';
-import { problemKinds } from './kinds.ts';
+import { connectivityCodes, problemKinds } from './kinds.ts';
 
 /**
  * The maximum number of problems with one code. The limit is per code, so that many blocked registrations cannot hide
@@ -36,6 +36,11 @@ export class ProblemList implements ProblemReporter {
   get current(): readonly AgentProblem[] {
     const entries = [...this.#entries.values()].flatMap((bySubject) => [...bySubject.values()]);
     return entries.filter(({ grace }) => grace === undefined).map(({ problem }) => problem);
+  }
+
+  /** The problems that explain a missing leader, including those in their grace period. */
+  get connectivity(): readonly AgentProblem[] {
+    return connectivityCodes.flatMap((code) => [...this.#entries.get(code)!.values()].map(({ problem }) => problem));
   }
 
   /** Adds or updates a problem. A new problem is ignored if the list already holds the maximum number with its code. */

@@ -207,9 +207,7 @@ export class AutoEncrypt {
           return true;
         } catch (error) {
           if (signal.aborted) return false;
-          const fix = isAclDenial(error)
-            ? `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`
-            : 'check that the servers have a leader, that their RPC port (8300) is reachable, and that the CA or secret belongs to their cluster';
+          const fix = fixForSigningError(error, nodeName);
           failure = { error: `${server.address}: ${messageOf(error)}`, fix };
           log('auto_encrypt: a certificate request to a server failed', { server: server.address, error, fix });
         }
@@ -277,4 +275,18 @@ export class AutoEncrypt {
       },
     };
   }
+}
+
+function fixForSigningError(error: unknown, nodeName: string): string {
+  if (isAclDenial(error)) {
+    return `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`;
+  }
+  const message = messageOf(error);
+  if (/timeout|timed out|refused|no route to host|unreachable/i.test(message)) {
+    return 'start the servers, or open their RPC port (8300, TCP) in the firewall';
+  }
+  if (/unknown authority|self.signed|unable to (verify|get)|signature failure/i.test(message)) {
+    return 'use the secret or the CA of these servers, because the configured one belongs to another cluster';
+  }
+  return 'check that the servers have a leader, that their RPC port (8300) is reachable, and that the CA or secret belongs to their cluster';
 }

@@ -1,6 +1,6 @@
 /** Reports certificates that are invalid or expire soon. A reload or a renewal can replace them at any time. */
 import type { Config } from '../../config/index.ts';
-import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { type Clock, type ProblemReporter, ReportedProblems, type Timer } from '../../interfaces/index.ts';
 import type { AutoEncryptIdentity } from './auto-encrypt.ts';
 import {
   type CertificateSource,
@@ -35,11 +35,12 @@ export class CertificateMonitor {
   /** The PEM data from which `#certificates` was parsed. It is parsed again only when it changes. */
   #parsed: readonly unknown[] = [];
   #certificates: readonly CertificateValidity[] = [];
-  #reported: readonly ProblemReport[] = [];
+  readonly #reported: ReportedProblems;
   #timer: Timer | undefined;
 
   constructor(options: CertificateMonitorOptions) {
     this.#options = options;
+    this.#reported = new ReportedProblems(options.problems);
   }
 
   get current(): readonly CertificateValidity[] {
@@ -48,7 +49,7 @@ export class CertificateMonitor {
 
   /** Checks the certificates now, and then periodically. */
   check(): void {
-    const { clock, problems, settings } = this.#options;
+    const { clock, settings } = this.#options;
     this.#timer?.cancel();
     this.#timer = clock.after(checkIntervalMs, () => this.check());
     const nowMs = clock.wallMs();
@@ -62,13 +63,7 @@ export class CertificateMonitor {
         ...(mesh === undefined ? [] : readMeshValidity(mesh)),
       ];
     }
-    const current = this.#certificates.flatMap((certificate) => validityProblem(certificate, nowMs) ?? []);
-    for (const { code, subject } of this.#reported) {
-      if (!current.some((problem) => problem.code === code && problem.subject === subject))
-        problems.clear(code, subject);
-    }
-    for (const problem of current) problems.raise(problem);
-    this.#reported = current;
+    this.#reported.replace(this.#certificates.flatMap((certificate) => validityProblem(certificate, nowMs) ?? []));
   }
 
   stop(): void {

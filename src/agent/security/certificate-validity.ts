@@ -18,7 +18,7 @@ const remedies: Readonly<Record<string, string>> = {
   auto_encrypt:
     'The agent renews it automatically. Check that the servers are reachable, and search the log for auto_encrypt.',
   [meshSettings.root]:
-    'Replace the root with "portolan connect ca set-config" in the primary datacenter. Its file needs a new PrivateKey.',
+    'Replace the root with "portolan connect ca rotate", or supply your own with "portolan connect ca set-config".',
   [meshSettings.intermediate]:
     'The leader renews it automatically. Check that the primary datacenter is reachable and that its root is valid.',
 };
@@ -107,14 +107,19 @@ export function validityProblem(validity: CertificateValidity, nowMs: number): P
     };
   }
   // Nothing renews the mesh root, so the full warning time applies however short its lifetime is.
-  const shortLivedMs = setting === meshSettings.root ? Infinity : (notAfterMs - notBeforeMs) * expiryWarningFraction;
-  if (notAfterMs - nowMs > Math.min(expiryWarningMs, shortLivedMs)) return undefined;
+  const lifetimeMs = setting === meshSettings.root ? Infinity : notAfterMs - notBeforeMs;
+  if (notAfterMs - nowMs > warningPeriodMs(lifetimeMs)) return undefined;
   return {
     code: 'certificate_expiring',
     subject: setting,
     cause: `${certificate} expires at ${formatTime(notAfterMs)}.`,
     remedy,
   };
+}
+
+/** Returns how long before its expiry a credential with this lifetime is reported, in ms. */
+export function warningPeriodMs(lifetimeMs: number): number {
+  return Math.min(expiryWarningMs, lifetimeMs * expiryWarningFraction);
 }
 
 /**
@@ -138,6 +143,6 @@ function validityOf(cert: X509Certificate, role: CertificateValidity['role'], se
   return { role, setting, name, notBeforeMs: Date.parse(cert.validFrom), notAfterMs: Date.parse(cert.validTo) };
 }
 
-function formatTime(ms: number): string {
+export function formatTime(ms: number): string {
   return new Date(ms).toISOString().replace('.000Z', 'Z');
 }

@@ -16,7 +16,7 @@ const fileName = 'acl-tokens.json';
  * Compares two secrets by their SHA-256 digests, so that the comparison time reveals neither a matching prefix nor the
  * length of the secret.
  */
-function isSameSecret(a: string, b: string): boolean {
+export function isSameSecret(a: string, b: string): boolean {
   const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
   return timingSafeEqual(digest(a), digest(b));
 }
@@ -99,6 +99,11 @@ export class AgentTokens {
   /** All tokens that are set. */
   get secrets(): readonly string[] {
     return agentTokenNames.map((name) => this.#token(name)).filter((secret) => secret !== '');
+  }
+
+  /** The tokens that the servers resolve, by name. They are "" if they are not set. */
+  get resolvable(): readonly (readonly [AgentTokenName, string])[] {
+    return agentTokenNames.filter((name) => name !== 'agent_master').map((name) => [name, this.#token(name)]);
   }
 
   isAgentMaster(secret: string): boolean {

@@ -1,23 +1,19 @@
-import type { AgentClient } from '../../api-client/index.ts';
-import { collectDoctorReport, type DoctorSettings, formatDoctor } from '../../environment/index.ts';
-import { type Member, memberStatus, type VirtualAddress, type VirtualAddressesView } from '../../model/index.ts';
+import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../environment/index.ts';
+import { everydayTokens, memberStatus } from '../../model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
-import { describeVirtualAddress, problemHeading } from '../../views/index.ts';
+import { count, describeVirtualAddress, formatList, problemHeading } from '../../views/index.ts';
 import { command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
 import { printable } from '../host-view/index.ts';
-import { fetchAgentProblems } from '../shared/agent-problems.ts';
+import { type AgentFindings, examineAgent } from '../shared/agent-problems.ts';
 import { createContainerEngine } from '../shared/container-engine.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
 /** The agent's default ports. */
 const portDefaults = { serfLan: 8301, serfWan: 8302, server: 8300 } as const;
-
-/** The timeout for querying the agent, in ms. It is short because the agent itself may be the problem. */
-const agentTimeoutMs = 1_500;
 
 const metadataModes = ['auto', 'always', 'never'] as const;
 
@@ -25,8 +21,8 @@ export const doctor = command({
   name: 'doctor',
   summary: 'Diagnose the local agent and the environment of this host',
   description: [
-    'Inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata, as the agent does at startup. It prints the address that the agent would advertise, the address of published ports, the agent ports that are not published, and how to fix any problems. If an agent is running, the command also reads its member list, because some problems only affect clusters with several hosts.',
-    'It also lists the current problems of the local agent, such as a missing leader or an expired certificate. The exit code is 1 if the agent has a problem. Findings about the environment do not change the exit code.',
+    'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
+    'It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata, as the agent does at startup. It prints the address that the agent would advertise, the address of published ports, the agent ports that are not published, and the virtual addresses. This part needs no running agent.',
   ],
   flags: {
     ...clientFlags,
@@ -50,6 +46,7 @@ export const doctor = command({
       help: 'When to query cloud metadata services. Default: auto.',
     },
   },
+  sufficientToken: null,
   async run({ io, values, args, color, dependencies, client }) {
     expectNoArgs(args);
     const format = wantsJson(values.format) ? 'json' : 'table';
@@ -61,11 +58,10 @@ export const doctor = command({
       logger,
       metrics: noMetrics,
     });
-    const [pool, { problems, error }, virtualAddresses] = await Promise.all([
-      fetchPool(client),
-      fetchAgentProblems(client),
-      fetchVirtualAddresses(client),
-    ]);
+    const { endpoint } = client();
+    const findings = await examineAgent(client());
+    const { state, problems, members, virtualAddresses } = findings;
+    const alive = members.filter(({ Status }) => Status === memberStatus.alive);
     const report = await collectDoctorReport(createProbeDeps(clock, engine), {
       advertise: {
         advertiseAddr: values.advertise ?? null,
@@ -77,55 +73,58 @@ export const doctor = command({
         },
       },
       metadata: oneOf('metadata', values.metadata, metadataModes) ?? 'auto',
-      ...(pool === undefined ? {} : { pool }),
+      ...(alive.length > 0 && { pool: { agent: endpoint, members: alive.map(({ Addr }) => Addr) } }),
       versions: [
         ['Portolan', dependencies.version.version],
         ['Node', process.versions.node],
       ],
     });
     const warnings = [
-      ...problems.map((problem) => ({
-        text: printable(`${problemHeading(problem)}. ${problem.cause}`),
-        fix: printable(problem.remedy),
-      })),
-      ...(error === undefined
-        ? []
-        : [
-            {
-              text: printable(`the agent's problems cannot be read: ${error}`),
-              fix: 'pass a token with agent:read, using -token or CONSUL_HTTP_TOKEN',
-            },
-          ]),
+      ...agentWarnings(findings).map(({ text, fix }) => ({ text: printable(text), fix: printable(fix) })),
       ...report.warnings,
     ];
-    const fullReport = { ...report, problems, warnings, virtualAddresses };
+    const failure = failureOf(findings, endpoint);
+    const fullReport = { ...report, agent: { endpoint, state }, problems, warnings, virtualAddresses };
     const sections = { 'Virtual addresses': virtualAddresses.flatMap(describeVirtualAddress).map(printable) };
-    io.stdout.write(formatDoctor(fullReport, { color, format, sections }));
-    return problems.length === 0 ? 0 : 1;
+    io.stdout.write(formatDoctor(fullReport, { color, format, failure, sections }));
+    return failure === undefined ? 0 : 1;
   },
 });
 
-/** Returns the agent's live members, or undefined if the agent is unreachable or denies access. */
-async function fetchPool(connect: () => AgentClient): Promise<DoctorSettings['pool']> {
-  try {
-    const client = connect();
-    const members = await client.json<readonly Member[] | null>('GET', '/v1/agent/members', {
-      timeoutMs: agentTimeoutMs,
-    });
-    if (members === null || members.length === 0) return undefined;
-    const alive = members.filter(({ Status }) => Status === memberStatus.alive);
-    return { agent: client.endpoint, members: alive.map(({ Addr }) => Addr) };
-  } catch {
-    return undefined;
-  }
+function failureOf({ state, problems }: AgentFindings, endpoint: string): string | undefined {
+  if (state === 'unreachable') return `No agent responds at ${endpoint}.`;
+  const found = `${count(problems.length, 'problem')} found`;
+  if (state === 'read') return problems.length === 0 ? undefined : `${found}.`;
+  return `${problems.length === 0 ? 'The' : `${found}, and the`} agent at ${endpoint} cannot be read.`;
 }
 
-/** Returns no addresses if they cannot be read. A failure of the agent is reported with its problems. */
-async function fetchVirtualAddresses(connect: () => AgentClient): Promise<readonly VirtualAddress[]> {
-  try {
-    const options = { timeoutMs: agentTimeoutMs };
-    return (await connect().json<VirtualAddressesView>('GET', '/v1/agent/virtual-addresses', options)).addresses;
-  } catch {
-    return [];
+function agentWarnings(findings: AgentFindings): DoctorReport['warnings'] {
+  const { problems, error, hasProblemList, members } = findings;
+  const failedHosts = members.filter(({ Status }) => Status === memberStatus.failed).map(({ Name }) => Name);
+  return [
+    ...problems.map((problem) => ({ text: `${problemHeading(problem)}. ${problem.cause}`, fix: problem.remedy })),
+    ...(error === undefined
+      ? []
+      : [{ text: `the agent's problems cannot be read: ${error.message}`, fix: fixForReadError(findings) }]),
+    ...(hasProblemList || error !== undefined
+      ? []
+      : [{ text: 'this agent has no problem list, so only its leader and servers were checked', fix: 'read its log' }]),
+    ...(failedHosts.length === 0
+      ? []
+      : [
+          {
+            text: `${count(failedHosts.length, 'member has', 'members have')} failed: ${formatList(failedHosts)}`,
+            fix: 'start the agent there, or remove the member with "portolan force-leave -prune NAME"',
+          },
+        ]),
+  ];
+}
+
+function fixForReadError({ state, error, problems }: AgentFindings): string {
+  if (state === 'unreachable') {
+    return 'start the agent, or read why it has stopped: "docker compose logs portolan" or "journalctl -u portolan". For another address, use -http-addr';
   }
+  const token = `pass a token with agent:read, such as ${everydayTokens.viewer.file}, in CONSUL_HTTP_TOKEN or with -token`;
+  if (problems.length > 0) return `${token}. An agent that reaches no leader may be unable to check it`;
+  return error?.isDenial ? token : "check that -http-addr is the address of an agent, and read the agent's log";
 }

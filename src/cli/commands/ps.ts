@@ -8,6 +8,7 @@ import {
   matchingRows,
   glyphsFor,
   fetchHost,
+  printable,
   problemParagraphs,
   toJsonRow,
   formatQueryError,
@@ -27,7 +28,7 @@ export const ps = command({
   summary: 'List local containers, their services and their health',
   description: [
     'Lists the containers on this host and the services that are registered for them. Problems are listed first, then the newest containers. Given a container or service name, it shows where each registered value comes from, or why the container is not registered and how to register it.',
-    'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy or a port is unintentionally not registered, and 2 on an error. Warnings about labels and ports that are only exposed do not change it. For a live view, use "portolan top".',
+    'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy or a port is unintentionally not registered, and 2 on an error, which includes an unreachable Docker daemon. Warnings about labels and ports that are only exposed do not change it. For a live view, use "portolan top".',
   ],
   flags: { ...clientFlags, ...formatFlag },
   usageExitCode: exitCodes.error,
@@ -55,13 +56,18 @@ export const ps = command({
       target === undefined
         ? hostPage(host, renderOptions, http === undefined ? '' : `-http-addr=${shellQuote(http)} `)
         : containerPage(host, target, renderOptions);
-    if (page === undefined) throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
+    if (page === undefined) {
+      if (host.engineErrors.length > 0)
+        throw failed(`Cannot look up ${target}. ${printable(host.engineErrors.join(' '))}`);
+      throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
+    }
     const lines = target === undefined ? host.view.rows : matchingRows(host, target);
     const problems = problemParagraphs(host.problems, Math.min(width, problemWidthMax));
     if (json) {
       for (const line of problems) warn(toAnsi(line, false));
       writeJson(io, lines.map(toJsonRow));
     } else for (const line of [...problems, ...page]) out(toAnsi(line, color));
+    if (host.engineErrors.length > 0) return exitCodes.error;
     return allPassing(host, target) ? exitCodes.passing : exitCodes.failing;
   },
 });

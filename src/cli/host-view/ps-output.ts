@@ -40,7 +40,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
   const [first] = view.rows;
   if (first === undefined) {
-    if (engineErrors.length > 0) return [summary, ...engines];
+    if (engineErrors.length > 0) return [[styled(`${host.name}: the containers are unknown.`)], ...engines];
     const [advice, example] = host.isTaskSidecar
       ? [" Set the container's port in the task definition:", taskLabelsExample]
       : [' Start a container:', 'docker run -d --name hello -p 8080:80 nginx'];

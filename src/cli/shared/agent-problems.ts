@@ -1,7 +1,11 @@
-/** Reads the problems of the local agent for `doctor`. */
-import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
+/** Examines the local agent for `doctor`. Whatever cannot be read is a finding, and never an empty list. */
+import { type AgentClient, AgentConnectionError, UnexpectedResponseError } from '../../api-client/index.ts';
+import { parseGoJson } from '../../codec/index.ts';
 import type { ProblemsView } from '../../http/index.ts';
+import { messageOf } from '../../lib/index.ts';
+import type { Member, VirtualAddress, VirtualAddressesView } from '../../model/index.ts';
 import { type DisplayedProblem, leaderlessProblem } from '../../views/index.ts';
+import { missingVotersProblem } from './missing-voters.ts';
 
 /**
  * The timeout of each request, in ms. It is long because a client agent that cannot reach its servers takes several
@@ -9,32 +13,105 @@ import { type DisplayedProblem, leaderlessProblem } from '../../views/index.ts';
  */
 const timeoutMs = 10_000;
 
-export interface AgentProblems {
+/** The problems that mean that the agent has no leader. */
+const leaderlessCodes: ReadonlySet<string> = new Set([
+  'certificate_missing',
+  'no_known_server',
+  'servers_unreachable',
+  'no_leader',
+]);
+
+export interface AgentFindings {
+  /** `unreadable` means that the agent has responded, but has not returned all that was requested. */
+  readonly state: 'read' | 'unreadable' | 'unreachable';
+  /** Why the state is not `read`. */
+  readonly error?: { readonly message: string; readonly isDenial: boolean };
+  /** False for Consul and early Portolan versions, of which only the leader and the servers can be checked. */
+  readonly hasProblemList: boolean;
   readonly problems: readonly DisplayedProblem[];
-  /** The error message if the agent responded but did not return its problems. */
-  readonly error?: string;
+  readonly members: readonly Member[];
+  readonly virtualAddresses: readonly VirtualAddress[];
 }
 
-/**
- * Returns the problems of the local agent. The list is empty if no agent responds, because `doctor` is also used before
- * an agent's first start.
- */
-export async function fetchAgentProblems(connect: () => AgentClient): Promise<AgentProblems> {
-  try {
-    return await connect().json<ProblemsView>('GET', '/v1/agent/problems', { timeoutMs });
-  } catch (error) {
-    if (!(error instanceof UnexpectedResponseError)) return { problems: [] };
-    const problems = (await lacksLeader(connect())) ? [leaderlessProblem] : [];
-    // A 404 is not an error, because Consul and earlier Portolan versions have no problem list.
-    return error.status === 404 ? { problems } : { problems, error: error.message };
-  }
+/** The body of a response, or the reason why there is none. */
+interface Reading<T> {
+  readonly value?: T;
+  /** Whether ACLs have removed entries from the body. */
+  readonly isFiltered?: boolean;
+  readonly error?: unknown;
 }
 
-async function lacksLeader(agent: AgentClient): Promise<boolean> {
-  try {
-    return (await agent.json<string>('GET', '/v1/status/leader', { timeoutMs })) === '';
-  } catch (error) {
-    // Status 500 also counts as having no leader, because a client agent returns it if it cannot reach a server.
-    return error instanceof UnexpectedResponseError && error.status === 500;
+export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
+  const read = async <T>(path: string, isValid: (body: T) => boolean): Promise<Reading<T>> => {
+    try {
+      const { body, headers } = await agent.ok('GET', path, { timeoutMs });
+      const value = parseGoJson(body) as T;
+      const isFiltered = headers['x-consul-results-filtered-by-acls'] === 'true';
+      return isValid(value) ? { value, isFiltered } : { error: new Error(`${path} has returned an unexpected body`) };
+    } catch (error) {
+      return { error };
+    }
+  };
+  const hasProblems = (body: ProblemsView): boolean => Array.isArray(body?.problems);
+  const [listed, connectivity, leader, peers, members, virtual] = await Promise.all([
+    read('/v1/agent/problems', hasProblems),
+    read('/v1/agent/connectivity', hasProblems),
+    read<string>('/v1/status/leader', (body) => typeof body === 'string'),
+    read<readonly string[]>('/v1/status/peers', Array.isArray),
+    read<readonly Member[]>('/v1/agent/members', Array.isArray),
+    read<VirtualAddressesView>('/v1/agent/virtual-addresses', (body) => Array.isArray(body?.addresses)),
+  ]);
+  const isReached = [listed, connectivity, leader, members].some(
+    ({ error }) => !(error instanceof AgentConnectionError),
+  );
+  const hasProblemList = statusOf(listed) !== 404;
+
+  const problems: DisplayedProblem[] = [...(listed.value?.problems ?? [])];
+  const addUnlisted = (found: readonly DisplayedProblem[]): void => {
+    const isListed = ({ code, subject }: DisplayedProblem): boolean =>
+      problems.some((each) => each.code === code && each.subject === subject);
+    problems.push(...found.filter((each) => !isListed(each)));
+  };
+  if (leader.value) {
+    const hasAllMembers = members.value !== undefined && members.value.length > 0 && !members.isFiltered;
+    const missing = hasAllMembers ? missingVotersProblem(members.value, peers.value ?? []) : undefined;
+    if (missing !== undefined && peers.value !== undefined) addUnlisted([missing]);
+  } else {
+    // The list omits a problem during its grace period, and an agent without servers cannot check the token for it.
+    addUnlisted(connectivity.value?.problems ?? []);
+    const lacksLeader = leader.value === '' || statusOf(leader) === 500;
+    if (lacksLeader && !problems.some(({ code }) => leaderlessCodes.has(code))) problems.push(unexplained(leader));
   }
+
+  const required = [
+    ...(hasProblemList ? [listed] : []),
+    ...(problems.some(({ code }) => leaderlessCodes.has(code))
+      ? []
+      : [leader, peers, members, ...(statusOf(virtual) === 404 ? [] : [virtual])]),
+  ];
+  const failed = required.find(({ value }) => value === undefined);
+  return {
+    state: failed === undefined ? 'read' : isReached ? 'unreadable' : 'unreachable',
+    ...(failed && { error: { message: messageOf(failed.error), isDenial: statusOf(failed) === 403 } }),
+    hasProblemList,
+    problems,
+    members: members.value ?? [],
+    virtualAddresses: virtual.value?.addresses ?? [],
+  };
+}
+
+function statusOf({ error }: Reading<unknown>): number | undefined {
+  return error instanceof UnexpectedResponseError ? error.status : undefined;
+}
+
+/** Describes a missing leader for which the agent has given no cause. A client agent reports it with status 500. */
+function unexplained({ error }: Reading<string>): DisplayedProblem {
+  if (!(error instanceof UnexpectedResponseError)) return leaderlessProblem;
+  return {
+    ...leaderlessProblem,
+    cause: `The agent cannot ask a server for the leader: ${error.text}.`,
+    remedy:
+      'Check that the servers are running, and that no firewall blocks their ports 8300 (TCP) and 8301 (TCP and UDP). ' +
+      'An agent that has just started reports a more specific cause within 30 seconds.',
+  };
 }

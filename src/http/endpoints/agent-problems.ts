@@ -1,18 +1,35 @@
 /**
- * `/v1/agent/problems`: lists the agent's current problems. A problem is listed before any problems that it causes.
- * Requires `agent:read`.
+ * `/v1/agent/problems` lists the agent's current problems. A problem is listed before any problems that it causes.
+ * `/v1/agent/connectivity` lists only those that explain a missing leader. An agent with such a problem may be unable to
+ * check any token, so programs on its own host need none.
  */
+import { isLoopback } from '../../lib/index.ts';
 import type { AgentProblem } from '../../model/index.ts';
+import { authorize, permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { json } from '../response.ts';
+import type { ApiRequest } from '../request.ts';
+import { type HttpResponse, json } from '../response.ts';
 
 /** The response body. */
 export interface ProblemsView {
   readonly problems: readonly AgentProblem[];
 }
 
-export function agentProblemEndpoints({ agent }: EndpointContext): readonly Endpoint[] {
-  const view = (): ProblemsView => ({ problems: agent.problems() });
-  return [{ pattern: '/v1/agent/problems', methods: { GET: (request) => json(request, view()) } }];
+export function agentProblemEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const view = (): ProblemsView => ({ problems: api.agent.problems() });
+  return [
+    { pattern: '/v1/agent/problems', methods: { GET: (request) => json(request, view()) } },
+    { pattern: '/v1/agent/connectivity', methods: { GET: (request) => connectivity(api, request) } },
+  ];
+}
+
+async function connectivity(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
+  // The address comes from the socket, so it is numeric.
+  if (!isLoopback(request.remoteAddress)) {
+    const authorizer = await authorize(api, request);
+    if (authorizer?.may('agent:read', api.agent.nodeName) === false) throw permissionDenied();
+  }
+  const view: ProblemsView = { problems: api.agent.connectivityProblems() };
+  return json(request, view);
 }

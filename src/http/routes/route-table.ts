@@ -448,6 +448,12 @@ const sections = {
     '/v1/agent/problems': {
       GET: [agentRead, "Lists the agent's [current problems](#agent-problems), each with a cause and a remedy."],
     },
+    '/v1/agent/connectivity': {
+      GET: [
+        isPublic('An agent without servers cannot check tokens. Callers that do not use loopback need agent:read.'),
+        'Lists the [problems](#agent-problems) that explain a missing leader, even if they have just begun.',
+      ],
+    },
     '/v1/internal/ui/summary': {
       GET: [
         filteredBy(['node:read', 'service:read', 'agent:read'], 'each instance; containers need agent:read'),

@@ -9,7 +9,7 @@ export {
   type RegistrationChange,
   type RegistrationView,
 } from './enforcement/registration-authorization.ts';
-export { AclResolver, type AclSettings, aclSettingsOff } from './resolver.ts';
+export { AclResolver, type AclSettings, aclSettingsOff, TokensPendingError } from './resolver.ts';
 export { policyFromTemplate, policyTemplates } from './policy/templated-policies.ts';
 export { policyIdsOf } from './policy/authorizer-cache.ts';
 export { type NameRule, parseStoredRulesSliced, translateRulesSliced } from './policy/rule-parser.ts';

@@ -70,6 +70,13 @@ export function tokenNotFound(): CallError {
   return new CallError(aclNotFound);
 }
 
+/** The leader has yet to create the tokens of the cluster secret. The text makes callers retry. */
+export class TokensPendingError extends CallError {
+  constructor() {
+    super(noClusterLeader);
+  }
+}
+
 export function permissionDenied(): CallError {
   return new CallError(permissionDeniedText);
 }
@@ -196,10 +203,9 @@ export class AclResolver {
     const { acl } = this.#store;
     const token = acl.tokenRecord(secret === '' ? anonymousTokenSecret : secret);
     if (token === undefined) {
-      // Until ACLs are bootstrapped, the leader may still create this token from the cluster secret. The "no leader"
-      // error makes callers retry instead of reporting that the token is invalid.
+      // Until ACLs are bootstrapped, the leader may still create this token from the cluster secret.
       const isPending = this.settings.initialTokens !== undefined && acl.bootstrapIndex === 0;
-      throw isPending ? new CallError(noClusterLeader) : tokenNotFound();
+      throw isPending ? new TokensPendingError() : tokenNotFound();
     }
     const { grantsIndex } = acl;
     let resolved = this.#resolved.get(token);

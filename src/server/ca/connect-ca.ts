@@ -467,7 +467,7 @@ export class ConnectCa {
       const expiry = rfc3339(issuerExpiryMs);
       throw new CallError(
         this.#isPrimary
-          ? `the root CA of ${datacenter} expired on ${expiry}: replace it with "portolan connect ca set-config"`
+          ? `the root CA of ${datacenter} expired on ${expiry}: replace it with "portolan connect ca rotate"`
           : `the intermediate CA of ${datacenter} expired on ${expiry}: ${primary} must renew it`,
       );
     }

@@ -1,7 +1,14 @@
-/** Explains the health of the Raft node to the operator: a missing leader, unreachable peers and disk failures. */
-import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+/** Explains the health of the Raft node to the operator: a missing leader, missing peers and disk failures. */
+import {
+  type Clock,
+  type ProblemReport,
+  type ProblemReporter,
+  ReportedProblems,
+  type Timer,
+} from '../../interfaces/index.ts';
+import { missingVotersTexts } from '../../model/index.ts';
 import { type DiskFailure, quorumOf, type RaftHealth, type RaftNode, votersOf } from '../../raft/index.ts';
-import { isAlive, type LanServers } from '../lan-servers.ts';
+import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import { separateClustersRemedy } from '../leader/foreign-server-detection.ts';
 
 /** The interval between updates, in ms. Changes of the leader and the disk are reported at once. */
@@ -43,12 +50,13 @@ type Explanation = Pick<ProblemReport, 'cause' | 'remedy'>;
 
 export class RaftProblems {
   readonly #options: RaftProblemsOptions;
-  #reported: readonly ProblemReport[] = [];
+  readonly #reported: ReportedProblems;
   #timer: Timer | undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: RaftProblemsOptions) {
     this.#options = options;
+    this.#reported = new ReportedProblems(options.problems);
   }
 
   start(): void {
@@ -62,19 +70,15 @@ export class RaftProblems {
   }
 
   #update(): void {
-    const { node, clock, problems } = this.#options;
+    const { node, clock } = this.#options;
     const { health } = node;
-    const current = [
+    this.#reported.replace([
       ...this.#diskProblems(health),
       ...this.#peerProblems(health),
       ...this.#conflictProblems(health),
       ...this.#leaderProblems(health),
-    ];
-    for (const { code, subject } of this.#reported) {
-      if (!current.some((other) => other.code === code && other.subject === subject)) problems.clear(code, subject);
-    }
-    for (const problem of current) problems.raise(problem);
-    this.#reported = current;
+      ...this.#voterProblems(),
+    ]);
     this.#timer?.cancel();
     this.#timer = clock.after(updateIntervalMs, () => this.#update());
   }
@@ -97,6 +101,14 @@ export class RaftProblems {
       const cause = `Raft requests to the server ${subject} at ${address} fail: ${reason}.`;
       return { code: 'peer_unreachable', subject, cause, remedy: peerRemedy(reason, address), graceMs: peerGraceMs };
     });
+  }
+
+  #voterProblems(): readonly ProblemReport[] {
+    const { node, bootstrapExpect } = this.#options;
+    const voters = votersOf(node.configuration.configuration).map(({ Address }) => Address);
+    // A server without a leader, or one that has just joined, may not know the current voters.
+    if (node.leaderAddress === '' || voters.length === 0 || voters.length >= bootstrapExpect) return [];
+    return [{ code: 'voters_missing', ...missingVotersTexts(voters, [], bootstrapExpect), graceMs: peerGraceMs }];
   }
 
   #conflictProblems({ conflict }: RaftHealth): readonly ProblemReport[] {
@@ -172,7 +184,9 @@ export class RaftProblems {
     if (alive.length < bootstrapExpect) {
       return {
         cause: `The cluster is not bootstrapped: ${alive.length} of the ${bootstrapExpect} expected servers have joined.`,
-        remedy: 'Start the other servers, and check that retry_join lists at least one of them.',
+        remedy:
+          'Start the other servers. Check that retry_join lists at least one of them, and that their gossip port ' +
+          '(8301 by default) is open for TCP and UDP.',
       };
     }
     const mismatched = alive.find(({ expect }) => bootstrapExpect !== 0 && expect !== 0 && expect !== bootstrapExpect);
@@ -182,6 +196,14 @@ export class RaftProblems {
           `The cluster is not bootstrapped: bootstrap_expect is ${bootstrapExpect} on this server and ` +
           `${mismatched.expect} on ${mismatched.name}.`,
         remedy: 'Set bootstrap_expect to the same value on all servers.',
+      };
+    }
+    if (bootstrapExpect > 1) {
+      return {
+        cause: `This server is not bootstrapped, and no leader has added it to a cluster, although ${alive.length} servers have joined.`,
+        remedy:
+          `Check that no firewall blocks TCP connections between the servers (${alive.map(raftAddress).join(', ')}), ` +
+          'and check the problems that the other servers report.',
       };
     }
     return {
@@ -204,7 +226,7 @@ function diskRemedy({ code }: DiskFailure): string {
   if (missingFileCodes.has(code)) {
     return (
       'If the data directory was moved or unmounted, put it back, and the server resumes by itself. If it was deleted, ' +
-      'run "portolan snapshot save -stale FILE" on this server first, and then restart it. Restore the snapshot only ' +
+      'run "portolan snapshot save -stale - > FILE" on this server first, and then restart it. Restore the snapshot only ' +
       'if no other server has the data.'
     );
   }

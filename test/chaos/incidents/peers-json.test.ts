@@ -35,5 +35,9 @@ incidentTest('an invalid peers.json stops the server and is not deleted', server
   await untilWritten(survivor, '/v1/kv/after', 'value');
   await expectStaleReads(survivor);
   expect(existsSync(file)).toBe(false);
-  await incident.expectRecovery([survivor]);
+  await incident.until('the missing voter to be the only problem', async () => {
+    const codes = (await incident.problemsOf(survivor))?.map(({ code }) => code);
+    return codes?.join() === 'voters_missing';
+  });
+  await incident.expectAlert(survivor, 'PortolanVotersMissing');
 });

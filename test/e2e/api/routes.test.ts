@@ -112,6 +112,7 @@ const reads: Readonly<Record<Extract<RouteWith<'GET'>, `/v1/${string}`>, List | 
     '/v1/agent/metrics/stream': 'no index in Consul',
     '/v1/agent/monitor': 'no index in Consul',
     '/v1/agent/problems': 'one object',
+    '/v1/agent/connectivity': 'one object',
     '/v1/agent/virtual-addresses': 'one object',
     '/v1/agent/registrator': { change: null },
     '/v1/agent/registrator/': 'one object',

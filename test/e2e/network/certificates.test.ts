@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeCertificate } from '../../../src/codec/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
+import { portolan } from '../commands/command-process.ts';
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
 let agent: TestAgent;
@@ -50,9 +51,8 @@ test.runIf(hasOpenssl)("SigningKeyID is the root's subject key identifier", asyn
 test('a mesh root that expires within 30 days is reported until it is replaced', async () => {
   const setRoot = async (Config: object): Promise<void> =>
     expect((await agent.put('/v1/connect/ca/configuration', { Provider: 'consul', Config })).status).toBe(200);
-  const newKey = () => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const problems = async (): Promise<string> => (await agent.get('/v1/agent/problems')).text;
-  const key = newKey();
+  const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 20 * 86_400_000 };
   const RootCert = await makeCertificate({
     ...validity,
@@ -62,10 +62,11 @@ test('a mesh root that expires within 30 days is reported until it is replaced',
     signingKey: key,
     isAuthority: true,
   });
-  await setRoot({ PrivateKey: key.export({ type: 'pkcs8', format: 'pem' }), RootCert });
-  await expect.poll(problems).toMatch(/certificate_expiring[^]*short[^]*connect ca set-config/);
-  await setRoot({ PrivateKey: newKey().export({ type: 'pkcs8', format: 'pem' }) });
+  await setRoot({ PrivateKey: key.export({ type: 'pkcs8', format: 'pem' }), RootCert, LeafCertTTL: '48h' });
+  await expect.poll(problems).toMatch(/certificate_expiring[^]*short[^]*connect ca rotate/);
+  expect(await portolan(agent, 'connect', 'ca', 'rotate').result()).toMatchObject({ code: 0, stderr: '' });
   await expect.poll(problems).not.toContain('certificate_expiring');
+  expect((await agent.get('/v1/connect/ca/configuration')).json).toMatchObject({ Config: { LeafCertTTL: '48h' } });
 });
 
 test('tls cert create accepts IPv6 addresses that end in dotted IPv4 notation', async () => {

@@ -131,8 +131,14 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
   test('ps reports an unreachable Docker engine', async () => {
     const engine = { name: 'unix:///run/docker.sock', state: 'down', lastError: 'connect ENOENT' };
     const engineDown = { json: { engines: [{ status: { engine }, containers: [], error: 'connect ENOENT' }] } };
-    const { stdout } = await ps({ ...sample, 'GET /v1/agent/registrator': engineDown });
-    expect(stdout).toContain('\nCannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT\n');
+    const error = 'Cannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT\n';
+    const routes = { ...sample, 'GET /v1/agent/registrator': engineDown };
+    expect(await ps(routes)).toMatchObject({ exit: 2, stdout: expect.stringContaining(`\n${error}`) });
+    const empty = { ...routes, 'GET /v1/agent/services': { json: {} }, 'GET /v1/agent/checks': { json: {} } };
+    await agent?.close();
+    expect(await ps(empty)).toMatchObject({ exit: 2, stdout: `host-1: the containers are unknown.\n${error}` });
+    await agent?.close();
+    expect(await ps(empty, ['shop'])).toMatchObject({ exit: 2, stderr: `Cannot look up shop. ${error}` });
   });
 });
 

@@ -227,7 +227,7 @@ describe('doctor', () => {
   test('doctor prints the report as text or JSON', async () => {
     const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: missingAgentAddress };
     const pretty = await run(['doctor', '-metadata=never', '-advertise=10.0.0.1'], { env });
-    expect(pretty.exit).toBe(0);
+    expect(pretty.exit).toBe(1);
     expect(pretty.stdout).toContain('10.0.0.1');
     const { stdout } = await run(['doctor', '-metadata=never', '-advertise=10.0.0.1', '--format', 'json'], { env });
     expect(JSON.parse(stdout)).toMatchObject({

@@ -88,12 +88,14 @@ const flagNames = new Set([
 ]);
 
 /**
- * Names in the manual that look like configuration keys, but are problem codes, a TLS listener name, entries of
+ * Names in the manual that look like configuration keys, but are problem codes or subjects, a TLS listener name, entries of
  * `connect.ca_config`, setting values or fields of `portolan info`.
  */
 const values = new Set([
   ...Object.keys(problemKinds),
   'internal_rpc',
+  'connect_root',
+  'connect_intermediate',
   'leaf_cert_ttl',
   'private_key_type',
   'root_cert',

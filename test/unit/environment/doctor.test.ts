@@ -77,7 +77,9 @@ const inContainer = { ...hostFiles, '/.dockerenv': '', '/proc/self/cgroup': `0::
 describe('the doctor report', () => {
   test('the doctor report describes a host without problems', async () => {
     const report = await collectDoctorReport(depsOf(hostFiles), doctorSettings);
-    expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`Environment
+    expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`No problems found.
+
+Environment
   Portolan        0.1.0
   Node            v20.19.0
   Container       no
@@ -105,8 +107,6 @@ Advertise address: 10.2.3.4
    cloud metadata                    -         skipped  the agent's interface is directly reachable
    published port                    -         skipped  the agent's interface is directly reachable
    swarm node address                -         skipped  the agent's interface is directly reachable
-
-No problems found.
 `);
   });
 
@@ -117,14 +117,17 @@ No problems found.
     expect(text).toContain('  Docker daemon   20.10.24, API 1.41, at unix:///var/run/docker.sock\n');
     expect(text).toContain('Cluster ports\n  LAN gossip  8301  tcp from 0.0.0.0:8301  udp not published\n');
     expect(text).toMatch(
-      /Problems\n {2}! LAN gossip port 8301 is published for TCP only.*\n {6}fix: add -p 8301:8301\/udp\n/,
+      /^The agent reports no problems, but there are 3 warnings\.\n {2}! LAN gossip port 8301 is published for TCP only.*\n {6}fix: add -p 8301:8301\/udp\n/,
     );
   });
 
   test('the JSON report keeps the field name of version 0.1.0 for the address candidates', async () => {
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: true, format: 'json' });
-    expect(JSON.parse(text.replaceAll('"rungs":', '"candidates":'))).toEqual(JSON.parse(JSON.stringify(report)));
+    expect(JSON.parse(text.replaceAll('"rungs":', '"candidates":'))).toEqual({
+      ...JSON.parse(JSON.stringify(report)),
+      verdict: expect.any(String),
+    });
     expect(JSON.parse(text)).toMatchObject({ advertise: { rungs: expect.any(Array) } });
     expect(text.endsWith('}\n')).toBe(true);
   });

@@ -141,6 +141,7 @@ export async function start(
       return [];
     },
     problems: () => [],
+    connectivityProblems: () => [],
     ...agentOverrides,
   } as unknown as AgentApi;
   const { logger, lines } = recordingLogger();

@@ -1,0 +1,113 @@
+// Tests the verdict and the exit code of `doctor` against a fake agent.
+import { expect, test } from 'vitest';
+import { consulServerTags } from '../../../src/gossip/index.ts';
+import { memberStatus } from '../../../src/model/index.ts';
+import { fakeAgent, type FakeResponse, type Outcome, run } from './in-process.ts';
+
+const argv = ['doctor', '-metadata=never', '-advertise=10.0.0.1'];
+const env = { DOCKER_HOST: 'unix:///nonexistent/docker.sock' };
+
+function server(number: number, Status: number = memberStatus.alive): object {
+  const identity = { datacenter: 'dc1', nodeId: `id-${number}`, version: '1.8.7', revision: '', aclMode: '0' } as const;
+  const role = { port: 8300, wanPort: undefined, bootstrap: false, bootstrapExpect: 3, nonVoter: false, useTls: false };
+  const Tags = consulServerTags({ ...identity, ...role }, 'lan');
+  return { Name: `server-${number}`, Addr: `10.0.0.${number}`, Port: 8301, Tags, Status };
+}
+
+const voters = ['10.0.0.1:8300', '10.0.0.2:8300', '10.0.0.3:8300'];
+const healthy = {
+  problems: { json: { problems: [] } },
+  members: { json: [server(1), server(2), server(3)] },
+  'virtual-addresses': { json: { enabled: false, addresses: [] } },
+  leader: { json: voters[0] },
+  peers: { json: voters },
+};
+
+async function doctor(
+  changes: Partial<Record<keyof typeof healthy, FakeResponse>>,
+  ...flags: string[]
+): Promise<Outcome> {
+  const routes = Object.entries({ ...healthy, ...changes }).map(
+    ([name, response]) =>
+      [`GET /v1/${['leader', 'peers'].includes(name) ? 'status' : 'agent'}/${name}`, response] as const,
+  );
+  const agent = await fakeAgent(Object.fromEntries(routes));
+  try {
+    return await agent.run([...argv, ...flags], { env });
+  } finally {
+    await agent.close();
+  }
+}
+
+const missing = { status: 404, text: '' };
+const disconnect: FakeResponse = (_, response) => void response.destroy();
+
+test('the verdict comes first, and warnings about the host do not change the exit code', async () => {
+  const pattern =
+    /^The agent reports no problems, but there .* warnings?\.\n[^]*Docker daemon is unavailable[^]*\n\nEnvironment\n/;
+  expect(await doctor({})).toMatchObject({ exit: 0, stdout: expect.stringMatching(pattern) });
+});
+
+test('doctor fails if no agent listens, also as JSON', async () => {
+  const options = { env: { ...env, CONSUL_HTTP_ADDR: 'unix:///nonexistent/agent.sock' } };
+  const verdict = 'No agent responds at unix:///nonexistent/agent.sock.';
+  const [text, json] = [await run(argv, options), await run([...argv, '-format=json'], options)];
+  expect([text.exit, text.stdout.split('\n')[0], json.exit]).toEqual([1, verdict, 1]);
+  expect(JSON.parse(json.stdout)).toMatchObject({ verdict, agent: { state: 'unreachable' }, problems: [] });
+});
+
+test('doctor fails if the token file is missing', async () => {
+  expect(await doctor({}, '-token-file=/nonexistent/token')).toMatchObject({ exit: 1, stdout: '' });
+});
+
+test.each([
+  ['the problem list is denied', { problems: { status: 403, text: 'Permission denied' } }],
+  ['the connection ends during the request for the problems', { problems: disconnect }],
+  ['the problem list is not JSON', { problems: { status: 200, text: '<html>' } }],
+  ['the problem list has another form', { problems: { json: {} } }],
+  ['the virtual addresses fail', { 'virtual-addresses': { status: 500, text: 'failed' } }],
+  ['another program has the port', { problems: missing, members: missing, leader: missing, peers: missing }],
+])('doctor fails if %s', async (_, changes) => {
+  const stdout = expect.stringMatching(/^The agent at \S+ cannot be read\.\n/);
+  expect(await doctor(changes)).toMatchObject({ exit: 1, stdout });
+});
+
+test.each([
+  ['no leader that the agent does not report yet', { leader: { json: '' } }, 'No cluster leader'],
+  ['a client without servers', { leader: { status: 500, text: 'No known Consul servers' } }, 'no firewall blocks'],
+  [
+    'a failed voter',
+    { members: { json: [server(1), server(2), server(3, memberStatus.failed)] } },
+    'No server responds at 10.0.0.3:8300',
+  ],
+  ['a voter that is not a member', { members: { json: [server(1), server(2)] } }, '2 of the 3 expected voters'],
+  [
+    'fewer voters than bootstrap_expect',
+    { members: { json: [server(1)] }, peers: { json: voters.slice(0, 1) } },
+    '1 of the 3 expected voters',
+  ],
+])('doctor finds %s', async (_, changes, text) => {
+  const { exit, stdout } = await doctor(changes);
+  expect([exit, stdout.split('\n')[0]]).toEqual([1, '1 problem found.']);
+  expect(stdout).toContain(text);
+});
+
+test('servers that ACLs hide are not reported as missing', async () => {
+  const members: FakeResponse = (_, response) =>
+    void response.writeHead(200, { 'X-Consul-Results-Filtered-By-ACLs': 'true' }).end(JSON.stringify([server(1)]));
+  expect(await doctor({ members })).toMatchObject({ exit: 0 });
+});
+
+test('doctor says that a Consul agent has no problem list', async () => {
+  const stdout = expect.stringContaining('has no problem list');
+  expect(await doctor({ problems: missing, 'virtual-addresses': missing })).toMatchObject({ exit: 0, stdout });
+});
+
+test('doctor lists the instances that a virtual address leaves out, with the reasons', async () => {
+  const instance = { node: 'host-b', id: 'db', address: '10.0.0.2', port: 5432, weight: 1, excluded: '' };
+  const instances = [instance, { ...instance, address: 'fd00::2', excluded: 'Its address is IPv6.' }];
+  const addresses = [{ name: 'db.virtual.consul', address: '198.18.0.1', connections: 0, instances }];
+  const { stdout } = await doctor({ 'virtual-addresses': { json: { enabled: true, addresses } } });
+  expect(stdout).toContain('with 1 instance and');
+  expect(stdout).toContain('[fd00::2]:5432 on host-b is left out. Its address is IPv6.');
+});
