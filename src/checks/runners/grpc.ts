@@ -132,8 +132,10 @@ export function grpcRunner(options: {
           signal.addEventListener('abort', onAbort, { once: true });
         });
       } finally {
-        client.close();
         destroySockets();
+        // The library delivers a resolved address in a later turn of the event loop. If the channel were closed before
+        // that, it would still start to connect, and nothing would end its attempts.
+        setImmediate(() => client.close());
       }
     },
   };

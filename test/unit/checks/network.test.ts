@@ -469,6 +469,24 @@ describe('a gRPC check', () => {
     return port;
   }
 
+  test('a gRPC check that is aborted before its address is resolved leaves no channel that reconnects', async () => {
+    let connections = 0;
+    const port = await listen(createTcpServer((socket) => void (connections++, socket.destroy())));
+    const controller = new AbortController();
+    // The run sets its timeout directly after it has started the call.
+    const abortingClock = Object.assign(new SystemClock(), {
+      after: (delayMs: number, callback: () => void) => {
+        queueMicrotask(() => controller.abort());
+        return clock.after(delayMs, callback);
+      },
+    });
+    const run = runner(`127.0.0.1:${port}`, 5000, { clock: abortingClock }).run(() => undefined, controller.signal);
+    await expect(run).rejects.toThrow('aborted');
+    // The library reconnects after about 1 s.
+    await new Promise((resolve) => setTimeout(resolve, 1500));
+    expect(connections).toBeLessThan(2);
+  });
+
   test('a gRPC check passes for SERVING and is critical for any other status', async () => {
     const port = await serveHealth({ '': 1, web: 1, sick: 2 });
     const at = `127.0.0.1:${port}`;
