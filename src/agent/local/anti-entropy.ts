@@ -115,8 +115,6 @@ export class AntiEntropy {
   #failures = 0;
   /** Whether the last sync could not reach a leader, and no new server or leader has been seen since. */
   #areServersDown = false;
-  /** The rejections that have been logged, with their reasons, so that each is logged once. */
-  readonly #loggedRejections = new Map<string, string>();
   readonly #failedItems = new FailedSyncItems();
   readonly #blocked: BlockedRegistrations;
   #started = false;
@@ -510,7 +508,7 @@ export class AntiEntropy {
     if (rejection?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
       state.markServiceDirty(check.ServiceID);
       await this.#syncService(check.ServiceID);
-      if (this.#loggedRejections.has(`service ${check.ServiceID}`)) state.markCheckInSync(id, check);
+      if (this.#blocked.has(`service ${check.ServiceID}`)) state.markCheckInSync(id, check);
       return;
     }
     state.markCheckInSync(id, check);
@@ -571,8 +569,8 @@ export class AntiEntropy {
       (isAclDenial(rejection) && agentToken !== token && (await deregisterWith(agentToken)) === undefined);
     if (isRemoved) {
       this.#logSynced(`removed ${kind} ${id}`, `Deregistered ${kind}`, { [kind]: id }, origin);
-      this.#loggedRejections.delete(`${kind} ${id}`);
       this.#blocked.resolved(`${kind} ${id}`);
+      for (const checkId of removal.checks?.keys() ?? []) this.#blocked.resolved(`check ${checkId}`);
     } else {
       const name = kind === 'service' ? 'Service' : 'Check';
       await this.#logRejected(`removed ${kind} ${id}`, `${name} deregistration`, { [kind]: id }, rejection, token);
@@ -617,7 +615,6 @@ export class AntiEntropy {
   }
 
   #logSynced(key: string, text: string, fields: Fields, origin?: Origin): void {
-    this.#loggedRejections.delete(key);
     this.#blocked.resolved(key);
     // Items from the registrator are logged at trace level, because the registrator already logs each container.
     if (origin === 'registrator') this.#logger.trace(text, fields);
@@ -630,8 +627,7 @@ export class AntiEntropy {
    */
   async #logRejected(key: string, what: string, fields: Fields, rejection: CallError, token: string): Promise<void> {
     const reason = originalErrorText(rejection.message);
-    const known = this.#loggedRejections.get(key) === reason;
-    this.#loggedRejections.set(key, reason);
+    const known = this.#blocked.has(key, reason);
     const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
     if (accessorID === undefined) this.#blocked.invalid(key, reason);
     else this.#reportBlocked(key, rejection, accessorID);

@@ -3,8 +3,8 @@ import type { ProblemReporter } from '../../interfaces/index.ts';
 
 export class BlockedRegistrations {
   readonly #problems: ProblemReporter;
-  /** Maps each rejected item to whether it was rejected again since the current full sync began. */
-  readonly #blocked = new Map<string, boolean>();
+  /** The servers' error for each rejected item, and whether it was rejected again since the current full sync began. */
+  readonly #blocked = new Map<string, { readonly error: string; isCurrent: boolean }>();
 
   constructor(problems: ProblemReporter) {
     this.#problems = problems;
@@ -12,6 +12,12 @@ export class BlockedRegistrations {
 
   get isEmpty(): boolean {
     return this.#blocked.size === 0;
+  }
+
+  /** Returns whether the item is blocked. If `error` is given, the item must have been rejected with that error. */
+  has(item: string, error?: string): boolean {
+    const blocked = this.#blocked.get(item);
+    return blocked !== undefined && blocked.error === (error ?? blocked.error);
   }
 
   /**
@@ -28,7 +34,8 @@ export class BlockedRegistrations {
     const token = accessorId === '' ? '' : ` for the token with accessor ID ${accessorId}`;
     this.#raise(
       item,
-      `"${error}"${token}`,
+      error,
+      token,
       item === 'node'
         ? `Create a token with ${permission} and run "portolan acl set-agent-token agent TOKEN".`
         : `Grant ${permission} to the token of the registration, or register again with another token. For a ` +
@@ -38,12 +45,12 @@ export class BlockedRegistrations {
 
   /** Reports that the servers have rejected an update for a reason other than ACLs. */
   invalid(item: string, error: string): void {
-    this.#raise(item, `"${error}"`, 'Correct the definition and register it again, or deregister it.');
+    this.#raise(item, error, '', 'Correct the definition and register it again, or deregister it.');
   }
 
-  #raise(item: string, response: string, remedy: string): void {
-    this.#blocked.set(item, true);
-    const cause = `The servers respond with ${response}, so the catalog and DNS do not show this change.`;
+  #raise(item: string, error: string, token: string, remedy: string): void {
+    this.#blocked.set(item, { error, isCurrent: true });
+    const cause = `The servers respond with "${error}"${token}, so the catalog and DNS do not show this change.`;
     this.#problems.raise({ code: 'registration_blocked', subject: item, cause, remedy });
   }
 
@@ -52,7 +59,7 @@ export class BlockedRegistrations {
   }
 
   beginFullSync(): void {
-    for (const item of this.#blocked.keys()) this.#blocked.set(item, false);
+    for (const blocked of this.#blocked.values()) blocked.isCurrent = false;
   }
 
   /**
@@ -60,6 +67,6 @@ export class BlockedRegistrations {
    * these items are in sync or no longer exist.
    */
   endFullSync(): void {
-    for (const [item, isStillBlocked] of this.#blocked) if (!isStillBlocked) this.resolved(item);
+    for (const [item, { isCurrent }] of this.#blocked) if (!isCurrent) this.resolved(item);
   }
 }

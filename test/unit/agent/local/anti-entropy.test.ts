@@ -512,6 +512,26 @@ describe('anti-entropy', () => {
     expect(problems.current.filter(({ subject }) => subject?.endsWith('service web-1'))).toEqual([]);
   });
 
+  test('a rejected check update is forgotten when its service is deregistered', async () => {
+    const { clock, servers, state, antiEntropy, addService, lines, problems } = setUp();
+    antiEntropy.start();
+    servers.reject = (_, { Service, Checks }) => (Checks && !Service ? 'Permission denied' : undefined);
+    addService('web-1');
+    await clock.advance(1);
+    state.updateCheck('service:web-1', 'passing', '');
+    await clock.advance(1);
+    expect(problems.current).toMatchObject([{ subject: 'check service:web-1' }]);
+    const local = state.checks.get('service:web-1')!;
+    state.removeService('web-1');
+    await clock.advance(1);
+    expect(problems.current).toEqual([]);
+    // A rejection that was still remembered would be logged only at debug level.
+    servers.reject = (_, { Checks }) => (Checks ? 'Permission denied' : undefined);
+    state.setCheck({ ...local, check: { ...local.check, ServiceID: '' } });
+    await clock.advance(1);
+    expect(lines.filter((line) => line.startsWith('WARN Check registration blocked'))).toHaveLength(2);
+  });
+
   test('a deleted agent token is listed as a problem even if the agent has no update to send', async () => {
     const { clock, servers, antiEntropy, problems } = setUp();
     servers.reject = () => 'ACL not found';
