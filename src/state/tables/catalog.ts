@@ -228,6 +228,8 @@ export class ServiceGroup {
   readonly #catalog = new ListCache(this.instances, catalogRows);
   readonly #onTouch: (name: string) => void;
   #tags: ReadonlyMap<string, readonly string[]> | undefined;
+  /** The key of the last instance that added a name or a tag to `#tags`. Later instances only repeat them. */
+  #lastNewTagKey = '';
   /**
    * Identifies the run of `#mergeTagsSteps` that is in progress. A change to an instance clears it, which cancels that
    * run.
@@ -274,14 +276,18 @@ export class ServiceGroup {
     const buildId = {};
     this.#tagsBuildId = buildId;
     const tags = new Map<string, Set<string>>();
-    for (const { service } of this.instances.snapshotValues()) {
+    let lastNewTagKey = '';
+    for (const { key, service } of this.instances.snapshotValues()) {
+      const sizeBefore = tags.get(service.Service)?.size;
       const union = tags.get(service.Service) ?? new Set();
       tags.set(service.Service, union);
       for (const tag of service.Tags ?? noTags) union.add(tag);
+      if (union.size !== sizeBefore) lastNewTagKey = key;
       yield;
       if (this.#tagsBuildId !== buildId) return;
     }
     this.#tags = new Map([...tags].map(([name, union]) => [name, Object.freeze([...union])]));
+    this.#lastNewTagKey = lastNewTagKey;
   }
 
   /** @param key identifies the instance whose checks have changed. */
@@ -294,6 +300,17 @@ export class ServiceGroup {
   invalidate(key: string): void {
     this.invalidateHealth(key);
     this.#catalog.touch(key);
+  }
+
+  /** Whether {@link tags} is up to date. */
+  get hasTags(): boolean {
+    return this.#tags !== undefined;
+  }
+
+  /** Discards the merged tags, unless the instance that was added or removed only repeats those of earlier ones. */
+  invalidateTags({ key, service }: Instance): void {
+    const union = key > this.#lastNewTagKey ? this.#tags?.get(service.Service) : undefined;
+    if (union !== undefined && (service.Tags ?? noTags).every((tag) => union.includes(tag))) return;
     this.#tags = undefined;
     this.#tagsBuildId = undefined;
   }
@@ -355,6 +372,7 @@ class Groups {
     }
     group.instances.set(instance.key, instance);
     instance.groups.push(group);
+    group.invalidateTags(instance);
     group.invalidate(instance.key);
   }
 
@@ -362,6 +380,7 @@ class Groups {
     const group = this.#groups.get(name);
     invariant(group !== undefined && group.instances.delete(instance.key), `${instance.key} must be in group ${name}`);
     instance.groups.splice(instance.groups.indexOf(group), 1);
+    group.invalidateTags(instance);
     group.invalidate(instance.key);
     if (group.instances.size > 0) return;
     this.#groups.delete(name);
@@ -422,7 +441,7 @@ export class Catalog {
   readonly #tags = new OrderedMap<readonly string[]>();
   /** Maps a lower-cased service name to the keys in {@link #tags} that differ from it only in case. */
   readonly #namesOfTags = new Map<string, readonly string[]>();
-  /** The lower-cased names of the services that have changed since {@link #tags} was updated. */
+  /** The lower-cased names of the existing services whose tags may have changed since {@link #tags} was updated. */
   readonly #staleTags = new Set<string>();
   #tagsByService: OrderedMap<readonly string[]> | undefined;
   /**
@@ -536,15 +555,26 @@ export class Catalog {
   *#refreshTagsSteps(): Generator<void, void> {
     for (const key of this.#staleTags) {
       yield* this.#services.get(key)?.prebuildTags() ?? [];
-      for (const name of this.#namesOfTags.get(key) ?? []) this.#tags.delete(name);
-      const tags = this.#services.get(key)?.tags;
-      if (tags === undefined) this.#namesOfTags.delete(key);
-      else this.#namesOfTags.set(key, [...tags.keys()]);
-      for (const [name, union] of tags ?? []) this.#tags.set(name, union);
-      this.#staleTags.delete(key);
-      this.#tagsByService = undefined;
+      this.#refreshTagsOf(key);
       yield;
     }
+  }
+
+  #touchTags(key: string): void {
+    const group = this.#services.get(key);
+    // A service without instances is removed at once, because the tags may never be read.
+    if (group === undefined) this.#refreshTagsOf(key);
+    else if (!group.hasTags) this.#staleTags.add(key);
+  }
+
+  #refreshTagsOf(key: string): void {
+    for (const name of this.#namesOfTags.get(key) ?? []) this.#tags.delete(name);
+    const tags = this.#services.get(key)?.tags;
+    if (tags === undefined) this.#namesOfTags.delete(key);
+    else this.#namesOfTags.set(key, [...tags.keys()]);
+    for (const [name, union] of tags ?? []) this.#tags.set(name, union);
+    this.#staleTags.delete(key);
+    this.#tagsByService = undefined;
   }
 
   /** Writes the node's fields and keeps its services and checks. */
@@ -589,7 +619,7 @@ export class Catalog {
     const instance = new Instance(entry, service, before?.checks ?? new Rows(idOfCheck));
     entry.putInstance(instance);
     this.#services.add(service.Service.toLowerCase(), instance);
-    this.#staleTags.add(service.Service.toLowerCase());
+    this.#touchTags(service.Service.toLowerCase());
     const target = connectTargetOf(service);
     if (target !== undefined) this.#connect.add(target, instance);
     if (service.Kind !== '') this.#kinds.add(service.Kind, instance);
@@ -630,7 +660,7 @@ export class Catalog {
 
   #unlink(instance: Instance): void {
     this.#services.remove(instance.service.Service.toLowerCase(), instance);
-    this.#staleTags.add(instance.service.Service.toLowerCase());
+    this.#touchTags(instance.service.Service.toLowerCase());
     const target = connectTargetOf(instance.service);
     if (target !== undefined) this.#connect.remove(target, instance);
     if (instance.service.Kind !== '') this.#kinds.remove(instance.service.Kind, instance);
