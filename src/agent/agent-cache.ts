@@ -13,13 +13,14 @@ import type { Config } from '../config/index.ts';
 import { type Clock, type Metrics, type Timer, waitAtMost } from '../interfaces/index.ts';
 import { CallError, failedWith, queryNotFound } from '../model/index.ts';
 import type { CacheControl, CachedCall, CachedCaller, CachedReply } from '../model/index.ts';
-import type { CallName, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';
+import type { CallName, CallReply, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
 import { ReadHistory } from './read-store/read-history.ts';
 import type { ReadStore } from './read-store/read-store.ts';
-import { ReadTable } from './read-store/read-table.ts';
+import { evicted, ReadTable } from './read-store/read-table.ts';
 import { agedMeta, maxStaleMsOf, requestKey, StoredRead } from './read-store/stored-read.ts';
 import { startWatch } from './read-store/watch-loop.ts';
+import { estimateBytes } from './service-view/record-comparison.ts';
 
 /** Whether an entry refreshes in the background or keeps the value that was last fetched. */
 const kinds: Readonly<Record<CachedCall, 'refreshed' | 'kept'>> = {
@@ -36,6 +37,10 @@ const kinds: Readonly<Record<CachedCall, 'refreshed' | 'kept'>> = {
 
 /** The maximum number of entries. The least recently read one is evicted. */
 export const cacheEntriesMax = 10_000;
+/** The maximum estimated size of all results, in bytes. */
+const bytesMax = 64 * 1024 * 1024;
+/** A larger result counts only with this size, in bytes, so that it can still be cached and watched. */
+const countedBytesMax = bytesMax / 4;
 /** Requests with a longer key than this, in characters, are not cached. This limits the memory of the keys. */
 const keyLengthMax = 2048;
 /** An entry is evicted if it has not been read for this long, in ms. */
@@ -71,6 +76,11 @@ class Entry extends StoredRead<CachedCall> {
   reauthorizedMs = -Infinity;
   /** The time at which the token bucket that limits the entry's fetch rate is full again. */
   bucketFullMs = -Infinity;
+
+  protected override adopt(reply: CallReply<CachedCall>): boolean {
+    this.bytes = Math.min(estimateBytes(reply), countedBytesMax);
+    return super.adopt(reply);
+  }
 }
 
 export class AgentCache implements CachedCaller {
@@ -83,6 +93,7 @@ export class AgentCache implements CachedCaller {
     this.#options = options;
     this.#entries = new ReadTable(options.store, {
       entriesMax: cacheEntriesMax,
+      bytesMax,
       sharedFetchMs: Infinity,
       delayMs: (entry) => this.#rateLimitDelayMs(entry),
       authorize: ({ key, method, token }) => this.#revalidate(key, method, token),
@@ -94,8 +105,8 @@ export class AgentCache implements CachedCaller {
   }
 
   /**
-   * The request bypasses the cache if the token's permissions change during the read. It also does so if this
-   * datacenter cannot resolve the token, because the token may be valid in another datacenter.
+   * The request bypasses the cache if the token's permissions change or the entry is evicted during the read. It also
+   * does so if this datacenter cannot resolve the token, because the token may be valid in another datacenter.
    */
   async read<M extends CachedCall>(
     method: M,
@@ -116,7 +127,7 @@ export class AgentCache implements CachedCaller {
       else if (entry !== undefined) result = await this.#readRefreshed(entry, request, signal);
     } catch (error) {
       if (entry!.reply === undefined) this.#entries.drop(entry!, error as Error);
-      if (entry!.dropReason !== permissionsChanged) throw error;
+      if (entry!.dropReason !== permissionsChanged && entry!.dropReason !== evicted) throw error;
     }
     const sent = entry === undefined ? request : { ...request, MinQueryIndex: undefined };
     const { reply, hit, ageMs } = result ?? { reply: await store.call(method, sent, signal), hit: false, ageMs: 0 };

@@ -32,6 +32,9 @@ const optBytes = 11;
 const soaNumbersBytes = 20;
 /** The size of a record's header in bytes, when the owner name is a compression pointer. */
 const recordHeadBytes = 12;
+/** The size of the objects of an entry, and of those that hold one of its strings, in bytes. */
+const entryOverheadBytes = 320;
+const stringOverheadBytes = 48;
 
 interface CachedReply {
   /**
@@ -166,7 +169,7 @@ export class DnsResponseCache {
     }
     const serialOffset = hasSoa ? stored.length - (query.edns === null ? 0 : optBytes) - soaNumbersBytes : 0;
     entry.replies.push({ text: stored.toString('latin1'), serialOffset });
-    entry.bytes += stored.length;
+    entry.bytes += stringOverheadBytes + stored.length;
     this.#entries.set(key, entry, entry.bytes);
   }
 
@@ -179,7 +182,10 @@ export class DnsResponseCache {
       replies: [],
       state: 'incomplete',
       orders: addresses === undefined && answer.length > 0 ? reordering?.orders() : undefined,
-      bytes: (addresses ?? []).reduce((sum, address) => sum + address.length, key.length),
+      bytes: (addresses ?? []).reduce(
+        (sum, address) => sum + stringOverheadBytes + address.length,
+        entryOverheadBytes + key.length,
+      ),
       addresses,
       hasDuplicates: addresses !== undefined && new Set(addresses).size < addresses.length,
     };

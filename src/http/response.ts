@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGzip, gzip, gzipSync } from 'node:zlib';
 import { encodeGoJson } from '../codec/index.ts';
+import { unpooled } from '../lib/index.ts';
 
 export type Header = readonly [name: string, value: string];
 
@@ -30,6 +31,7 @@ export class Body {
   readonly chunks: readonly Uint8Array[];
   readonly length: number;
   #gzipped: Body | Promise<Body> | null = null;
+  #onCompressed: ((bytes: number) => void) | undefined;
 
   constructor(content: string | Uint8Array | readonly Uint8Array[]) {
     if (Array.isArray(content)) {
@@ -48,19 +50,37 @@ export class Body {
     return this.chunks.length === 1 ? this.chunks[0]! : Buffer.concat(this.chunks);
   }
 
+  /** The length of the body and of its compressed form, if that exists. */
+  get lengthWithGzip(): number {
+    return this.length + (this.#gzipped instanceof Body ? this.#gzipped.length : 0);
+  }
+
+  /**
+   * Returns an equal body that keeps only its own bytes in memory.
+   * @param onCompressed is called with the size of the compressed form when that is added.
+   */
+  forCache(onCompressed: (bytes: number) => void): Body {
+    const body = this.#unpooled();
+    body.#onCompressed = onCompressed;
+    return body;
+  }
+
   gzipped(): Body | Promise<Body> {
-    if (this.#gzipped === null) {
-      // The result is copied, because it is a view into zlib's 16 KiB output buffer and would keep that buffer in
-      // memory.
-      if (this.length <= gzipSyncBytesMax) this.#gzipped = new Body(new Uint8Array(gzipSync(this.bytes, gzipOptions)));
-      else {
-        this.#gzipped = this.#gzipping().then((compressed) => {
-          this.#gzipped = compressed;
-          return compressed;
-        });
-      }
-    }
+    this.#gzipped ??=
+      this.length <= gzipSyncBytesMax
+        ? this.#keepGzipped(new Body(gzipSync(this.bytes, gzipOptions)))
+        : this.#gzipping().then((compressed) => this.#keepGzipped(compressed));
     return this.#gzipped;
+  }
+
+  #keepGzipped(compressed: Body): Body {
+    this.#onCompressed?.(compressed.length);
+    // The result is a view into zlib's 16 KiB output buffer or into the shared pool, and would keep that in memory.
+    return (this.#gzipped = compressed.#unpooled());
+  }
+
+  #unpooled(): Body {
+    return new Body(this.chunks.length === 1 ? unpooled(this.bytes) : this.chunks.map(unpooled));
   }
 
   async #gzipping(): Promise<Body> {

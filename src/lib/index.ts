@@ -1,4 +1,5 @@
 export { type ByteString, byteStringFromUtf8, byteStringOf, byteStringToUtf8 } from './byte-string.ts';
+export { RetainedBytes, unpooled, unpooledCopy } from './buffer-retention.ts';
 export { ByteQueue } from './collections/byte-queue.ts';
 export { nodeTlsVersions, opensslCipherSuite } from './tls-name-mapping.ts';
 export { ChangeIndex, type Indexed } from './change-index.ts';
@@ -26,6 +27,7 @@ export { compatibleVersion, portolanRevision, portolanVersion } from './version.
 export { Crc64 } from './checksums/crc64.ts';
 export { crc32 } from './checksums/crc32.ts';
 export { hashName, ShardedWeakMap } from './collections/sharded-weak-map.ts';
+export { CacheBudget, type WeakCache } from './collections/weak-cache.ts';
 export { ShardedMap, ShardedSet } from './collections/sharded-map.ts';
 export { frozenList } from './collections/frozen-list.ts';
 export {

@@ -9,7 +9,7 @@ import { type Reply, requestKey, type StoredRead } from './stored-read.ts';
 /** A superseded entry is fetched again without a reader only up to this size, in bytes, to limit the servers' load. */
 const refreshedBytesMax = 64 * 1024;
 /** The reason of every eviction. It is shared because creating an error for each would be expensive. */
-const evicted = new CallError('the cache entry was evicted because the cache is full');
+export const evicted = new CallError('the cache entry was evicted because the cache is full');
 
 export interface ReadPolicy<E extends StoredRead> {
   /** The entry that was stored or used longest ago is evicted first. */

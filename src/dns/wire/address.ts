@@ -11,7 +11,7 @@ export function parseAddress(text: string): Uint8Array | null {
   if (!isIPv6(text) || text.includes('%')) return null;
   // dns-packet misreads a `::` that replaces a single group. The address is therefore first converted to its canonical
   // form, in which `::` always replaces at least two groups.
-  const bytes = Uint8Array.from(recordBody({ type: 'AAAA', data: canonicalIpv6(text) }).data);
+  const bytes = recordBody({ type: 'AAAA', data: canonicalIpv6(text) }).data;
   const mapped = bytes[10] === 0xff && bytes[11] === 0xff && bytes.subarray(0, 10).every((byte) => byte === 0);
   return mapped ? bytes.slice(12) : bytes;
 }

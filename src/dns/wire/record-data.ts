@@ -15,7 +15,8 @@ export interface RecordBody {
   readonly class: number;
   /** The TTL, in seconds. */
   readonly ttl: number;
-  readonly data: Buffer;
+  /** The data has its own allocation, because records are cached. */
+  readonly data: Uint8Array;
 }
 
 /** {@link Answer} without its owner. */
@@ -27,6 +28,6 @@ export function recordBody(record: AnswerWithoutName): RecordBody {
     type: scratch.readUInt16BE(typeAt),
     class: scratch.readUInt16BE(classAt),
     ttl: scratch.readUInt32BE(ttlAt),
-    data: Buffer.from(scratch.subarray(dataAt, encode.bytes)),
+    data: new Uint8Array(scratch.subarray(dataAt, encode.bytes)),
   };
 }

@@ -61,7 +61,7 @@ export function ptrRecord(owner: Name | null, target: Name): ResourceRecord {
 export function srvRecord(ttl: number, weight: number, port: number, target: Name): ResourceRecord {
   const numbers = { priority: 1, weight: weight & 0xffff, port: port & 0xffff };
   const { data } = recordBody({ type: 'SRV', data: { ...numbers, target: '.' } });
-  return record(null, recordType.SRV, ttl, data.subarray(0, -1), [target]);
+  return record(null, recordType.SRV, ttl, data.slice(0, -1), [target]);
 }
 
 export function soaRecord(domain: string, soa: DnsOptions['soa'], unixSeconds: number): ResourceRecord {
@@ -69,7 +69,7 @@ export function soaRecord(domain: string, soa: DnsOptions['soa'], unixSeconds: n
   const numbers = { serial: unixSeconds % 2 ** 32, refresh, retry, expire, minimum };
   const { data } = recordBody({ type: 'SOA', data: { ...numbers, mname: '.', rname: '.' } });
   const names = [parseName(`ns.${domain}`), parseName(`hostmaster.${domain}`)];
-  return record(parseName(domain), recordType.SOA, soa.minTtl, noBytes, names, data.subarray(names.length));
+  return record(parseName(domain), recordType.SOA, soa.minTtl, noBytes, names, data.slice(names.length));
 }
 
 /**

@@ -4,6 +4,7 @@
  * which returns the same list object until the service changes.
  */
 import type { Random } from '../../interfaces/index.ts';
+import { CacheBudget } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import { addressToHex, parseAddress } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
@@ -180,9 +181,28 @@ const variantsMax = 8;
  */
 const preparedMax = 2000;
 
+/** The estimated total size of all prepared records, in bytes. It holds the addresses of about 20,000 instances. */
+const preparedBytesMax = 32 * 1024 * 1024;
+/** The typical heap size of one prepared record with its names and keys, in bytes. */
+const recordBytes = 800;
+
+type Variants = ReadonlyMap<string, readonly Instance[]>;
+
+function estimateBytes(variants: Variants): number {
+  let records = variants.size;
+  for (const instances of variants.values()) {
+    for (const { target, meta } of instances) {
+      records += meta.length + (target.kind === 'address' ? target.answer.length + target.additional.length : 2);
+    }
+  }
+  return records * recordBytes;
+}
+
 /** Caches prepared records by the instance list that they were built from. */
 export class InstanceCache {
-  readonly #prepared = new WeakMap<readonly CheckServiceNode[], Map<string, readonly Instance[]>>();
+  readonly #prepared = new CacheBudget(preparedBytesMax).createCache<readonly CheckServiceNode[], Variants>(
+    estimateBytes,
+  );
 
   /** Returns the prepared records of the healthy instances in random order, or null if none is healthy. */
   shuffledInstances(
@@ -211,17 +231,14 @@ export class InstanceCache {
   ): readonly Instance[] | null {
     const variantType = preparedType(type);
     const variant = `${variantType} ${ttl} ${settings.datacenter}`;
-    let variants = this.#prepared.get(instances);
+    const variants = this.#prepared.get(instances);
     const found = variants?.get(variant);
     if (found !== undefined) return found;
     const usable = healthy(instances, onlyPassing);
     if (usable.length === 0) return null;
     const prepared = [...prepareInstances(usable, variantType, ttl, settings)];
-    if (variants === undefined || variants.size >= variantsMax) {
-      variants = new Map();
-      this.#prepared.set(instances, variants);
-    }
-    variants.set(variant, prepared);
+    const kept = variants !== undefined && variants.size < variantsMax ? variants : [];
+    this.#prepared.set(instances, new Map([...kept, [variant, prepared]]));
     return prepared;
   }
 }

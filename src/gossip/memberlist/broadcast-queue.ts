@@ -51,7 +51,7 @@ export class BroadcastQueue {
     return this.#length;
   }
 
-  /** Queues a non-empty message and takes ownership of its buffer. */
+  /** Queues a non-empty message. It is copied, because it may wait for long and a slice keeps its whole buffer in memory. */
   queue(message: Uint8Array, options: BroadcastOptions = {}): void {
     const { name, onFinished } = options;
     if (name !== undefined) {
@@ -61,7 +61,7 @@ export class BroadcastQueue {
         replaced.onFinished?.();
       }
     }
-    const entry: Entry = { message, name, onFinished, id: this.#nextId++, transmits: 0 };
+    const entry: Entry = { message: new Uint8Array(message), name, onFinished, id: this.#nextId++, transmits: 0 };
     if (name !== undefined) this.#named.set(name, entry);
     this.#insert(entry);
     if (this.#length > this.#lengthMax) this.prune(this.#lengthMax);

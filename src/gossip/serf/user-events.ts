@@ -48,7 +48,8 @@ export class UserEvents {
   /** Broadcasts an event and delivers it locally. @throws SerfError if it is too large. */
   fire(name: string, payload: Uint8Array, coalesce: boolean): void {
     this.#checkLength(Buffer.byteLength(name) + payload.length, 'before');
-    const Payload = payload.length === 0 ? null : payload;
+    // The payload is copied, because recent events are kept and a slice keeps its whole buffer in memory.
+    const Payload = payload.length === 0 ? null : new Uint8Array(payload);
     const event = { LTime: this.lamport.time, Name: name, Payload, CC: coalesce };
     const message = encodeMessage(messageType.userEvent, userEvent, event);
     this.#checkLength(message.length, 'after');

@@ -5,7 +5,7 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { BoundedMap, type CacheGeneration, type Generation } from '../../lib/index.ts';
+import { BoundedMap, type CacheGeneration, type Generation, unpooledCopy } from '../../lib/index.ts';
 import type { Endpoint } from '../endpoint.ts';
 import type { HttpOptions } from '../options.ts';
 import { isBrowser } from '../origin-policy.ts';
@@ -41,6 +41,8 @@ const entriesMax = 4096;
 const responseBytesMax = 256 * 1024;
 /** The total size limit of all cached requests and responses, in bytes. */
 const bytesMax = 16 * 1024 * 1024;
+/** The size of the objects of one entry, in bytes. */
+const entryOverheadBytes = 512;
 
 export type HttpCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofService' | 'ofView' | 'ofAgent'>;
 type CacheScope = NonNullable<Endpoint['cacheScope']>;
@@ -234,20 +236,10 @@ export class ResponseCache {
     const bytes = unpooledCopy(answer.bytes);
     this.#entries.sweep((entry) => !this.#isValid(entry));
     const entry = { generation, isServerQuery, closesConnection, settings, metric, bytes, dateOffset, second };
-    this.#entries.set(key, entry, key.length + bytes.length);
+    this.#entries.set(key, entry, entryOverheadBytes + key.length + bytes.length);
   }
 
   clear(): void {
     this.#entries.clear();
   }
-}
-
-/**
- * Copies bytes that stay in the cache into a buffer of their own. A part of Node's shared buffer pool would keep the
- * whole pool in memory.
- */
-function unpooledCopy(bytes: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length);
-  copy.set(bytes);
-  return copy;
 }

@@ -22,6 +22,7 @@ import { authorize } from '../agent-acl-guards.ts';
 import type { RegistratorApi } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
+import { BodyCache } from '../json/body-cache.ts';
 import { listsBody } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
@@ -49,11 +50,10 @@ interface ContainerName {
  * Caches the encoded response body, keyed by the service list. That key works because the list remains the same object
  * until the catalog changes.
  */
-const bodies = new WeakMap<
-  readonly ServiceSummary[],
-  { readonly of: Containers; readonly body: Body | Promise<Body> }
->();
+const bodies = new BodyCache<Lists>();
+const listsByServices = new WeakMap<readonly ServiceSummary[], Lists>();
 
+type Lists = Pick<SummaryView, 'Services' | 'Nodes' | 'Containers'>;
 type Summary = Omit<SummaryView, 'Containers'>;
 type Containers = SummaryView['Containers'];
 const noContainers: Containers = [];
@@ -79,11 +79,11 @@ async function readSummary(api: EndpointContext, request: ApiRequest): Promise<H
   // The body is indented only if the request has `?pretty`. The indentation that `-dev` enables by default is ignored,
   // because whitespace would be two thirds of the body.
   const pretty = request.query.has('pretty');
-  const cached = pretty ? undefined : bodies.get(Services);
-  if (cached?.of === Containers) return jsonBody(cached.body, metaHeaders(reply, null));
-  const body = listsBody({ Services, Nodes, Containers }, { pretty, clock: api.clock });
-  if (!pretty) bodies.set(Services, { of: Containers, body });
-  return jsonBody(body, metaHeaders(reply, null));
+  const known = listsByServices.get(Services);
+  const lists = known?.Containers === Containers ? known : { Services, Nodes, Containers };
+  listsByServices.set(Services, lists);
+  const build = (): Body | Promise<Body> => listsBody(lists, { pretty, clock: api.clock });
+  return jsonBody(pretty ? build() : bodies.bodyOf(lists, build), metaHeaders(reply, null));
 }
 
 async function containersFor(api: EndpointContext, request: ApiRequest, datacenter: string): Promise<Containers> {

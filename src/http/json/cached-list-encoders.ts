@@ -3,6 +3,7 @@
  * unchanged response costs only one write.
  */
 import { type HttpResponse, type Body, type Header, jsonBody } from '../response.ts';
+import { BodyCache } from './body-cache.ts';
 import { type BodyContext, joinChunks, joinChunksForClient } from './time-sliced-body.ts';
 import {
   whitespaceOf,
@@ -16,13 +17,12 @@ import {
 } from './chunk-encoders.ts';
 
 /**
- * Caches bodies in weak maps keyed by immutable values, so the cache needs no size limit. The JSON of each record is
- * cached too, for up to `cachedPerListMax` records per list. If one record changes, only that record is encoded again,
- * and the new body reuses the JSON of the others.
+ * Caches bodies by immutable values. The JSON of each record is cached too, for up to `cachedPerListMax` records per
+ * list. If one record changes, only that record is encoded again, and the new body reuses the JSON of the others.
  */
 abstract class BodyEncoder<T extends object> {
-  readonly #compact = new WeakMap<T, Body | Promise<Body>>();
-  readonly #pretty = new WeakMap<T, Body | Promise<Body>>();
+  readonly #compact = new BodyCache<T>();
+  readonly #pretty = new BodyCache<T>();
 
   protected abstract encode(value: T, context: BodyContext): Body | Promise<Body>;
 
@@ -31,18 +31,7 @@ abstract class BodyEncoder<T extends object> {
    * @returns a promise while a large body is being built. Concurrent callers share it.
    */
   body(value: T, context: BodyContext): Body | Promise<Body> {
-    const bodies = context.pretty ? this.#pretty : this.#compact;
-    let body = bodies.get(value);
-    if (body === undefined) {
-      bodies.set(value, (body = this.encode(value, context)));
-      if (body instanceof Promise) {
-        body.then(
-          (built) => bodies.set(value, built),
-          () => bodies.delete(value),
-        );
-      }
-    }
-    return body;
+    return (context.pretty ? this.#pretty : this.#compact).bodyOf(value, () => this.encode(value, context));
   }
 }
 

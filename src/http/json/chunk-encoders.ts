@@ -3,7 +3,7 @@
  * encoding pass.
  */
 import { encodeGoJson, encodeGoJsonString } from '../../codec/index.ts';
-import { flattenString, hashName, ShardedWeakMap } from '../../lib/index.ts';
+import { CacheBudget, flattenString, hashName, type WeakCache } from '../../lib/index.ts';
 import type { JsonLayout } from '../response.ts';
 
 type Chunks = Generator<string, undefined>;
@@ -13,8 +13,8 @@ export type ChunkedField = (layout: JsonLayout, depth: number) => Chunks;
 
 interface RecordEncoderOptions<T> {
   /**
-   * Returns a number that determines which of the cache's internal maps (shards) stores the record's JSON. See
-   * {@link ShardedWeakMap.get}. The default is `ModifyIndex`.
+   * Returns a number that determines which of the cache's internal maps (shards) stores the record's JSON. The
+   * default is `ModifyIndex`.
    */
   readonly shardHashOf?: (record: T) => number;
   /**
@@ -34,20 +34,24 @@ interface RecordEncoderOptions<T> {
  * services, each major GC blocked the event loop for 40 to 120 ms, compared with 15 ms without it.
  */
 const cachedPerListMax = 10_000;
+/** The total size of the cached JSON of all records, in bytes. It holds the longest list of typical instances. */
+const budget = new CacheBudget(32 * 1024 * 1024);
+/** The size of a cache entry without its text, in bytes. */
+const textOverheadBytes = 64;
+const bytesOfText = ({ length }: string): number => textOverheadBytes + length;
 
 /** Encodes one kind of record and, unless disabled, caches its compact JSON. */
 export class RecordEncoder<T extends object> {
   readonly #view: (record: T) => unknown;
   readonly #chunkedView: (record: T) => Readonly<Record<string, unknown>> | null;
-  readonly #compact = new ShardedWeakMap<T, string>();
-  readonly #isCached: boolean;
+  readonly #compact: WeakCache<T, string> | undefined;
   readonly shardHashOf: (record: T) => number;
 
   constructor(
     view: (record: T) => unknown,
     { shardHashOf = modifyIndexOf, chunkedView = () => null, isCached = true }: RecordEncoderOptions<T> = {},
   ) {
-    this.#isCached = isCached;
+    this.#compact = isCached ? budget.createCache(bytesOfText) : undefined;
     this.#view = view;
     this.#chunkedView = chunkedView;
     this.shardHashOf = shardHashOf;
@@ -67,11 +71,11 @@ export class RecordEncoder<T extends object> {
 
   #chunk(before: string, record: T, number: number | null, { pretty }: JsonLayout, depth: number): string {
     if (pretty) return before + prettyAt(depth, this.#view(record));
-    if (!this.#isCached || number === null) return before + encodeGoJson(this.#view(record));
+    if (this.#compact === undefined || number === null) return before + encodeGoJson(this.#view(record));
     let text = this.#compact.get(record, number);
     if (text === undefined) {
       text = flattenString(encodeGoJson(this.#view(record)));
-      this.#compact.set(record, number, text);
+      this.#compact.set(record, text, number);
     }
     return before + text;
   }

@@ -11,7 +11,7 @@
  * file again, truncates it to the last durable record and writes from memory.
  */
 import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
-import { invariant } from '../../lib/index.ts';
+import { invariant, RetainedBytes } from '../../lib/index.ts';
 import { entryBytes, type LogEntry } from '../log-entry.ts';
 import { type DiskErrorRetry, diskFailureOf } from './disk-error-retry.ts';
 import { findRecord, markType, readRecord, recordSize, segmentHeader, writeRecord } from './segment-format.ts';
@@ -90,9 +90,10 @@ export class SegmentedLog implements LogStore {
   /** The open file of the last segment. It is opened on demand and closed after an error. */
   #file: DiskFile | undefined;
   /** The entries from `#cacheFirst` to `#lastIndex`. It includes queued entries, which makes them visible to `read`. */
-  #cache: LogEntry[] = [];
+  readonly #cache: LogEntry[] = [];
   #cacheFirst: number;
-  #cacheBytes = 0;
+  /** An entry's data can be a slice of a larger buffer, which the cache then keeps in memory. */
+  readonly #cacheBytes = new RetainedBytes();
   #firstIndex: number;
   #lastIndex: number;
   #durableIndex: number;
@@ -172,7 +173,7 @@ export class SegmentedLog implements LogStore {
       invariant(entry.Index === this.#lastIndex + 1, `entry ${entry.Index} does not follow entry ${this.#lastIndex}`);
       this.#lastIndex = entry.Index;
       this.#cache.push(entry);
-      this.#cacheBytes += entryBytes(entry);
+      if (entry.Data !== null) this.#cacheBytes.add(entry.Data);
     }
     return this.#enqueue({ kind: 'append', entries });
   }
@@ -181,13 +182,8 @@ export class SegmentedLog implements LogStore {
     invariant(index >= this.#firstIndex, `cannot truncate the log at ${index}, before its start ${this.#firstIndex}`);
     if (index > this.#lastIndex) return this.#change(async () => {});
     this.#lastIndex = index - 1;
-    if (index <= this.#cacheFirst) {
-      this.#cacheFirst = index;
-      this.#cache = [];
-    } else {
-      this.#cache.length = index - this.#cacheFirst;
-    }
-    this.#cacheBytes = this.#cache.reduce((sum, entry) => sum + entryBytes(entry), 0);
+    this.#cacheFirst = Math.min(this.#cacheFirst, index);
+    for (const entry of this.#cache.splice(index - this.#cacheFirst)) this.#uncount(entry);
     return this.#enqueueTruncation(index, () => this.#truncateOnDisk(index));
   }
 
@@ -199,8 +195,7 @@ export class SegmentedLog implements LogStore {
     this.#firstIndex = nextIndex;
     this.#lastIndex = nextIndex - 1;
     this.#cacheFirst = nextIndex;
-    this.#cache = [];
-    this.#cacheBytes = 0;
+    for (const entry of this.#cache.splice(0)) this.#uncount(entry);
     return this.#enqueueTruncation(nextIndex, async () => {
       await this.#closeFile();
       // The segments are removed oldest first, so that a crash leaves no gap in the log.
@@ -444,15 +439,19 @@ export class SegmentedLog implements LogStore {
     await file.truncate(segment.end + bytes.length);
   }
 
+  #uncount({ Data }: LogEntry): void {
+    if (Data !== null) this.#cacheBytes.remove(Data);
+  }
+
   #trimCache(): void {
-    if (this.#cacheBytes <= this.#cacheBytesMax && this.#cache.length <= cacheEntriesMax) return;
+    if (this.#cacheBytes.total <= this.#cacheBytesMax && this.#cache.length <= cacheEntriesMax) return;
     let dropped = 0;
     // Trim to half of the limits so that trimming is infrequent. Only entries that are on disk may be evicted.
     const isOverHalf = (): boolean =>
-      this.#cacheBytes > this.#cacheBytesMax / 2 || this.#cache.length - dropped > cacheEntriesMax / 2;
+      this.#cacheBytes.total > this.#cacheBytesMax / 2 || this.#cache.length - dropped > cacheEntriesMax / 2;
     const lastOnDisk = this.#queuedTruncations.reduce((last, index) => Math.min(last, index - 1), this.#durableIndex);
     while (isOverHalf() && this.#cacheFirst + dropped <= lastOnDisk) {
-      this.#cacheBytes -= entryBytes(this.#cache[dropped]!);
+      this.#uncount(this.#cache[dropped]!);
       dropped++;
     }
     this.#cache.splice(0, dropped);

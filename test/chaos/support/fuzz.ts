@@ -69,7 +69,7 @@ export class FuzzRandom extends SeededRandom {
   }
 }
 
-/** Measures an agent's heap size after a full garbage collection. */
+/** Measures an agent's memory use after a full garbage collection. */
 export class HeapGauge {
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-heap-'));
   readonly #result = join(this.#directory, 'heap');
@@ -85,7 +85,7 @@ const { renameSync, writeFileSync } = require('node:fs');
 process.on('SIGUSR2', () => {
   collect();
   collect();
-  writeFileSync(${JSON.stringify(`${this.#result}.new`)}, String(process.memoryUsage().heapUsed));
+  writeFileSync(${JSON.stringify(`${this.#result}.new`)}, JSON.stringify(process.memoryUsage()));
   renameSync(${JSON.stringify(`${this.#result}.new`)}, ${JSON.stringify(this.#result)});
 });
 `,
@@ -98,10 +98,14 @@ process.on('SIGUSR2', () => {
   }
 
   async heapBytes(agent: AgentProcess): Promise<number> {
+    return (await this.usage(agent)).heapUsed;
+  }
+
+  async usage(agent: Pick<AgentProcess, 'signal'>): Promise<NodeJS.MemoryUsage> {
     rmSync(this.#result, { force: true });
     agent.signal('SIGUSR2');
     await waitUntil('the heap to be measured', () => existsSync(this.#result));
-    return Number(readFileSync(this.#result, 'utf8'));
+    return JSON.parse(readFileSync(this.#result, 'utf8')) as NodeJS.MemoryUsage;
   }
 
   close(): void {

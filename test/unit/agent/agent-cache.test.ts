@@ -268,6 +268,17 @@ test('the least recently read entry is evicted when the cache is full', async ()
   expect((await health({ ServiceName: 's1' })).hit).toBe(false);
 });
 
+test('large results are evicted by their size, and a reader that waits for one is served by a server', async () => {
+  const Nodes = ['x'.repeat(10 * 1024 * 1024)];
+  immediateReply = () => ({ Index: 5, Nodes });
+  await health({ ServiceName: 's0' });
+  const waiting = health({ ServiceName: 's0', MinQueryIndex: 5 });
+  await tick();
+  for (let entry = 1; entry < 10; entry++) await health({ ServiceName: `s${entry}` });
+  expect(cache.size).toBe(6);
+  expect(await waiting).toMatchObject({ hit: false, reply: { Index: 5 } });
+});
+
 test('asCaller serves cacheable methods from the cache and forwards the others', async () => {
   const caller = cache.asCaller(() => 60_000);
   const list = () => caller.call('Catalog.ListDatacenters', {});
