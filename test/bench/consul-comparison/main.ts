@@ -126,7 +126,7 @@ export async function compareWithConsul(context: Context): Promise<ComparisonSec
     `generators (wrk and dnsperf) over loopback. Each figure is a median: of ${scale.loadRounds} rounds of ${scale.loadS} s for ` +
     `reads, ${scale.rounds} rounds of ${scale.writesS} s for writes, ${scale.rounds} rounds of ${longListS} s for the list of the large ` +
     `catalog, ${scale.starts} starts, and ${scale.commands} runs of each command. Servers have their log on disk and ` +
-    `${clientsOfServer} concurrent clients; other agents have ${clientsOfDev}. Health and DNS queries return five instances. ` +
+    `${clientsOfServer} concurrent readers; other agents have ${clientsOfDev}. Health and DNS queries return five instances. ` +
     `Consul's idle memory includes ${registratorMb} MB for gliderlabs/registrator. Consul has no \`health\` command, so it ` +
     'runs `members` instead. `NODE_EXTRA_CA_CERTS` is not set.';
   const builds = ours.map(({ name }) => name);

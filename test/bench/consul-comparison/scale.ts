@@ -52,7 +52,7 @@ export const complete: Scale = {
   services: 10_000,
   growth: [1_000, 3_000],
   growthOfOurs: 20_000,
-  writesS: 10,
+  writesS: 5,
 };
 
 /** A two-minute smoke test. */

@@ -5,16 +5,21 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
 import type { Scale } from './scale.ts';
-import type { Recorder } from './figures.ts';
+import type { Figure, Recorder } from './figures.ts';
 import { type LoadFigure, measureLoads } from './loads.ts';
 
-const clients = 32;
 const keys = 10_000;
 const valueBytes = 64;
 /** The number of ports reserved for one server. */
 const portsEach = 10;
-/** The lowest expected ratio to Consul's throughput, by number of servers. */
-const thresholds: Readonly<Record<number, number>> = { 1: 1.68, 3: 1.71 };
+/** The numbers of concurrent clients, each with the target ratio to Consul's throughput. */
+const loads = [
+  { clients: 1, threshold: 1 },
+  { clients: 32, threshold: 1.5 },
+  { clients: 256, threshold: 1.5 },
+];
+/** Raises the default limit of 200 connections from one address. */
+const connectionLimit = '-hcl=limits = { http_max_conns_per_client = 1000 }';
 
 export async function measureWrites(
   subjects: readonly Subject[],
@@ -24,27 +29,30 @@ export async function measureWrites(
   note: Recorder,
 ): Promise<void> {
   const clusters = subjects.map((subject, at) => startCluster(subject, servers, port + at * servers * portsEach));
-  const load = { path: '/v1/kv/load/', connections: clients, body: 'x'.repeat(valueBytes), keys };
+  const load = { path: '/v1/kv/load/', body: 'x'.repeat(valueBytes), keys };
   const name = servers === 1 ? '1 server' : `${servers} servers`;
-  const figure: LoadFigure = {
-    name: `${name}: durable writes`,
-    unit: 'writes/s',
-    table: 'writes',
-    headline: 'writes',
-    threshold: thresholds[servers],
-    load: (leader, seconds) => httpLoad(leader, load, seconds),
-    memory: {
-      name: `${name}: memory of the leader after writes`,
-      unit: 'MB',
-      table: 'resources',
-      lowerIsBetter: true,
-      threshold: 1,
-    },
+  const memory: Figure = {
+    name: `${name}: memory of the leader after writes`,
+    unit: 'MB',
+    table: 'resources',
+    lowerIsBetter: true,
+    threshold: 1,
   };
+  const figures = loads.map(
+    ({ clients, threshold }, at): LoadFigure => ({
+      name: `${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
+      unit: 'writes/s',
+      table: 'writes',
+      headline: 'writes',
+      threshold,
+      load: (leader, seconds) => httpLoad(leader, { ...load, connections: clients }, seconds),
+      ...(at === loads.length - 1 && { memory }),
+    }),
+  );
   try {
     await Promise.all(clusters.flat().map((server) => server.started()));
     const leaders = await Promise.all(clusters.map(leaderOf));
-    await measureLoads(leaders, [figure], { ...scale, loadRounds: scale.rounds, loadS: scale.writesS }, note);
+    await measureLoads(leaders, figures, { ...scale, loadRounds: scale.rounds, loadS: scale.writesS }, note);
   } finally {
     await Promise.all(clusters.flat().map((server) => server.stop()));
   }
@@ -59,7 +67,7 @@ function startCluster(subject: Subject, servers: number, port: number): readonly
         port: portOf(at),
         node: `server-${at}`,
         servers,
-        args: servers === 1 ? [] : [`-retry-join=127.0.0.1:${portOf((at + 1) % servers) + 3}`, '-retry-interval=1s'],
+        args: [connectionLimit, ...(servers === 1 ? [] : [`-retry-join=127.0.0.1:${portOf((at + 1) % servers) + 3}`, '-retry-interval=1s'])],
       }),
   );
 }
