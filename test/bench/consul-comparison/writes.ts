@@ -38,17 +38,15 @@ export async function measureWrites(
     lowerIsBetter: true,
     threshold: 1,
   };
-  const figures = loads.map(
-    ({ clients, threshold }, at): LoadFigure => ({
-      name: `${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
-      unit: 'writes/s',
-      table: 'writes',
-      headline: 'writes',
-      threshold,
-      load: (leader, seconds) => httpLoad(leader, { ...load, connections: clients }, seconds),
-      ...(at === loads.length - 1 && { memory }),
-    }),
-  );
+  const figures = loads.map(({ clients, threshold }, at): LoadFigure => ({
+    name: `${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
+    unit: 'writes/s',
+    table: 'writes',
+    headline: 'writes',
+    threshold,
+    load: (leader, seconds) => httpLoad(leader, { ...load, connections: clients }, seconds),
+    ...(at === loads.length - 1 && { memory }),
+  }));
   try {
     await Promise.all(clusters.flat().map((server) => server.started()));
     const leaders = await Promise.all(clusters.map(leaderOf));
@@ -67,7 +65,10 @@ function startCluster(subject: Subject, servers: number, port: number): readonly
         port: portOf(at),
         node: `server-${at}`,
         servers,
-        args: [connectionLimit, ...(servers === 1 ? [] : [`-retry-join=127.0.0.1:${portOf((at + 1) % servers) + 3}`, '-retry-interval=1s'])],
+        args: [
+          connectionLimit,
+          ...(servers === 1 ? [] : [`-retry-join=127.0.0.1:${portOf((at + 1) % servers) + 3}`, '-retry-interval=1s']),
+        ],
       }),
   );
 }

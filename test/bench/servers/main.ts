@@ -134,7 +134,12 @@ async function measure(kind: Kind, consul: string, servers: number): Promise<voi
     await whileSnapshots(cluster, leader, async () => {
       const load = await puts(leader, referenceClients, loadS);
       const what = `${label}, ${referenceClients} clients, during snapshots`;
-      note(kind, load.perSecond, { name: `${what}: throughput`, unit: 'writes/s', lowerIsBetter: false, mustMatchConsul: false });
+      note(kind, load.perSecond, {
+        name: `${what}: throughput`,
+        unit: 'writes/s',
+        lowerIsBetter: false,
+        mustMatchConsul: false,
+      });
       noteLatency(kind, what, load, false);
     });
     if (servers === 1) await measureBigState(kind, leader);

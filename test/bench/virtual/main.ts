@@ -23,7 +23,7 @@ import type { ChurnResult } from './churn-process.ts';
 const isQuick = process.argv.includes('--quick');
 const [rounds, roundSeconds, churnSeconds] = isQuick ? [1, 1, 5] : [5, 2, 30];
 const changesPerSecond = 30;
-const [firstPublishedPort, firstProxyPort] = [8000, 9000];
+const [firstPublishedPort, firstProxyPort] = [8000, 8100];
 const paths = ['virtual address', 'published port', 'HAProxy'];
 /** The share of the published port's performance that a virtual address must reach. */
 const targetRatio = 0.9;
