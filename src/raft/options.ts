@@ -15,6 +15,11 @@ export interface RaftOptions {
   readonly snapshotIntervalMs: number;
   /** The number of new entries that triggers a snapshot. */
   readonly snapshotThreshold: number;
+  /**
+   * The size of the new entries that triggers a snapshot, in bytes, unless the last snapshot is larger. It also limits
+   * the entries that are kept after a snapshot.
+   */
+  readonly snapshotLogBytes: number;
   /** The number of entries kept after a snapshot, for followers that lag slightly. */
   readonly trailingLogs: number;
 }
@@ -34,6 +39,7 @@ export function raftOptions(multiplier: number = raftMultiplierDefault): RaftOpt
     appendEntriesMax: 64,
     snapshotIntervalMs: 30 * secondMs,
     snapshotThreshold: 16_384,
+    snapshotLogBytes: 256 * 1024 * 1024,
     trailingLogs: 10_240,
   };
 }

@@ -112,7 +112,10 @@ export class RaftNode {
       stateMachine: options.stateMachine,
       clock: options.clock,
       appliedIndex,
-      onApplied: (entry, result) => this.#futures.applied(entry, result),
+      onApplied: (entry, result) => {
+        this.#futures.applied(entry, result);
+        this.#snapshotter.applied(entry);
+      },
       onProgress: () => this.#updateFreshness(),
       onFailure: (error) => this.#fail(error),
     });

@@ -1,6 +1,6 @@
 /**
- * Takes and installs snapshots. A snapshot is taken after enough new entries, so that the log can be compacted. A
- * snapshot is installed when the leader's log no longer contains the entries that this server needs.
+ * Takes and installs snapshots. A snapshot is taken after enough new entries or bytes, so that the log can be
+ * compacted. A snapshot is installed when the leader's log no longer contains the entries that this server needs.
  */
 import { type Clock, runSliced, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import type { Applier } from './applier.ts';
@@ -10,6 +10,8 @@ import type { RaftCore } from './core/core.ts';
 import { randomTimeout } from './core/random-timeout.ts';
 import { RaftError, rejectionError } from './errors.ts';
 import type { Futures } from './futures.ts';
+import type { LogEntry } from './log-entry.ts';
+import { LogSizeMarks } from './log-size-marks.ts';
 import type { InstallSnapshotRequest } from './messages.ts';
 import type { SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
@@ -28,6 +30,9 @@ const snapshotSliceMs = 2;
  * attempt.
  */
 const failureIntervals = 3;
+
+/** The number of entries with which an operator switches off snapshots or compaction, whatever the log's size. */
+const unlimited = Number.MAX_SAFE_INTEGER;
 
 export interface SnapshotterOptions {
   readonly timing: RaftOptions;
@@ -48,6 +53,7 @@ export class Snapshotter {
   readonly #options: SnapshotterOptions;
   /** Incoming InstallSnapshot requests that have no response yet, by reply ID. */
   readonly #incoming = new Map<number, { request: InstallSnapshotRequest; body: SnapshotBody | undefined }>();
+  readonly #logSize: LogSizeMarks;
   #timer: Timer | undefined;
   #isTaking = false;
   #isInstalling = false;
@@ -56,6 +62,7 @@ export class Snapshotter {
 
   constructor(options: SnapshotterOptions) {
     this.#options = options;
+    this.#logSize = new LogSizeMarks(options.timing.snapshotLogBytes);
   }
 
   /**
@@ -72,16 +79,18 @@ export class Snapshotter {
 
   /** Starts the timer that takes a snapshot whenever one is due. */
   start(): void {
-    const { clock, random, timing, logger, core } = this.#options;
+    const { clock, random, timing, core } = this.#options;
     this.#timer = clock.after(randomTimeout(timing.snapshotIntervalMs, random), () => {
-      const newEntries = core.last.index - core.snapshot.index;
-      if (newEntries >= timing.snapshotThreshold && !this.#isTaking) {
-        this.take().catch((error: unknown) => {
-          if (!this.#isStopped) logger.error('failed to take a snapshot, will retry', { error });
-        });
-      }
+      if (core.last.index - core.snapshot.index >= timing.snapshotThreshold) this.#takeInBackground();
       this.start();
     });
+  }
+
+  /** Takes a snapshot as soon as the log is too large, because large writes could fill a disk before the timer fires. */
+  applied(entry: LogEntry): void {
+    const { core, timing } = this.#options;
+    if (!this.#logSize.applied(entry) || timing.snapshotThreshold === unlimited) return;
+    if (this.#logSize.excessIndex > core.snapshot.index) this.#takeInBackground();
   }
 
   stop(): void {
@@ -99,7 +108,8 @@ export class Snapshotter {
     try {
       const { point, chunks } = await this.capture(this.#options.core.snapshot.index);
       const meta = await this.#store(point, (sink) => this.#writeSliced(chunks, sink));
-      this.#options.emit({ kind: 'snapshotTaken', position: point });
+      const excessIndex = this.#options.timing.trailingLogs === unlimited ? 0 : this.#logSize.excessIndex;
+      this.#options.emit({ kind: 'snapshotTaken', position: point, excessIndex });
       return meta;
     } finally {
       this.#isTaking = false;
@@ -171,6 +181,13 @@ export class Snapshotter {
     }
   }
 
+  #takeInBackground(): void {
+    if (this.#isTaking) return;
+    this.take().catch((error: unknown) => {
+      if (!this.#isStopped) this.#options.logger.error('failed to take a snapshot, will retry', { error });
+    });
+  }
+
   async #store(point: SnapshotPoint, write: (sink: SnapshotSink) => Promise<void>): Promise<SnapshotMeta> {
     let sink: SnapshotSink | undefined;
     try {
@@ -178,6 +195,7 @@ export class Snapshotter {
       await write(sink);
       const meta = await sink.commit();
       this.#lastFailure = undefined;
+      this.#logSize.snapshotStored(meta.Size);
       return meta;
     } catch (error) {
       const failure = diskFailureOf(error);

@@ -778,6 +778,7 @@ describe('Raft', () => {
             appendEntriesMax: 64,
             snapshotIntervalMs: 120_000,
             snapshotThreshold: 8192,
+            snapshotLogBytes: 256 * 1024 * 1024,
             trailingLogs: 128,
           },
           clock,

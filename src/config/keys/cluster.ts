@@ -84,7 +84,7 @@ export const serverKeys = {
     zero: 'default',
     negative: unlimited('the server never takes a snapshot'),
     max: countMax,
-    help: 'The number of Raft log entries between snapshots.',
+    help: 'The number of Raft log entries between snapshots. Large entries [trigger one earlier](limits.md#stored-data).',
   }),
   raft_snapshot_interval: duration('raft.snapshotIntervalMs', {
     default: '30s',

@@ -51,7 +51,8 @@ export type RaftEvent =
   | { readonly kind: 'verify'; readonly id: number }
   | { readonly kind: 'transfer'; readonly id: number; readonly target: string | undefined }
   | { readonly kind: 'bootstrap'; readonly id: number; readonly configuration: Configuration }
-  | { readonly kind: 'snapshotTaken'; readonly position: LogPosition }
+  /** The entries up to `excessIndex` make the log too large, so they are not kept as trailing entries. */
+  | { readonly kind: 'snapshotTaken'; readonly position: LogPosition; readonly excessIndex?: number }
   | {
       readonly kind: 'snapshotInstalled';
       readonly replyId: number;

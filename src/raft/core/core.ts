@@ -304,7 +304,7 @@ export class RaftCore {
         this.#bootstrap(event.id, event.configuration);
         break;
       case 'snapshotTaken':
-        this.#snapshotTaken(event.position);
+        this.#snapshotTaken(event.position, event.excessIndex);
         break;
       case 'snapshotInstalled':
         this.#snapshotInstalled(event);
@@ -746,15 +746,16 @@ export class RaftCore {
     this.#actions.push({ kind: 'resetLog', sequence, nextIndex: position.index + 1 });
   }
 
-  #snapshotTaken(position: LogPosition): void {
+  #snapshotTaken(position: LogPosition, excessIndex = 0): void {
     if (position.index <= this.#snapshot.index) return;
     this.#snapshot = position;
-    this.#compact();
+    this.#compact(excessIndex);
   }
 
   /** Removes the entries covered by the snapshot, but keeps `trailingLogs` entries for followers that lag slightly. */
-  #compact(): void {
-    const through = Math.min(this.#snapshot.index, this.#terms.last.index - this.#timing.trailingLogs);
+  #compact(excessIndex = 0): void {
+    const beforeTrailing = Math.max(excessIndex, this.#terms.last.index - this.#timing.trailingLogs);
+    const through = Math.min(this.#snapshot.index, beforeTrailing);
     if (through < this.#terms.firstIndex) return;
     this.#terms.compactThrough(through);
     this.#actions.push({ kind: 'compactLog', through });

@@ -46,6 +46,7 @@ const timing: RaftOptions = {
   appendEntriesMax: 1,
   snapshotIntervalMs: 400,
   snapshotThreshold: 25,
+  snapshotLogBytes: 256 * 1024 * 1024,
   trailingLogs: 10,
 };
 

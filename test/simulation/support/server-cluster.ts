@@ -42,6 +42,7 @@ const timing: RaftOptions = {
   appendEntriesMax: 64,
   snapshotIntervalMs: 30_000,
   snapshotThreshold: 200,
+  snapshotLogBytes: 256 * 1024 * 1024,
   trailingLogs: 100,
 };
 const delayMs = 5;

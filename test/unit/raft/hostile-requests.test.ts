@@ -114,6 +114,7 @@ describe('a leader', () => {
         appendEntriesMax: 64,
         snapshotIntervalMs: 120_000,
         snapshotThreshold: 8192,
+        snapshotLogBytes: 256 * 1024 * 1024,
         trailingLogs: 128,
       },
       clock,

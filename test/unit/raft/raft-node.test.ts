@@ -5,6 +5,7 @@ import {
   DirectorySnapshotStore,
   FileStableStore,
   RaftNode,
+  type RaftOptions,
   raftOptions,
   SegmentedLog,
   suffrage,
@@ -23,7 +24,7 @@ class Cluster {
   readonly nodes = new Map<string, RaftNode>();
   readonly machines = new Map<string, ListMachine>();
 
-  async start(id: string, trailingLogs = 10_240): Promise<RaftNode> {
+  async start(id: string, trailingLogs = 10_240, timing: Partial<RaftOptions> = {}): Promise<RaftNode> {
     const faulty =
       this.disks.get(id) ?? new FaultyDisk({ clock: this.clock, random: this.random.fork(), latencyMs: 1 });
     this.disks.set(id, faulty);
@@ -34,7 +35,7 @@ class Cluster {
       return await RaftNode.start({
         id,
         address: `${id}:8300`,
-        timing: { ...raftOptions(1), trailingLogs },
+        timing: { ...raftOptions(1), trailingLogs, ...timing },
         clock: this.clock,
         random: this.random.fork(),
         logger: quietLogger,
@@ -160,6 +161,21 @@ describe('a single server', () => {
     await cluster.leader();
     await cluster.settle(restarted.barrier());
     expect(cluster.machines.get('a')!.applied).toHaveLength(51);
+  });
+
+  test('a single server bounds the size of its log, although it has few entries', async () => {
+    const cluster = new Cluster();
+    const node = await cluster.start('a', 10_240, { snapshotLogBytes: 16_000 });
+    await cluster.settle(node.bootstrap({ Servers: [{ Suffrage: suffrage.voter, ID: 'a', Address: 'a:8300' }] }));
+    for (let count = 0; count < 100; count++) {
+      // The state stays small, as if each command overwrote one key.
+      cluster.machines.get('a')!.applied = [];
+      await cluster.write('x'.repeat(1_000));
+    }
+    const segments = await cluster.settle(cluster.disks.get('a')!.mount().list('raft/log'));
+    // Each entry fills a segment. The log holds the trailing entries and the new ones, each up to the limit.
+    expect(segments.length).toBeGreaterThanOrEqual(15);
+    expect(segments.length).toBeLessThanOrEqual(36);
   });
 
   test('a single server yields to the event loop while it writes a slow snapshot', async () => {
