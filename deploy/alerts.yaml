@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.instance }} cannot write to its data directory"
           description: The disk is full, hung or missing. The server does not count towards the quorum for writes.
+      - alert: PortolanMemoryFull
+        expr: consul_agent_problems{code="memory_full"} > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Server {{ $labels.instance }} has reached its memory budget"
+          description: As the leader, it refuses new keys and service instances. Delete data or give the servers more memory.
       - alert: PortolanClustersJoined
         expr: consul_agent_problems{code="clusters_joined"} > 0
         for: 30s
@@ -102,6 +109,13 @@ groups:
         annotations:
           summary: "An ACL token of {{ $labels.instance }} expires soon or has expired"
           description: "`portolan doctor` on this host names the token and its expiry time."
+      - alert: PortolanMemoryLow
+        expr: consul_agent_problems{code="memory_low"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80% of its memory budget"
+          description: "`portolan doctor` on this host names the limit to raise."
       - alert: PortolanDuplicateNode
         expr: consul_agent_problems{code=~"duplicate_node_id|duplicate_node_name"} > 0
         for: 2m

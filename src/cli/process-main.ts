@@ -5,6 +5,7 @@ import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/ind
 import { type BufferedStdio, openLogOutput } from '../platform/log/buffered-stdio.ts';
 import { findInvalidArgument } from '../platform/runtime/argument-utf8-validation.ts';
 import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
+import { restartWithHeapLimit } from '../platform/runtime/memory-limits.ts';
 import { withSourcePositions } from '../platform/runtime/stack-trace-mapping.ts';
 import { StandardOutput } from '../platform/runtime/standard-output.ts';
 import { processTerminal } from '../platform/terminal.ts';
@@ -122,6 +123,7 @@ export async function runProcess(saveCodeCache: () => void): Promise<void> {
     },
     {
       async runAgent(agentArgv, io) {
+        restartWithHeapLimit();
         finishStartupAfter(startLimitMs);
         const { runAgent } = await import('../agent/index.ts');
         // This interval keeps the process alive. The agent's own timers are unreferenced, and it may wait a long time

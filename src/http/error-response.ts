@@ -6,6 +6,7 @@ import {
   failedWith,
   fieldLimitExceeded,
   isAclDenial,
+  leaderOutOfMemory,
   leaderTooBusy,
   rpcRateLimitExceeded,
   serverTooBusy,
@@ -69,5 +70,6 @@ function statusOf(message: string): number {
   if (failedWith(message, fieldLimitExceeded)) return 400;
   if (failedWith(message, serverTooBusy)) return 429;
   if (failedWith(message, leaderTooBusy)) return 503;
+  if (failedWith(message, leaderOutOfMemory)) return 507;
   return 500;
 }

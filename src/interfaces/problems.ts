@@ -8,6 +8,10 @@ export type ProblemCode =
   | 'voters_missing'
   /** The disk is full, hung, failing or missing. The subject is the directory. */
   | 'disk_failure'
+  /** A server has reached its memory budget. This problem has no subject. */
+  | 'memory_full'
+  /** The agent is close to its memory budget. This problem has no subject. */
+  | 'memory_low'
   /** Servers of two clusters are in one gossip pool. The subject, if any, is a server of the other cluster. */
   | 'clusters_joined'
   /** The agent cannot reach the Docker daemon. The subject is the daemon's address. */

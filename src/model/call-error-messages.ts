@@ -35,6 +35,8 @@ export const rpcRateLimitExceeded = 'RPC rate limit exceeded';
 export const serverTooBusy = 'rate limit exceeded, try again later or against a different server';
 /** The leader exceeded its `limits.request_limits`, and no other server can handle the request. */
 export const leaderTooBusy = 'rate limit exceeded for operation that can only be performed by the leader';
+/** The leader has reached its memory budget and refuses writes that add data. The details follow this text. */
+export const leaderOutOfMemory = 'the leader has no memory for more data';
 
 /** Consul's error for a CA configuration whose `State` differs from the stored one. */
 export const caStateIsReadOnly = 'Provider State is read-only. It must be omitted or identical to the current value';

@@ -51,6 +51,15 @@ const storedRecords: { readonly [M in CallName]?: (store: StateStore, request: C
   'ACL.AuthMethodSet': ({ acl }, { AuthMethod }) => [acl.authMethod(AuthMethod.Name).result],
 };
 
+/** Returns the stored records that a request refers to. A missing one is null or undefined. */
+export function storedRecordsOf<M extends CallName>(
+  store: StateStore,
+  name: M,
+  request: CallRequest<M>,
+): StoredRecords {
+  return storedRecords[name]?.(store, request) ?? [];
+}
+
 export function withFieldLimits(handlers: Handlers, store: StateStore): Handlers {
   const limited = <M extends CallName>(name: M): Handler<M> => {
     const handler: Handler<M> = handlers[name];
@@ -70,7 +79,7 @@ function newDataProblem<M extends CallName>(store: StateStore, name: M, request:
     const { Ops, ...rest } = request as CallRequest<'Txn.Apply'>;
     return storedFieldProblem({ ...rest, Ops: Ops?.filter((op) => !txnRecords(store, op).some(isOversized)) });
   }
-  return storedRecords[name]?.(store, request).some(isOversized) ? null : storedFieldProblem(request);
+  return storedRecordsOf(store, name, request).some(isOversized) ? null : storedFieldProblem(request);
 }
 
 /** Returns a test that measures each record once, because all checks of a request can refer to one large service. */

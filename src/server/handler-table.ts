@@ -1,6 +1,6 @@
 /**
- * Builds the table that maps each RPC method to its handler. The handlers enforce ACLs and the size limits of request
- * fields.
+ * Builds the table that maps each RPC method to its handler. The handlers enforce ACLs, the size limits of request
+ * fields and the memory budget.
  */
 import type { AnyCallReply, AnyCallRequest } from '../rpc/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
@@ -35,6 +35,7 @@ import type { SecureCallName } from './primary/routing.ts';
 import type { Replication } from './replication/index.ts';
 import type { ServerOptions } from './server-options.ts';
 import { withFieldLimits } from './field-size-limits.ts';
+import { withWriteAdmission } from './write-admission.ts';
 
 export type MethodHandler<M extends SecureCallName> = (
   request: AnyCallRequest<M>,
@@ -64,7 +65,7 @@ interface HandlerTableDeps {
 export function createHandlerTable(options: ServerOptions, deps: HandlerTableDeps): HandlerTable {
   const { endpoint, connectCa } = deps;
   const { resolver, store } = endpoint;
-  const limited = withFieldLimits(unguardedHandlers(options, deps), store);
+  const limited = withFieldLimits(withWriteAdmission(unguardedHandlers(options, deps), store, options.memory), store);
   return {
     ...withServiceNameFilter(filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver), endpoint.clock),
     ...serverCallHandlers(endpoint, connectCa),

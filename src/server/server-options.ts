@@ -1,5 +1,5 @@
 /** The configuration and dependencies of a server. */
-import type { Clock, FileStore, HttpClient, Logger, Metrics, ProblemReporter, Random } from '../interfaces/index.ts';
+import type { Clock, Disk, FileStore, HttpClient, Logger, MemoryGuard, Metrics, ProblemReporter, Random } from '../interfaces/index.ts';
 import type { AutopilotConfig, ConfigEntryBody } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { AclSettings, RemoteAclSettings } from './acl/index.ts';
@@ -69,6 +69,10 @@ export interface ServerOptions {
   readonly http?: HttpClient;
   /** The data directory, where an operator can put the ACL bootstrap reset file. */
   readonly files?: FileStore;
+  /** The data directory, into which a restore unpacks its archive. Without it, the archive is unpacked in memory. */
+  readonly disk?: Disk | undefined;
+  /** Decides whether writes and restores fit into memory. Without it, all are accepted. */
+  readonly memory?: MemoryGuard;
   /** The wait time of a blocking query that specifies none, in ms. The default is 5 min. */
   readonly defaultQueryTimeMs?: number;
   /** The maximum wait time of a blocking query, in ms. The default is 10 min. */

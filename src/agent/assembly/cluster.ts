@@ -304,6 +304,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         clock,
         raftClock: systemClock,
         problems,
+        memory: context.memory,
         random,
         logger,
         metrics,

@@ -9,9 +9,11 @@ import { openDataDirectory } from '../../platform/fs/directory-file-store.ts';
 import { readHostId } from '../../platform/host-id.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
+import { NodeProcessMemory } from '../../platform/runtime/node-process-memory.ts';
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';
 import { MonitoredFileStore } from '../local/monitored-file-store.ts';
+import { MemoryMonitor } from '../problems/memory-monitor.ts';
 import { ProblemList } from '../problems/problem-list.ts';
 import { type Addresses, findAddresses, withReachableBindAddresses } from '../startup/addresses.ts';
 import { resolveNodeId } from '../startup/node-id.ts';
@@ -38,6 +40,7 @@ export interface AgentContext extends ProcessContext {
   readonly metrics: Metrics;
   /** The problems that the agent currently reports to operators. Components raise and clear the entries. */
   readonly problems: ProblemList;
+  readonly memory: MemoryMonitor;
   /** The data directory, if there is one. */
   readonly files: FileStore | undefined;
   readonly nodeId: string;
@@ -54,6 +57,9 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const telemetry = openTelemetry(config.telemetry, clock, logger);
   const { metrics } = telemetry.system;
   const problems = new ProblemList(clock, logger);
+  const isServer = config.server.enabled;
+  const memory = new MemoryMonitor({ memory: new NodeProcessMemory(), isServer, clock, problems });
+  telemetry.system.addCollector(() => memory.setGauges(metrics));
 
   const files =
     config.dataDir === null
@@ -62,7 +68,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
           files: await openDataDirectory(config.dataDir),
           directory: config.dataDir,
           clock,
-          problems: config.server.enabled ? undefined : problems,
+          problems: isServer ? undefined : problems,
         });
   const hostId = config.disableHostNodeId ? undefined : await readHostId();
   const nodeId = await resolveNodeId(config.nodeId ?? '', files, random, hostId);
@@ -78,6 +84,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
     telemetry,
     metrics,
     problems,
+    memory,
     files,
     nodeId,
     engines,

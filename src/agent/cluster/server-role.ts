@@ -42,6 +42,7 @@ import {
 } from '../../rpc/index.ts';
 import { createServer, LanServers, MemoryLog } from '../../server/index.ts';
 import { StateStore } from '../../state/index.ts';
+import type { MemoryMonitor } from '../problems/memory-monitor.ts';
 import { aclOptions, remoteAclSettings } from '../security/acl-settings.ts';
 import { requireServerCertificate } from '../security/raft-peer-verification.ts';
 import { connectCaSettings } from '../security/ca-config-validation.ts';
@@ -81,6 +82,7 @@ interface ServerRoleOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly problems: ProblemReporter;
+  readonly memory: MemoryMonitor;
   readonly streams: StreamNetwork;
   readonly http: HttpClient;
   /** The store for small files in the data directory. It is undefined if the server keeps its state in memory. */
@@ -100,7 +102,11 @@ interface ServerRoleOptions {
 export async function openServerRole(options: ServerRoleOptions): Promise<ClusterRole> {
   const { config, nodeId, address, clock, random, logger, metrics, streams, tls } = options;
   const { datacenter, ports } = config;
-  const store = new StateStore(options.onClusterChange, (work) => void runSliced(clock, work));
+  const onStateChange = (): void => {
+    options.onClusterChange();
+    options.memory.poll();
+  };
+  const store = new StateStore(onStateChange, (work) => void runSliced(clock, work));
   const serviceGenerations = new ServiceCacheGenerations(store);
   const rpc = createOutgoingRpc(config, { clock, streams, tls: tls.client });
   const wan = new WanDatacenters({ pool: () => options.membership()?.wan, datacenter, random });
@@ -140,6 +146,8 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     logger,
     metrics,
     problems: options.problems,
+    memory: options.memory,
+    disk: options.disk,
     lan,
     store,
     log: backing.log,

@@ -30,6 +30,8 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     'agent.problems': gauge('problems', 'Number of current problems of this agent.', 'code', 'severity'),
     'agent.services': gauge('services', 'Number of services that are registered with this agent.'),
     'agent.checks': gauge('checks', 'Number of health checks of this agent.', 'status'),
+    'agent.memory.used_bytes': gauge('bytes', 'Memory that counts towards the budget. Below 80%, it includes garbage.'),
+    'agent.memory.budget_bytes': gauge('bytes', 'Memory budget. A leader that reaches it refuses writes that add data.'),
     'agent.tls.cert.expiry': gauge('s', "Time until the agent's certificate or its CA expires.", 'setting'),
     'cluster.has_leader': gauge('', '1 if this agent knows a leader of its datacenter, otherwise 0.'),
     'cluster.known_servers': gauge(
@@ -193,6 +195,7 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
   },
   Runtime: {
     'runtime.alloc_bytes': gauge('bytes', 'JavaScript heap in use.'),
+    'runtime.heap_limit_bytes': gauge('bytes', 'Limit of the JavaScript heap.'),
     'runtime.sys_bytes': gauge('bytes', 'Resident memory of the process.'),
     'runtime.num_goroutines': gauge('handles', 'Number of active Node.js handles and requests, such as sockets.'),
     'runtime.total_gc_runs': gauge('collections', 'Number of garbage collections since the agent started.'),

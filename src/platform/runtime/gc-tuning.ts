@@ -144,6 +144,8 @@ export function startGcTuning(goal: HeapGoal): void {
   const nodeMajor = Number.parseInt(process.versions.node);
   const once = singleMemoryReducerFlags[nodeMajor];
   if (once !== undefined) v8.setFlagsFromString(once);
+  // V8 ends the process if frequent collections leave the heap 80% full, which a restore may do for a short time.
+  v8.setFlagsFromString('--no-detect-ineffective-gcs-near-heap-limit');
   const decide = (): void => {
     const young = v8.getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
     const { used_heap_size: usedBytes } = v8.getHeapStatistics();
