@@ -40,4 +40,6 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /** Makes all earlier creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
+  /** Returns the space that this process can still use, or undefined if the file system does not report it. */
+  freeBytes?(): Promise<number | undefined>;
 }

@@ -1,5 +1,5 @@
 export type { Role } from './core/actions.ts';
-export { type ArchiveContent, readArchive, writeArchive } from './storage/snapshot-archive.ts';
+export { type ArchiveStateSink, readArchive, writeArchive } from './storage/snapshot-archive.ts';
 export {
   type Configuration,
   decodeConfiguration,

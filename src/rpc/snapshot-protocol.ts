@@ -37,8 +37,8 @@ export type SnapshotReply = ShapeOf<typeof snapshotReply>;
  */
 const mapBytesMax = 64 * 1024;
 /**
- * The default timeout from sending a request to receiving the response, in ms. For a restore, it includes the time to
- * commit the snapshot.
+ * The default timeout from sending the last bytes to receiving the response, in ms. For a restore, it includes the
+ * time to commit the snapshot.
  */
 const snapshotTimeoutMsDefault = 600_000;
 
@@ -70,14 +70,20 @@ export async function requestSnapshot(
     bytes.destroy();
   };
   const onAbort = (): void => cancel(new RpcError('aborted', 'aborted'));
-  const timer = clock.after(timeoutMs, () => cancel(new RpcError('timeout', 'i/o deadline reached')));
+  let sentAtMs = clock.monotonicMs();
+  const onTimer = (): void => {
+    const remainingMs = sentAtMs + timeoutMs - clock.monotonicMs();
+    if (remainingMs > 0) timer = clock.after(remainingMs, onTimer);
+    else cancel(new RpcError('timeout', 'i/o deadline reached'));
+  };
+  let timer = clock.after(timeoutMs, onTimer);
   signal?.addEventListener('abort', onAbort, { once: true });
   if (signal?.aborted === true) onAbort();
   try {
     await bytes.write(encodeShape(snapshotRequest, request));
     // A server may reject the request before reading the archive. Its response then takes precedence over the write
     // error.
-    const sent = sendArchive(bytes, archive).catch(() => {});
+    const sent = sendArchive(bytes, archive, () => (sentAtMs = clock.monotonicMs())).catch(() => {});
     const reply = decodeShape(snapshotReply, await readMap(bytes, { noTimeout: true }));
     if (reply.Error !== '') throw new RpcError('server', reply.Error, { prefix: '' });
     await sent;
@@ -134,8 +140,11 @@ export async function serveSnapshot(
   }
 }
 
-async function sendArchive(bytes: AsyncStreamIo, archive: Archive): Promise<void> {
-  for await (const chunk of archive) await bytes.write(chunk);
+async function sendArchive(bytes: AsyncStreamIo, archive: Archive, onProgress?: () => void): Promise<void> {
+  for await (const chunk of archive) {
+    await bytes.write(chunk);
+    onProgress?.();
+  }
   bytes.end();
 }
 

@@ -281,6 +281,8 @@ export function createServer(options: ServerOptions): Server {
     forwarding,
     cluster,
     resolver,
+    disk: options.disk,
+    memory: options.memory,
     clock,
     logger,
     onRestored: () => {

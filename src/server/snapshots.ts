@@ -4,21 +4,16 @@
  */
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
-import type { Clock, Logger } from '../interfaces/index.ts';
+import type { Clock, Disk, Logger, MemoryGuard } from '../interfaces/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
-import { type ArchiveContent, readArchive, sliceSnapshotStream, writeArchive } from '../raft/index.ts';
+import { type ArchiveStateSink, readArchive, sliceSnapshotStream, type SnapshotMeta, writeArchive } from '../raft/index.ts';
 import { requestSnapshot, type RpcServerAddress, type SnapshotHandler, snapshotOps } from '../rpc/index.ts';
 import type { AclResolver } from './acl/index.ts';
 import { permissionDenied } from './acl/resolver.ts';
 import type { Cluster } from './cluster-interface.ts';
 import { asCallError, type Forwarding } from './forwarding.ts';
 import type { Consensus } from './log/command-log.ts';
-
-/**
- * The maximum total size of all archives being restored, in bytes. Archives are unpacked in memory, and the restored
- * state is several times larger than its archive. A higher limit would exceed the usual heap size.
- */
-const archiveBytesMax = 1024 ** 3;
+import { openFileSpool, openMemorySpool, type SnapshotSpool } from './snapshot-spool.ts';
 
 export interface SnapshotTarget {
   readonly datacenter: string;
@@ -48,17 +43,21 @@ export class ServerSnapshots implements Snapshots {
   readonly #forwarding: Forwarding;
   readonly #cluster: Cluster | undefined;
   readonly #resolver: AclResolver;
+  readonly #disk: Disk | undefined;
+  readonly #memory: MemoryGuard | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #onRestored: () => void;
-  /** The total size of the archives that are being unpacked and restored, in bytes. */
-  #unpackedBytes = 0;
+  /** The number of restores so far, which gives each spool file its own name. */
+  #restores = 0;
 
   constructor(deps: {
     readonly log: Consensus;
     readonly forwarding: Forwarding;
     readonly cluster: Cluster | undefined;
     readonly resolver: AclResolver;
+    readonly disk: Disk | undefined;
+    readonly memory: MemoryGuard | undefined;
     readonly clock: Clock;
     readonly logger: Logger;
     /** Called after the state has been replaced. */
@@ -68,6 +67,8 @@ export class ServerSnapshots implements Snapshots {
     this.#forwarding = deps.forwarding;
     this.#cluster = deps.cluster;
     this.#resolver = deps.resolver;
+    this.#disk = deps.disk;
+    this.#memory = deps.memory;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#onRestored = deps.onRestored;
@@ -94,21 +95,22 @@ export class ServerSnapshots implements Snapshots {
       return;
     }
     await this.#requireAclWrite(target.token);
-    let bytes = 0;
+    let spool: SnapshotSpool | undefined;
     try {
-      const { meta, state } = await unpackArchive(archive, (more) => {
-        bytes += more;
-        this.#unpackedBytes += more;
-        if (this.#unpackedBytes > archiveBytesMax) {
-          throw new CallError(`the snapshots that are being restored exceed ${archiveBytesMax} bytes in total`);
-        }
+      const meta = await unpackArchive(archive, {
+        begin: async (bytes) => void (spool = await this.#openSpool(bytes)),
+        write: (chunk) => spool!.write(chunk),
       });
+      const requireMemory = await this.#monitorMemory(meta.Size);
       // The permission is checked again, because the token's permissions can change during a long upload.
       await this.#requireAclWrite(target.token);
       this.#logger.info('restoring a snapshot', { index: meta.Index, bytes: meta.Size });
-      await this.#log.restore({ meta, chunks: () => sliceSnapshotStream(state, this.#clock) });
+      const chunks = () => withProgress(sliceSnapshotStream(spool!.read(), this.#clock), requireMemory);
+      await this.#log.restore({ meta, chunks });
     } finally {
-      this.#unpackedBytes -= bytes;
+      await spool?.close();
+      // Either the old state or the unfinished new one is garbage now.
+      this.#memory?.dataRemoved();
     }
     this.#onRestored();
   }
@@ -128,6 +130,24 @@ export class ServerSnapshots implements Snapshots {
         default:
           throw new CallError(`unrecognized snapshot op ${Op}`);
       }
+    };
+  }
+
+  async #openSpool(stateBytes: number): Promise<SnapshotSpool> {
+    return this.#disk === undefined
+      ? openMemorySpool(await this.#monitorMemory(stateBytes))
+      : await openFileSpool(this.#disk, `restore-${++this.#restores}.tmp`, stateBytes);
+  }
+
+  /**
+   * Returns a function to call with the number of bytes of a state that have been loaded. It throws a CallError when
+   * the memory runs out. The current state is replaced only after the last byte, so it is unchanged then.
+   */
+  async #monitorMemory(stateBytes: number): Promise<(loadedBytes: number) => Promise<void>> {
+    const refusalAt = await this.#memory?.monitorRestore(stateBytes);
+    return async (loadedBytes) => {
+      const refusal = await refusalAt?.(loadedBytes);
+      if (refusal !== undefined) throw new CallError(`cannot restore the snapshot: ${refusal}`);
     };
   }
 
@@ -164,26 +184,33 @@ function gzipped(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   return pipeline(Readable.from(chunks), createGzip(), () => undefined);
 }
 
-/**
- * @param count is called with the size of each chunk before it is stored, and can throw to abort.
- * @throws CallError with Consul's message if the archive is invalid, truncated or corrupt.
- */
-async function unpackArchive(
-  archive: AsyncIterable<Uint8Array>,
-  count: (bytes: number) => void,
-): Promise<ArchiveContent> {
+/** Calls `onProgress` with the total size after the reader has processed each chunk. */
+async function* withProgress(
+  chunks: AsyncIterable<Uint8Array>,
+  onProgress: (bytes: number) => Promise<void>,
+): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    yield chunk;
+    bytes += chunk.length;
+    await onProgress(bytes);
+  }
+}
+
+/** @throws CallError with Consul's message if the archive is invalid, truncated or corrupt. */
+async function unpackArchive(archive: AsyncIterable<Uint8Array>, sink: ArchiveStateSink): Promise<SnapshotMeta> {
   const gunzip = pipeline(Readable.from(archive), createGunzip(), () => undefined);
   let bytes = 0;
   const counted = async function* (): AsyncGenerator<Uint8Array> {
     for await (const chunk of gunzip as AsyncIterable<Uint8Array>) {
       bytes += chunk.length;
-      count(chunk.length);
       yield chunk;
     }
   };
   try {
-    return await readArchive(counted());
+    return await readArchive(counted(), sink);
   } catch (error) {
+    if (error instanceof CallError) throw error;
     const { code, message } = error as NodeJS.ErrnoException;
     if (bytes === 0 && code === 'Z_DATA_ERROR') {
       throw new CallError('failed to decompress snapshot: gzip: invalid header', { cause: error });

@@ -61,7 +61,7 @@ export class ReplicatedState {
 
   /** @throws SnapshotError, in which case the current state is unchanged. */
   async restore(buffers: AsyncIterable<Uint8Array>): Promise<void> {
-    const restore = new SnapshotRestore();
+    const restore = new SnapshotRestore((key) => this.#store.kvGet(key).result?.[0]);
     for await (const buffer of buffers) restore.push(buffer);
     const { tables, lastIndex, chunks } = restore.finish();
     this.#chunks = chunks;

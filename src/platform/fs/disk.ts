@@ -1,6 +1,6 @@
 /** Implements {@link Disk} on a directory. All reads and writes run in the thread pool. */
 import { constants, fstatSync } from 'node:fs';
-import { lstat, mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises';
+import { lstat, mkdir, open, readdir, rename, rm, statfs, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
@@ -34,6 +34,10 @@ export function nodeDisk(root: string): Disk {
     },
     remove: (path) => onDisk(() => removeTree(join(root, path))),
     syncDirectory: (path) => onDisk(() => syncDirectory(join(root, path))),
+    async freeBytes() {
+      const stats = await onDisk(() => statfs(root)).catch(() => undefined);
+      return stats === undefined || stats.blocks === 0 ? undefined : stats.bavail * stats.bsize;
+    },
   };
 }
 

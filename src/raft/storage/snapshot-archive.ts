@@ -1,7 +1,6 @@
 /**
  * Reads and writes the uncompressed `snapshot save` archive: a tar of `meta.json`, `state.bin` and their SHA-256 sums,
- * in this order. Writing is streamed. Reading buffers the whole archive, because no part may be used before all sums
- * are verified.
+ * in this order. Both directions are streamed.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { tarEnd, tarHeader, tarPadding, TarReader } from '../../codec/index.ts';
@@ -54,36 +53,44 @@ function* smallMember(name: string, content: Uint8Array, mtime: number): Generat
   yield tarPadding(content.length);
 }
 
-export interface ArchiveContent {
-  readonly meta: SnapshotMeta;
-  /** The state, in chunks. */
-  readonly state: readonly Uint8Array[];
+/** Receives the state of an archive that is being read. It must not be used before the archive has been verified. */
+export interface ArchiveStateSink {
+  /** Called once before the first write, with the size that the archive declares. */
+  begin(bytes: number): Promise<void>;
+  write(chunk: Uint8Array): Promise<void>;
 }
 
 /**
- * Reads and verifies an uncompressed archive.
+ * Reads and verifies an uncompressed archive, and streams its state to `sink`. The chunks of `tar` must stay unchanged.
  * @throws Error with Consul's messages, such as `unexpected file "X" in snapshot` or `hash check failed for "X"`.
  */
-export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<ArchiveContent> {
+export async function readArchive(tar: AsyncIterable<Uint8Array>, sink: ArchiveStateSink): Promise<SnapshotMeta> {
   const members = new Map<string, { readonly hash: Hash; readonly chunks: Uint8Array[]; bytes: number }>();
+  /** The calls to `sink` that the current chunk of the archive causes. */
+  const pending: (() => Promise<void>)[] = [];
   let current = '';
   const reader = new TarReader({
-    onFile: (name) => {
-      if (![metaName, stateName, sumsName].includes(name)) throw new Error(`unexpected file "${name}" in snapshot`);
+    onFile: (name, bytes) => {
+      if (![metaName, stateName, sumsName].includes(name) || members.has(name)) {
+        throw new Error(`unexpected file "${name}" in snapshot`);
+      }
       current = name;
       members.set(name, { hash: createHash('sha256'), chunks: [], bytes: 0 });
+      if (name === stateName) pending.push(() => sink.begin(bytes));
     },
     onData: (chunk) => {
       const member = members.get(current)!;
       member.hash.update(chunk);
-      member.chunks.push(Buffer.from(chunk));
       member.bytes += chunk.length;
-      if (current !== stateName && member.bytes > smallBytesMax) {
-        throw new Error(`"${current}" in the snapshot is larger than ${smallBytesMax} bytes`);
-      }
+      if (current === stateName) pending.push(() => sink.write(chunk));
+      else if (member.bytes <= smallBytesMax) member.chunks.push(Buffer.from(chunk));
+      else throw new Error(`"${current}" in the snapshot is larger than ${smallBytesMax} bytes`);
     },
   });
-  for await (const chunk of tar) reader.push(chunk);
+  for await (const chunk of tar) {
+    reader.push(chunk);
+    for (const call of pending.splice(0)) await call();
+  }
   reader.end();
   const text = (name: string): string => Buffer.concat(members.get(name)?.chunks ?? []).toString('utf8');
   const sums = new Map(
@@ -102,5 +109,5 @@ export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<Archi
   if (state.bytes !== meta.Size) {
     throw new Error(`the snapshot's state has ${state.bytes} bytes, but its meta.json specifies ${meta.Size}`);
   }
-  return { meta, state: state.chunks };
+  return meta;
 }

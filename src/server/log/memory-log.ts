@@ -150,7 +150,7 @@ export class MemoryLog implements Consensus {
   }
 
   async restore({ meta, chunks }: SavedState): Promise<void> {
-    const restore = new SnapshotRestore();
+    const restore = new SnapshotRestore((key) => this.#store.kvGet(key).result?.[0]);
     for await (const chunk of chunks()) restore.push(chunk);
     this.#store.replace(restore.finish().tables, Math.max(this.lastIndex, meta.Index) + 1);
   }

@@ -11,7 +11,8 @@ import {
   type ReadOptions,
   type Shape,
 } from '../../codec/index.ts';
-import { CallError, emptyToken, type Node } from '../../model/index.ts';
+import type { ByteString } from '../../lib/index.ts';
+import { CallError, type DirEntry, emptyToken, type Node } from '../../model/index.ts';
 import { writeCheck, writeNode, writeService } from '../commands/catalog-writes.ts';
 import { ChunkAssembler } from '../commands/chunks.ts';
 import { writeSession } from '../commands/session-writes.ts';
@@ -44,19 +45,24 @@ type Restorers = {
   readonly [N in RecordName]: (target: Target, value: RecordOf<N>) => void;
 };
 
+type EntryLookup = (key: ByteString) => DirEntry | undefined;
+
 interface Target {
   readonly tables: Tables;
   readonly lastIndex: number;
   readonly chunks: ChunkAssembler;
+  readonly currentEntry: EntryLookup;
   /** Creates a transaction at the given index. It has no watchers. */
   readonly at: (index?: number) => Transaction;
 }
 
 const none: ReadonlySet<string> = new Set();
+const valueField: ReadonlySet<string> = new Set(['Value']);
+const noBytes = new Uint8Array();
 
 const restorers: Restorers = {
   register: restoreRegistration,
-  key: ({ tables, at }, entry) => tables.kv.put(tables.rows, at(entry.ModifyIndex), Object.freeze(entry)),
+  key: restoreKey,
   session: ({ tables, at }, session) => writeSession(tables, at(session.ModifyIndex), Object.freeze(session)),
   legacyAcl: ({ tables, at }, { ID, Name, Type, Rules, CreateIndex, ModifyIndex }) => {
     const token = { ...emptyToken, SecretID: ID, Description: Name, Type, Rules, CreateIndex, ModifyIndex };
@@ -89,6 +95,19 @@ const restorers: Restorers = {
     tables.federationStates.restore(at(ModifyIndex), { ...State, CreateIndex, ModifyIndex });
   },
 };
+
+/**
+ * Shares the entry of the current state if it is the same. A follower that lagged and a restore of a recent backup
+ * then need little more memory than one state does.
+ */
+function restoreKey({ tables, at, currentEntry }: Target, entry: DirEntry): void {
+  const current = currentEntry(entry.Key);
+  const isSame =
+    current !== undefined &&
+    sameRecord(current, entry, valueField) &&
+    Buffer.compare(current.Value ?? noBytes, entry.Value ?? noBytes) === 0;
+  tables.kv.put(tables.rows, at(entry.ModifyIndex), isSame ? current : Object.freeze(entry));
+}
 
 /**
  * Restores a node, service or check record. Every service and check record repeats its node, so the node is written
@@ -138,11 +157,14 @@ export class SnapshotRestore {
   readonly #watches = new Watches();
   readonly #tables = newTables();
   readonly #chunks = new ChunkAssembler();
+  readonly #currentEntry: EntryLookup;
   #lastIndex: number | undefined;
   /** The type of the record whose value comes next. */
   #type: RecordName | undefined;
 
-  constructor() {
+  /** @param currentEntry returns a key's entry in the state that the restore replaces. */
+  constructor(currentEntry: EntryLookup = () => undefined) {
+    this.#currentEntry = currentEntry;
     this.#tables.rows.restoring = true;
   }
 
@@ -182,6 +204,7 @@ export class SnapshotRestore {
       tables: this.#tables,
       lastIndex: this.#lastIndex,
       chunks: this.#chunks,
+      currentEntry: this.#currentEntry,
       at: (index = 0) => new Transaction(index, this.#watches),
     };
     restore(target, this.#type, value);

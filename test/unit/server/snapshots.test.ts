@@ -1,7 +1,11 @@
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { byteStringFromUtf8 } from '../../../src/lib/index.ts';
 import { CallError } from '../../../src/model/index.ts';
+import { nodeDisk } from '../../../src/platform/fs/disk.ts';
 import { readArchive } from '../../../src/raft/index.ts';
 import { serveSnapshot, snapshotOps } from '../../../src/rpc/index.ts';
 import type { Consensus, Server } from '../../../src/server/index.ts';
@@ -46,6 +50,8 @@ async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
 async function* streamOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += 100) yield bytes.subarray(at, at + 100);
 }
+const metaOf = async (archive: AsyncIterable<Uint8Array>) =>
+  readArchive(streamOf(gunzipSync(await collected(archive))), { begin: async () => {}, write: async () => {} });
 const saved = async (server: Server = single.server) => collected((await server.snapshots.save(target)).archive);
 const restore = (archive: Uint8Array, more: object = {}) =>
   single.server.snapshots.restore({ ...target, ...more }, streamOf(archive));
@@ -55,9 +61,9 @@ describe('a standalone server', () => {
     await put('before');
     const { meta, archive } = await single.server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
-    const content = await readArchive(streamOf(gunzipSync(await collected(archive))));
-    expect(content.meta).toMatchObject({ Index: meta.Index, Version: 1 });
-    expect(content.meta.Configuration.Servers).toMatchObject([{ Address: '127.0.0.1:8300' }]);
+    const archived = await metaOf(archive);
+    expect(archived).toMatchObject({ Index: meta.Index, Version: 1 });
+    expect(archived.Configuration.Servers).toMatchObject([{ Address: '127.0.0.1:8300' }]);
   });
 
   test('a standalone server restores an archive, keeps its index increasing and accepts writes afterwards', async () => {
@@ -120,6 +126,57 @@ describe('a standalone server', () => {
   });
 });
 
+describe('a server with a data directory', () => {
+  let directory: string;
+  let freeBytes: number;
+  let refusal: string | undefined;
+  beforeEach(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'portolan-spool-'));
+    [freeBytes, refusal] = [Infinity, undefined];
+    single = singleServer({
+      disk: { ...nodeDisk(directory), freeBytes: async () => freeBytes },
+      memory: {
+        admitsWrite: () => true,
+        writeRefusal: async () => undefined,
+        dataRemoved() {},
+        monitorRestore: async (size) => async (loaded) => (loaded === size ? refusal : undefined),
+      },
+    });
+    await single.server.start();
+    runZeroDelayTimers(single.clock);
+  });
+  afterEach(() => rmSync(directory, { recursive: true }));
+
+  test('a restore passes through a file that does not stay behind', async () => {
+    const value = 'before'.repeat(100_000);
+    await put(value);
+    const archive = await saved();
+    await put('after');
+    await restore(archive);
+    expect(await get()).toBe(value);
+    expect(readdirSync(directory)).toEqual([]);
+  });
+
+  test('a restore keeps the entries of the current state that are the same', async () => {
+    await put('same');
+    const entry = () => single.store.kvGet(byteStringFromUtf8('k')).result?.[0];
+    const before = entry();
+    await restore(await saved());
+    expect(entry()).toBe(before);
+  });
+
+  test('a restore that fits neither on the disk nor in memory changes nothing', async () => {
+    await put('before');
+    const archive = await saved();
+    await put('after');
+    freeBytes = 3 * 1024 * 1024;
+    await expect(restore(archive)).rejects.toThrow("it needs 17 MB in the leader's data directory, and 3 MB are free");
+    [freeBytes, refusal] = [Infinity, 'no memory'];
+    await expect(restore(archive)).rejects.toThrow('cannot restore the snapshot: no memory');
+    expect(await get()).toBe('after');
+  });
+});
+
 /** Changes a value in the archive's state and compresses the archive again. */
 function corrupted(archive: Buffer): Buffer {
   const tar = gunzipSync(archive);
@@ -178,7 +235,7 @@ describe('over the RPC port', () => {
     await put('v');
     const { meta, archive } = await follower().server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
-    expect((await readArchive(streamOf(gunzipSync(await collected(archive))))).meta.Index).toBe(meta.Index);
+    expect((await metaOf(archive)).Index).toBe(meta.Index);
   });
 
   test('a follower forwards a restore to the leader', async () => {

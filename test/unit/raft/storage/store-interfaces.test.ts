@@ -183,11 +183,17 @@ describe('snapshots on the disk', () => {
   });
 });
 
+async function unpacked(tarChunks: AsyncIterable<Uint8Array>) {
+  const chunks: Uint8Array[] = [];
+  const meta = await readArchive(tarChunks, { begin: async () => {}, write: async (chunk) => void chunks.push(chunk) });
+  return { meta, state: chunks };
+}
+
 describe('archives', () => {
   const meta = parseSnapshotMeta(archive.members[0]!.text!);
 
   test('archives written by Consul can be read', async () => {
-    const content = await readArchive(streamOf(tar.subarray(0, 700), tar.subarray(700)));
+    const content = await unpacked(streamOf(tar.subarray(0, 700), tar.subarray(700)));
     expect(content.meta).toEqual(meta);
     expect(Buffer.concat(content.state).equals(state)).toBe(true);
   });
@@ -195,7 +201,7 @@ describe('archives', () => {
   test("archives written by Portolan have the same members and contents as Consul's", async () => {
     const withCrc = parseSnapshotMeta(archive.on_disk[0]!.meta_json);
     const written = await collect(writeArchive(withCrc, streamOf(state.subarray(0, 9), state.subarray(9)), 0));
-    const content = await readArchive(streamOf(written));
+    const content = await unpacked(streamOf(written));
     expect(content.meta).toEqual(meta);
     expect(Buffer.concat(content.state).equals(state)).toBe(true);
     const sum = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
@@ -206,12 +212,14 @@ describe('archives', () => {
   test('archives that are corrupt, truncated or have unexpected members are rejected', async () => {
     const flipped = Buffer.from(tar);
     flipped[flipped.indexOf(state.subarray(0, 64)) + 20]! ^= 1;
-    await expect(readArchive(streamOf(flipped))).rejects.toThrow('hash check failed for "state.bin"');
-    await expect(readArchive(streamOf(tar.subarray(0, 3000)))).rejects.toThrow('unexpected EOF');
+    await expect(unpacked(streamOf(flipped))).rejects.toThrow('hash check failed for "state.bin"');
+    await expect(unpacked(streamOf(tar.subarray(0, 3000)))).rejects.toThrow('unexpected EOF');
     const { writeTar } = await import('../../../../src/codec/index.ts');
     const other = writeTar([{ name: 'evil.sh', content: Buffer.from('x'), mtime: 0 }]);
-    await expect(readArchive(streamOf(other))).rejects.toThrow('unexpected file "evil.sh" in snapshot');
-    await expect(readArchive(streamOf(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
+    await expect(unpacked(streamOf(other))).rejects.toThrow('unexpected file "evil.sh" in snapshot');
+    const member = { name: 'state.bin', content: Buffer.from('x'), mtime: 0 };
+    await expect(unpacked(streamOf(writeTar([member, member])))).rejects.toThrow('unexpected file "state.bin"');
+    await expect(unpacked(streamOf(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
   });
 
   test('writing an archive fails if the state does not have the size given in meta.json', async () => {
