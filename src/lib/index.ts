@@ -27,7 +27,7 @@ export { compatibleVersion, portolanRevision, portolanVersion } from './version.
 export { Crc64 } from './checksums/crc64.ts';
 export { crc32 } from './checksums/crc32.ts';
 export { hashName, ShardedWeakMap } from './collections/sharded-weak-map.ts';
-export { CacheBudget, type WeakCache } from './collections/weak-cache.ts';
+export { CacheBudget, discardCaches, type WeakCache } from './collections/weak-cache.ts';
 export { ShardedMap, ShardedSet } from './collections/sharded-map.ts';
 export { frozenList } from './collections/frozen-list.ts';
 export {

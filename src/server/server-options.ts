@@ -1,5 +1,15 @@
 /** The configuration and dependencies of a server. */
-import type { Clock, Disk, FileStore, HttpClient, Logger, MemoryGuard, Metrics, ProblemReporter, Random } from '../interfaces/index.ts';
+import type {
+  Clock,
+  Disk,
+  FileStore,
+  HttpClient,
+  Logger,
+  MemoryGuard,
+  Metrics,
+  ProblemReporter,
+  Random,
+} from '../interfaces/index.ts';
 import type { AutopilotConfig, ConfigEntryBody } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { AclSettings, RemoteAclSettings } from './acl/index.ts';

@@ -6,7 +6,13 @@ import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import type { Clock, Disk, Logger, MemoryGuard } from '../interfaces/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
-import { type ArchiveStateSink, readArchive, sliceSnapshotStream, type SnapshotMeta, writeArchive } from '../raft/index.ts';
+import {
+  type ArchiveStateSink,
+  readArchive,
+  sliceSnapshotStream,
+  type SnapshotMeta,
+  writeArchive,
+} from '../raft/index.ts';
 import { requestSnapshot, type RpcServerAddress, type SnapshotHandler, snapshotOps } from '../rpc/index.ts';
 import type { AclResolver } from './acl/index.ts';
 import { permissionDenied } from './acl/resolver.ts';

@@ -27,8 +27,7 @@ async function start(options: TestAgentOptions = {}): Promise<TestAgent> {
 }
 
 const targetOf = ({ ports }: TestAgent): HttpTarget => ({ host: '127.0.0.1', port: ports.http });
-const valueOf = (at: number): string =>
-  ''.padEnd(valueBytes, createHash('sha256').update(String(at)).digest('base64'));
+const valueOf = (at: number): string => ''.padEnd(valueBytes, createHash('sha256').update(String(at)).digest('base64'));
 
 test('a state is saved, restored through a follower and installed on it', { timeout: 1_800_000 }, async () => {
   const source = await start();

@@ -34,7 +34,8 @@ describe.skipIf(skip)('a server in a container with 512 MB', { timeout: 300_000 
   let server: HttpTarget;
   const backup = (): string => join(directory, 'backup.snap');
   const send = (method: string, path: string, body?: unknown) => sendRequest(server, method, path, { body });
-  const problems = async (): Promise<string[]> => (await send('GET', '/v1/agent/problems')).text.match(/memory_\w+/g) ?? [];
+  const problems = async (): Promise<string[]> =>
+    (await send('GET', '/v1/agent/problems')).text.match(/memory_\w+/g) ?? [];
   const register = (ID: string, Status: string) =>
     send('PUT', '/v1/catalog/register', {
       Node: 'external',
@@ -83,7 +84,10 @@ describe.skipIf(skip)('a server in a container with 512 MB', { timeout: 300_000 
     for (let batch = 0; ; batch++) {
       const { status, text } = await writeKeyBatch(server, 'more', batch);
       if (status !== 200) {
-        expect([status, text]).toEqual([507, expect.stringMatching(/^the leader has no memory for more data: .*512 MB/)]);
+        expect([status, text]).toEqual([
+          507,
+          expect.stringMatching(/^the leader has no memory for more data: .*512 MB/),
+        ]);
         break;
       }
       if ((await problems()).includes('memory_low')) keysAfterWarning += keysPerBatch;

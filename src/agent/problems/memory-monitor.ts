@@ -6,7 +6,8 @@
  * catches up build a second state beside the current one.
  *
  * The current use includes garbage, so it is only an upper bound of the live data. While it is low, that is enough.
- * Above the warning threshold, the monitor measures the live data by requesting a garbage collection.
+ * Above the warning threshold, the monitor measures the live data by requesting a garbage collection. If that is not
+ * enough, it empties the large caches, so that reads cause no problem and no refusal.
  */
 import type {
   Clock,
@@ -16,6 +17,7 @@ import type {
   ProblemReporter,
   ProcessMemory,
 } from '../../interfaces/index.ts';
+import { discardCaches } from '../../lib/index.ts';
 
 const mebibyte = 1024 * 1024;
 /** The memory of an agent without data, in bytes. A second state does not duplicate it. */
@@ -147,10 +149,10 @@ export class MemoryMonitor implements MemoryGuard {
 
   /** Measures the live data, or joins the measurement that is in progress. */
   #measure(): Promise<void> {
-    const { memory, clock } = this.#options;
+    const { clock } = this.#options;
     const changes = this.#changes;
     const startMs = clock.monotonicMs();
-    this.#measuring ??= memory.collectGarbage().then(() => {
+    this.#measuring ??= this.#freeMemory().then(() => {
       const nowMs = clock.monotonicMs();
       this.#measuring = undefined;
       this.#measuredChanges = changes;
@@ -159,6 +161,13 @@ export class MemoryMonitor implements MemoryGuard {
       this.#setLive(this.#current);
     });
     return this.#measuring;
+  }
+
+  async #freeMemory(): Promise<void> {
+    const { memory } = this.#options;
+    await memory.collectGarbage();
+    const { share, budgetBytes } = this.#read();
+    if (share >= warningShare && discardCaches() > budgetBytes * overshootShare) await memory.collectGarbage();
   }
 
   #setLive(live: Load): void {

@@ -9,15 +9,33 @@ import { ShardedWeakMap } from './sharded-weak-map.ts';
 /** The entries of one generation, by the cache that they belong to. */
 type Generation = Map<object, ShardedWeakMap<object, unknown>>;
 
+/** The budgets of this process. Those of components that no longer exist must not be kept alive. */
+let budgets: readonly WeakRef<CacheBudget>[] = [];
+
+/** Empties the caches of all budgets, because memory is short. @returns an upper bound of the bytes that they held. */
+export function discardCaches(): number {
+  return budgets.reduce((bytes, budget) => bytes + (budget.deref()?.discard() ?? 0), 0);
+}
+
 /** A size limit that several caches share. It holds their entries. */
 export class CacheBudget {
   readonly #generationBytesMax: number;
   #young: Generation = new Map();
   #old: Generation = new Map();
   #youngBytes = 0;
+  #oldBytes = 0;
 
   constructor(bytesMax: number) {
     this.#generationBytesMax = bytesMax / 2;
+    budgets = [...budgets.filter((budget) => budget.deref() !== undefined), new WeakRef(this)];
+  }
+
+  /** Removes all entries. @returns the bytes that were counted for them. */
+  discard(): number {
+    const bytes = this.#youngBytes + this.#oldBytes;
+    [this.#young, this.#old] = [new Map(), new Map()];
+    [this.#youngBytes, this.#oldBytes] = [0, 0];
+    return bytes;
   }
 
   /**
@@ -55,6 +73,7 @@ export class CacheBudget {
   charge(bytes: number): void {
     if (this.#youngBytes + bytes > this.#generationBytesMax) {
       this.#old = this.#young;
+      this.#oldBytes = this.#youngBytes;
       this.#young = new Map();
       this.#youngBytes = 0;
     }

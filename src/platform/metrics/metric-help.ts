@@ -31,7 +31,10 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     'agent.services': gauge('services', 'Number of services that are registered with this agent.'),
     'agent.checks': gauge('checks', 'Number of health checks of this agent.', 'status'),
     'agent.memory.used_bytes': gauge('bytes', 'Memory that counts towards the budget. Below 80%, it includes garbage.'),
-    'agent.memory.budget_bytes': gauge('bytes', 'Memory budget. A leader that reaches it refuses writes that add data.'),
+    'agent.memory.budget_bytes': gauge(
+      'bytes',
+      'Memory budget. A leader that reaches it refuses writes that add data.',
+    ),
     'agent.tls.cert.expiry': gauge('s', "Time until the agent's certificate or its CA expires.", 'setting'),
     'cluster.has_leader': gauge('', '1 if this agent knows a leader of its datacenter, otherwise 0.'),
     'cluster.known_servers': gauge(

@@ -9,7 +9,7 @@ let removals: number;
 let session: string;
 
 type Call = readonly [CallName, object];
-const send = ([name, request]: Call): Promise<unknown> => single.call(name, request as never);
+const send = ([name, request]: Call): Promise<unknown> => single.call(name, request);
 const entry = (key: string, value = '', more = {}) => ({
   Key: byteStringFromUtf8(key),
   Value: Buffer.from(value),

@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { MemoryMonitor } from '../../../../src/agent/problems/memory-monitor.ts';
 import type { MemoryUsage, ProcessMemory } from '../../../../src/interfaces/index.ts';
+import { CacheBudget } from '../../../../src/lib/index.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
@@ -82,6 +83,25 @@ test('garbage causes no refusal, even if one collection does not free it', async
   await pollAfter(20);
   monitor.dataRemoved();
   expect(await write()).toBeUndefined();
+  expect(codes()).toEqual([]);
+});
+
+test('caches are emptied before they cause a refusal, but not because of garbage', async () => {
+  const cache = new CacheBudget(400 * mb).createCache<object, number>((size) => size * mb);
+  const key = {};
+  const collectGarbage = memory.collectGarbage.bind(memory);
+  let data = 30;
+  memory.collectGarbage = () => {
+    memory.live = data + (cache.get(key) ?? 0);
+    return collectGarbage();
+  };
+  cache.set(key, 90);
+  memory.garbage = 200;
+  expect(await write()).toBeUndefined();
+  expect(cache.get(key)).toBe(90);
+  [data, memory.live] = [130, 220];
+  expect(await write()).toBeUndefined();
+  expect(cache.get(key)).toBeUndefined();
   expect(codes()).toEqual([]);
 });
 
