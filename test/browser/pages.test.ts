@@ -267,7 +267,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     for (const path of ['', 'dc1/services', 'dc1/kv', 'setting']) {
       await page.goto(`${base}/ui/${path}`);
       const banner = page.getByRole('region', { name: 'Agent problems' });
-      await banner.getByText('Registration is blocked by ACLs: node.').waitFor();
+      await banner.getByText('Registration is blocked: node.').waitFor();
       await banner.getByText('portolan acl set-agent-token agent TOKEN').waitFor();
     }
   });
