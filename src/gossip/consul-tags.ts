@@ -3,6 +3,7 @@
  * node. A member counts as a server only if all of its server tags are valid.
  */
 import { formatGoDurationMs } from '../codec/index.ts';
+import { portolanVersionTag } from '../lib/index.ts';
 import type { Member, MemberStatus } from '../model/index.ts';
 import { reconnectTimeoutTag } from './serf/reconnect-timeout.ts';
 
@@ -27,6 +28,8 @@ export interface ClientTagOptions {
    */
   readonly version: string;
   readonly revision: string;
+  /** Portolan's own version. It has a separate tag, because Consul selects features by the version in `build`. */
+  readonly portolanVersion?: string;
   readonly aclMode: AclMode;
 }
 
@@ -83,7 +86,7 @@ export function consulServerTags(options: ServerTagOptions, pool: 'lan' | 'wan')
   };
 }
 
-function commonTags({ datacenter, nodeId, version, revision, aclMode }: ClientTagOptions): Tags {
+function commonTags({ datacenter, nodeId, version, revision, portolanVersion, aclMode }: ClientTagOptions): Tags {
   return {
     dc: datacenter,
     segment: '',
@@ -92,6 +95,7 @@ function commonTags({ datacenter, nodeId, version, revision, aclMode }: ClientTa
     vsn_min: String(consulProtocol.min),
     vsn_max: String(consulProtocol.max),
     build: `${version}:${revision.slice(0, revisionLength)}`,
+    ...(portolanVersion === undefined ? {} : { [portolanVersionTag]: portolanVersion }),
     acls: aclMode,
   };
 }

@@ -23,7 +23,7 @@ export { CacheGeneration, type Generation, type ViewRead } from './cache-generat
 export { BoundedMap } from './collections/bounded-map.ts';
 export { hostPort, portMax, splitHostPort, splitServerAddress } from './host-port.ts';
 export { crc32c } from './checksums/crc32c.ts';
-export { compatibleVersion, portolanRevision, portolanVersion } from './version.ts';
+export { compatibleVersion, portolanRevision, portolanVersion, portolanVersionTag } from './version.ts';
 export { Crc64 } from './checksums/crc64.ts';
 export { crc32 } from './checksums/crc32.ts';
 export { hashName, ShardedWeakMap } from './collections/sharded-weak-map.ts';

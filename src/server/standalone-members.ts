@@ -1,5 +1,6 @@
 /** Builds the member list of a server without a gossip pool, which contains only that server. */
 import { consulServerTags, portolanRevision } from '../gossip/index.ts';
+import { portolanVersion } from '../lib/index.ts';
 import { consulMemberProtocol, type Member, memberStatus } from '../model/index.ts';
 
 export function standaloneMembers(self: {
@@ -16,6 +17,7 @@ export function standaloneMembers(self: {
       nodeId: self.nodeId,
       version: self.version,
       revision: portolanRevision,
+      portolanVersion,
       aclMode: '0',
       port: self.serverPort,
       wanPort: undefined,

@@ -1,7 +1,7 @@
 // Replays commands recorded from Consul with the built program against one agent. The other two nodes of the recorded
 // cluster are registered as external nodes. Commands run in recording order, because each depends on the state that the
 // previous ones left. cli-acl.test.ts does the same with ACLs, and cli-pool.test.ts with a three-member pool.
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { aclCaptures } from './cli-acl-captures.ts';
 import { captureDir, readCapture, withoutAgent } from './cli-capture.ts';
@@ -171,11 +171,19 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
         text
           .split('\n')
           .filter((line) => /^(Node|srv-1) /.test(line))
-          .map((line) => line.replaceAll(/,?\b(bootstrap|ft_fs)=1\b/g, '').replace(/(build=1\.8\.7:)\w*/, '$1'))
+          .map((line) => line.replaceAll(/,?\b((bootstrap|ft_fs)=1|consul_version=[\d.]+)\b/g, '').replace(/(build=1\.8\.7:)\w*/, '$1'))
           .map((line) => line.split(/ {2,}/));
       expect(cells(outcome.stdout)).toEqual(cells(capture.stdout.text));
     },
   );
+
+  test("members-detailed: the tags have Portolan's own version next to the compatible Consul version", async () => {
+    const { stdout } = await agent.run(readCapture('members-detailed'));
+    const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+    // The replay replaces the program's name with the recorded one, also in the tag portolan_version.
+    expect(stdout).toContain('build=1.8.7:');
+    expect(stdout).toContain(`_version=${(JSON.parse(manifest) as { version: string }).version},`);
+  });
 
   test('info-server: the output has the same sections and keys as the recording', async () => {
     const capture = readCapture('info-server');

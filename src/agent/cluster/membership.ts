@@ -24,7 +24,7 @@ import {
   SerfError,
 } from '../../gossip/index.ts';
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { hostPort, messageOf } from '../../lib/index.ts';
+import { hostPort, messageOf, portolanVersion } from '../../lib/index.ts';
 import {
   type Coordinate,
   type KeyringRequest,
@@ -113,6 +113,7 @@ export class Membership {
       nodeId,
       version,
       revision: portolanRevision,
+      portolanVersion,
       aclMode: config.acl.enabled ? aclModes.enabled : aclModes.disabled,
     };
     const tags = (pool: PoolKind): Readonly<Record<string, string>> =>

@@ -89,7 +89,7 @@ const flagNames = new Set([
 
 /**
  * Names in the manual that look like configuration keys, but are problem codes or subjects, a TLS listener name, entries of
- * `connect.ca_config`, setting values or fields of `portolan info`.
+ * `connect.ca_config`, setting values, a gossip tag or fields of `portolan info`.
  */
 const values = new Set([
   ...Object.keys(problemKinds),
@@ -100,6 +100,7 @@ const values = new Set([
   'private_key_type',
   'root_cert',
   'prepared_query',
+  'portolan_version',
   'num_peers',
   'last_log_index',
 ]);
