@@ -1,5 +1,5 @@
 /**
- * `npm run bench` compares Portolan with Consul in about ten minutes, and updates the benchmark page and the README.
+ * `npm run bench` compares Portolan with Consul in about ten minutes, and updates the benchmark page.
  * - `--node PATH` runs the agent with another Node.js binary, and can be repeated.
  * - `--quick` runs a two-minute smoke test.
  * - `--former PATH` adds the `dist/portolan.js` of another build to the table in the console.
@@ -89,6 +89,6 @@ if (former === undefined) {
 const { method, comparisons } = sections[0] ?? {};
 if (values.only === undefined && !values.quick && comparisons !== undefined) {
   publishComparison(root, `${machineText(machine, command)}\n\n${method}`, comparisons);
-  progress('updated README.md, docs/reference/benchmarks.md and docs/images/benchmarks.svg');
+  progress('updated docs/reference/benchmarks.md and docs/images/benchmarks.svg');
 }
 checkThresholds(sections);

@@ -105,7 +105,7 @@ async function withAgent(command, cwd, work) {
 
 async function firstScreen() {
   const readme = readFileSync(join(clone, 'README.md'), 'utf8');
-  const [{ code: start }, { code: then }] = commandBlocks(readme);
+  const [{ code: start }, { code: then }] = commandBlocks(readme).filter(({ mark }) => mark === 'run by');
   // There is no Docker engine here, so the commands that depend on a container are skipped.
   const commands = then
     .split('\n')

@@ -18,7 +18,6 @@ const startFigure: Figure = {
   name: 'Development mode: startup until a leader is elected',
   unit: 'ms',
   table: 'resources',
-  headline: 'start',
   lowerIsBetter: true,
 };
 const firstResponseFigure: Figure = {

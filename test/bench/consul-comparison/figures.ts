@@ -8,8 +8,6 @@ export interface Figure {
   readonly lowerIsBetter?: boolean;
   /** The table of the benchmark page that shows the figure. */
   readonly table: 'reads' | 'writes' | 'latency' | 'resources';
-  /** The row of the README's summary table that reports this figure. */
-  readonly headline?: 'writes' | 'wake' | 'start' | 'memory' | undefined;
   /** The worst expected ratio of Portolan to Consul. A worse ratio is reported as a possible regression. */
   readonly threshold?: number | undefined;
 }

@@ -73,7 +73,6 @@ const wakeFigure = (watchers: number): Figure => ({
   name: `Development mode: notifying ${count(watchers)} blocking queries`,
   unit: 'ms',
   table: 'latency',
-  headline: 'wake',
   lowerIsBetter: true,
   threshold: 0.3,
 });
@@ -188,7 +187,7 @@ async function measureServers(subjects: readonly Subject[], scale: Scale, note: 
     const few = readLoads('Server', clientsOfServer, 'web', serverReads);
     await measureLoads(running, Object.values(few), scale, note);
     for (const subject of running) {
-      note({ ...memoryFigure('Server'), headline: 'memory' }, subject.name, subject.residentBytes() / 1e6);
+      note(memoryFigure('Server'), subject.name, subject.residentBytes() / 1e6);
       note(anonymousMemoryFigure, subject.name, subject.residentBytes('RssAnon') / 1e6);
     }
     const where = `Server with ${count(scale.services)} services`;

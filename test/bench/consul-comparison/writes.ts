@@ -42,7 +42,6 @@ export async function measureWrites(
     name: `${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
     unit: 'writes/s',
     table: 'writes',
-    headline: 'writes',
     threshold,
     load: (leader, seconds) => httpLoad(leader, { ...load, connections: clients }, seconds),
     ...(at === loads.length - 1 && { memory }),

@@ -18,7 +18,6 @@ const table = {
     label: 'Its server, per DNS query to the client',
     unit: 'µs',
     target: 0.1,
-    headline: 'CPU time of its server per DNS query',
   },
   'dns-search': { label: 'Client: DNS query, half of them search-domain misses', unit: 'µs', target: 0.45 },
   'dns-cookie': { label: 'Client: DNS query with a cookie and mixed case', unit: 'µs', target: 0.45 },
@@ -26,14 +25,12 @@ const table = {
     label: 'Client: HTTP query with `?stale`',
     unit: 'µs',
     target: 0.4,
-    headline: 'CPU time per HTTP health query with `?stale`',
   },
   'http-connect': { label: 'Client: HTTP query with `?stale` on a new connection', unit: 'µs', target: 1 },
   'http-default': {
     label: 'Client: HTTP query with default consistency',
     unit: 'µs',
     target: 1,
-    headline: 'CPU time per HTTP health query with default consistency',
   },
   'leader-dns': { label: 'Leader: DNS query with a cookie and mixed case', unit: 'µs', target: 0.45 },
   'leader-http': { label: 'Leader: HTTP query with default consistency', unit: 'µs', target: 0.35 },
@@ -47,7 +44,6 @@ const table = {
   'memory-all': {
     label: 'Client: memory after DNS queries for 1,000 names',
     unit: 'MB',
-    headline: 'Memory after DNS queries for 1,000 names',
   },
 } satisfies Record<string, RowSpec>;
 
