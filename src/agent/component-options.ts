@@ -3,7 +3,7 @@ import type { Config } from '../config/index.ts';
 import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import type { HttpListener, HttpOptions } from '../http/index.ts';
 import type { LogLevel } from '../interfaces/index.ts';
-import { portolanVersion } from '../lib/index.ts';
+import { isUnspecified, portolanVersion } from '../lib/index.ts';
 import {
   type HostAddress,
   optionsOfSettings,
@@ -47,7 +47,7 @@ export function dnsAddresses(config: Config): readonly DnsAddress[] {
  * @param uiDirectory the directory of the built-in web UI.
  * @throws ConfigError if the certificates are unusable.
  */
-export function httpOptions(config: Config, uiDirectory: string): HttpOptions {
+export function httpOptions(config: Config, uiDirectory: string, isInContainer = false): HttpOptions {
   const { tls, ui } = config;
   return {
     datacenter: config.datacenter,
@@ -75,6 +75,8 @@ export function httpOptions(config: Config, uiDirectory: string): HttpOptions {
             dir: ui.dir,
             builtInDir: uiDirectory,
             dnsPort: Math.max(0, config.ports.dns),
+            dnsHost: config.addresses.dns.some(isUnspecified) ? '' : (config.addresses.dns[0] ?? ''),
+            isInContainer,
             version: portolanVersion,
           }
         : null,

@@ -10,6 +10,10 @@ export interface UiOptions {
   readonly builtInDir: string;
   /** The DNS port that the UI shows in example commands, or 0 if DNS is disabled. */
   readonly dnsPort: number;
+  /** The address on which DNS listens, or "" for all addresses. */
+  readonly dnsHost: string;
+  /** Whether example commands run the CLI with `docker exec`. */
+  readonly isInContainer: boolean;
   readonly version: string;
 }
 

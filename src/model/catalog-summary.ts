@@ -3,7 +3,7 @@
  * with ten thousand services the full records would be a hundred times as large as the summaries.
  */
 import { ShardedSet } from '../lib/index.ts';
-import type { CheckServiceNode, HealthCheck, NodeInfo } from './catalog.ts';
+import { type CheckServiceNode, consulServiceId, type HealthCheck, type NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query-options.ts';
 
 /**
@@ -22,6 +22,8 @@ export interface ServiceSummary extends UnhealthyCounts {
   readonly Nodes: number;
   /** The union of the tags of all instances. */
   readonly Tags: readonly string[];
+  /** The number of instances without a check of their own. Servers of version 0.1.0 do not count them. */
+  readonly Unchecked: number;
 }
 
 export interface NodeSummary extends UnhealthyCounts {
@@ -51,10 +53,13 @@ export function* summarizeServiceSliced(instances: readonly CheckServiceNode[]):
   const tags = new Set<string>();
   const nodes = new ShardedSet<string>();
   const unhealthy = { Critical: 0, Warning: 0 };
+  let Unchecked = 0;
   for (const { Node, Service, Checks } of instances) {
     for (const tag of Service.Tags ?? []) tags.add(tag);
     nodes.add(Node.Node);
     countWorstStatus(unhealthy, Checks);
+    // The `consul` service represents a server, so the node's own check covers it.
+    if (Service.ID !== consulServiceId && Checks.every(({ ServiceID }) => ServiceID === '')) Unchecked++;
     yield;
   }
   return Object.freeze({
@@ -62,6 +67,7 @@ export function* summarizeServiceSliced(instances: readonly CheckServiceNode[]):
     Instances: instances.length,
     Nodes: nodes.size,
     Tags: Object.freeze([...tags].sort()),
+    Unchecked,
     ...unhealthy,
   });
 }

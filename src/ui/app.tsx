@@ -2,13 +2,16 @@
 import { Fragment, type JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
+import type { Member } from '../model/index.ts';
 import { Dialogs } from './components/app-dialogs.tsx';
+import { Loading } from './components/data-states.tsx';
 import { DraftBanner } from './components/draft-banner.tsx';
 import { Announcer } from './components/live-region.tsx';
 import { LoginControl } from './components/login.tsx';
 import { openDialog } from './components/dialog-state.ts';
 import { ProblemBanner } from './components/problem-banner.tsx';
 import { useLive } from './data/live-query.ts';
+import { isRecoveryToken } from './data/login.ts';
 import { HostPage } from './pages/host/host-page.tsx';
 import { InstancePage } from './pages/instance/instance-page.tsx';
 import { KvPage } from './pages/kv/kv-page.tsx';
@@ -40,47 +43,60 @@ interface Page {
 
 function navigation(self: string): readonly (readonly [string, string, string])[] {
   return [
-    ['This host', 'Host', pageUrl('nodes', self)],
     ['Services', 'Services', pageUrl('services')],
     ['Nodes', 'Nodes', pageUrl('nodes')],
+    ['This host', 'Host', pageUrl('nodes', self)],
     ['Timeline', 'Timeline', pageUrl('nodes', self, 'timeline')],
     ['Key/Value', 'KV', pageUrl('kv')],
     ['Operations', 'Ops', pageUrl('operate')],
   ];
 }
 
-function pageOf(self: string): Page {
+/**
+ * Returns whether the start page is that of this host, or undefined while that is not known. It is if the agent is the
+ * only member, or if the token can read nothing but the agent itself. Otherwise the start page shows the cluster.
+ */
+function useIsAlone(): boolean | undefined {
+  const isStartPage = pathSegments.value.length < 2 && datacenter.value === settings.datacenter;
+  const { data, error, stale } = useLive<readonly Member[]>(isStartPage ? '/v1/agent/members' : undefined);
+  if (!isStartPage) return false;
+  if (data !== undefined) return data.length === 1 || isRecoveryToken();
+  return (error ?? stale) === undefined ? undefined : true;
+}
+
+function pageOf(self: string, isAlone: boolean | undefined): Page {
   const [first, section = '', ...rest] = pathSegments.value;
   if (first === 'setting') return { navIndex: -1, title: 'Settings', body: <SettingsPage /> };
   const [name = '', what = '', ...more] = rest;
   const isLocalDatacenter = datacenter.value === settings.datacenter;
   switch (section) {
     case 'services': {
-      if (name === '') return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
+      if (name === '') return { navIndex: 0, title: 'Services', body: <ServicesPage /> };
       const [node = '', id = ''] = more;
       if (what === 'instances' && id !== '')
         return {
-          navIndex: 1,
+          navIndex: 0,
           title: id,
           body: <InstancePage key={`${node}/${id}`} service={name} node={node} id={id} />,
         };
-      return { navIndex: 1, title: name, body: <ServicePage key={name} name={name} /> };
+      return { navIndex: 0, title: name, body: <ServicePage key={name} name={name} /> };
     }
     case 'nodes': {
-      if (name === '') return { navIndex: 2, title: 'Nodes', body: <NodesPage /> };
+      if (name === '') return { navIndex: 1, title: 'Nodes', body: <NodesPage /> };
       if ((name !== self && name !== localNodeAlias) || !isLocalDatacenter)
-        return { navIndex: 2, title: name, body: <NodePage key={name} name={name} /> };
+        return { navIndex: 1, title: name, body: <NodePage key={name} name={name} /> };
       if (what === 'timeline') return { navIndex: 3, title: 'Timeline', body: <TimelinePage node={self} /> };
       const selected = what === 'containers' ? more.join('/') : '';
-      return { navIndex: 0, title: selected || self, body: <HostPage node={self} selected={selected} /> };
+      return { navIndex: 2, title: selected || self, body: <HostPage node={self} selected={selected} /> };
     }
     case 'kv':
       return { navIndex: 4, title: 'Key/Value', body: <KvPage path={rawKey.value} /> };
     case 'manual':
       return { navIndex: -1, title: 'Manual', body: <ManualPage key={rest.join('/')} page={rest.join('/')} /> };
     case '':
-      if (isLocalDatacenter) return { navIndex: 0, title: self, body: <HostPage node={self} selected="" /> };
-      return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
+      if (isAlone === undefined) return { navIndex: -1, title: 'Loading', body: <Loading /> };
+      if (isAlone) return { navIndex: 2, title: self, body: <HostPage node={self} selected="" /> };
+      return { navIndex: 0, title: 'Services', body: <ServicesPage /> };
     default: {
       const path = section === 'acls' ? `acls/${name || 'tokens'}` : section;
       const kind = kinds.find((each) => each.path === path);
@@ -96,14 +112,14 @@ function pageOf(self: string): Page {
 }
 
 /** The section of the web UI guide for each entry of the navigation bar. */
-const guideSections = ['this-host', 'services', 'nodes', 'timeline', 'keyvalue', 'operations'];
+const guideSections = ['services', 'nodes', 'this-host', 'timeline', 'keyvalue', 'operations'];
 
 /** Returns the part of the manual that describes the current page. */
 function helpUrl(navIndex: number): string {
   const [first, section, , what] = pathSegments.value;
   const guide = (anchor: string): string => manualUrl(`guides/web-ui.md#${anchor}`);
   if (first === 'setting') return guide('login');
-  if (section === 'manual') return manualUrl('README.md');
+  if (navIndex === -1) return manualUrl('README.md');
   if (section === 'acls') return guide('tokens-policies-and-roles');
   if (section === 'intentions') return guide('intentions');
   return guide(section === 'services' && what === 'instances' ? 'instances' : guideSections[navIndex]!);
@@ -112,7 +128,7 @@ function helpUrl(navIndex: number): string {
 export function App(): JSX.Element {
   const self = useLive<AgentSelf>('/v1/agent/self');
   const name = self.data?.Config.NodeName ?? localNodeAlias;
-  const { navIndex, title, body } = pageOf(name);
+  const { navIndex, title, body } = pageOf(name, useIsAlone());
   useEffect(() => {
     document.title = `${title} · Portolan`;
   }, [title]);

@@ -10,6 +10,9 @@ export interface PageSettings {
   readonly domain: string;
   /** The DNS port, or 0 if DNS is disabled. */
   readonly dnsPort: number;
+  /** The address on which DNS listens, or "" for all addresses. */
+  readonly dnsHost: string;
+  readonly isInContainer: boolean;
   readonly version: string;
 }
 
@@ -20,6 +23,8 @@ export const settings: PageSettings = {
   datacenter: 'dc1',
   domain: 'consul',
   dnsPort: 8600,
+  dnsHost: '',
+  isInContainer: false,
   version: '',
   ...(JSON.parse(content) as Partial<PageSettings>),
 };

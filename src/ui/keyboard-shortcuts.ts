@@ -21,7 +21,7 @@ export const keyList: readonly (readonly [string, string])[] = [
   ['esc', 'Go back, or close the dialog'],
   ['d', 'Copy the dig command'],
   ['c', 'Copy the curl command'],
-  ['g then h s n t k o', 'Go to This host, Services, Nodes, Timeline, Key/Value or Operations'],
+  ['g then s n h t k o', 'Go to Services, Nodes, This host, Timeline, Key/Value or Operations'],
   ['?', 'Show keyboard shortcuts'],
 ];
 
@@ -30,7 +30,7 @@ const chordMs = 1_500;
 
 export function listenToKeys(actions: {
   readonly open: (dialog: 'find' | 'keys') => void;
-  /** Returns the target URLs of the shortcuts `g h`, `g s`, `g n`, `g t`, `g k` and `g o`, in that order. */
+  /** Returns the target URLs of the shortcuts `g s`, `g n`, `g h`, `g t`, `g k` and `g o`, in that order. */
   readonly pages: () => readonly string[];
   readonly go: (target: string) => void;
 }): void {
@@ -45,7 +45,7 @@ export function listenToKeys(actions: {
     if (!keysOn.value || event.ctrlKey || event.metaKey || event.altKey) return;
     if (Date.now() < chordDeadlineMs) {
       chordDeadlineMs = 0;
-      const page = actions.pages()['hsntko'.indexOf(key)];
+      const page = actions.pages()['snhtko'.indexOf(key)];
       if (page !== undefined) actions.go(page);
       return;
     }

@@ -55,6 +55,9 @@ export function portText(port: string): string {
   return port.replace(/(?:\/tcp|[@#]).*$/, '').replace(/^0$/, '');
 }
 
+/** Removes the registry host from an image name, because a narrow column would otherwise show only the host. */
+export const shortImage = (image: string): string => image.replace(/^[^/]*[.:][^/]*\//, '');
+
 export function hostPort(address: string, port: number): string {
   if (port === 0) return address;
   return `${address.includes(':') ? `[${address}]` : address}:${port}`;

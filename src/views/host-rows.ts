@@ -6,7 +6,8 @@
 import type { HealthCheck, NodeService, TimelineEvent } from '../model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../registrator/index.ts';
 import { count, portText, formatList } from './format.ts';
-import { bySeverity, type State, stateOf, worstOf } from './health-states.ts';
+import { bySeverity, type State, stateName, worstOf } from './health-states.ts';
+import { type DisplayedHealth, healthOf } from './instance-health.ts';
 
 export interface HostRow {
   /** Identifies the row in URLs, by container and port or by service ID. */
@@ -23,6 +24,9 @@ export interface HostRow {
   /** The container's warnings, such as a label that was not applied. Only its first row has them. */
   readonly warnings: readonly string[];
   readonly checks: readonly HealthCheck[];
+  /** The health of the instance, which includes the checks of its node. */
+  readonly health: DisplayedHealth;
+  /** The same as `health.state`. */
   readonly state: State;
   /** The wall-clock time of the last state change in ms, or undefined if it is unknown. */
   readonly since: number | undefined;
@@ -45,10 +49,6 @@ export function checksByService(checks: readonly HealthCheck[]): (serviceId: str
     else found.push(check);
   }
   return (serviceId) => known.get(serviceId) ?? [];
-}
-
-function stateOfChecks(checks: readonly HealthCheck[]): State {
-  return checks.length === 0 ? 'unchecked' : worstOf(checks.map(({ Status }) => stateOf(Status)));
 }
 
 /**
@@ -74,6 +74,11 @@ export function hostView(input: {
 }): HostView {
   const { containers, services, events, nodeAddress = '' } = input;
   const checksOf = checksByService(input.checks);
+  const healthFields = (serviceId: string): Pick<HostRow, 'checks' | 'health' | 'state'> => {
+    const checks = checksOf(serviceId);
+    const health = healthOf([...checks, ...checksOf('')]);
+    return { checks, health, state: health.state };
+  };
   const changedAt = new Map<string, number>();
   for (const { kind, serviceId, at } of events)
     if (kind === 'turned' || kind === 'registered') changedAt.set(serviceId, at);
@@ -90,7 +95,6 @@ export function hostView(input: {
     const startedMs = Date.parse(container.startedAt) || undefined;
     for (const service of container.services) {
       known.add(service.id);
-      const found = checksOf(service.id);
       const port = portText(service.containerPort);
       own.push({
         key: takeKey(usedKeys, container.name, port),
@@ -99,8 +103,7 @@ export function hostView(input: {
         port,
         service,
         warnings: own.length === 0 ? warnings : [],
-        checks: found,
-        state: stateOfChecks(found),
+        ...healthFields(service.id),
         since: changedAt.get(service.id) ?? startedMs,
       });
     }
@@ -115,6 +118,7 @@ export function hostView(input: {
         skipped,
         warnings: own.length === 0 ? warnings : [],
         checks: [],
+        health: { state: 'none', label: stateName('none'), line: '' },
         state: 'none',
         since: startedMs,
       });
@@ -130,12 +134,10 @@ export function hostView(input: {
     .filter(({ ID, Kind }) => !known.has(ID) && !Kind)
     .map((service): { own: HostRow[]; startedMs: number } => {
       const own = { ...service, Address: service.Address || nodeAddress };
-      const found = checksOf(own.ID);
-      const state = stateOfChecks(found);
       const since = changedAt.get(own.ID);
       const port = portText(String(own.Port));
       return {
-        own: [{ key: `=${own.ID}`, isFirst: true, port, own, warnings: [], checks: found, state, since }],
+        own: [{ key: `=${own.ID}`, isFirst: true, port, own, warnings: [], ...healthFields(own.ID), since }],
         startedMs: since ?? 0,
       };
     });
@@ -165,30 +167,26 @@ export function countMisconfigured({ rows }: HostView): number {
   return rows.filter(({ warnings }) => warnings.length > 0).length;
 }
 
-/** Returns a short summary of a check's output. */
-export function summarizeOutput({ Output: output, Type: type }: Pick<HealthCheck, 'Output' | 'Type'>): string {
-  const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
-  if (http !== undefined) return http;
-  if (/^TCP connect \S+: Success/.test(output)) return 'TCP connection succeeded';
-  const first = output.split('\n').find((line) => line.trim() !== '');
-  return first ?? (type === '' ? '' : `${type} check`);
-}
-
-export function countStates({ rows }: HostView): Readonly<Record<Exclude<State, 'stopping'>, number>> {
+export function countStates({ rows }: HostView): Readonly<Record<State, number>> {
   const of = (state: State): number => rows.filter((line) => line.state === state).length;
   return {
     critical: of('critical'),
     warning: of('warning'),
     none: of('none'),
+    stopping: of('stopping'),
     passing: of('passing'),
     unchecked: of('unchecked'),
   };
 }
 
-/** Summarizes the host's health in a sentence. */
-export function summarizeHost(view: HostView, isRegistering: boolean): string {
-  const { critical, warning, none, passing, unchecked } = countStates(view);
-  if (critical + warning + none + passing + unchecked === 0) {
+/**
+ * Summarizes the host's health in a sentence.
+ * @param isEngineDown Whether the containers cannot be listed. An empty list then proves nothing.
+ */
+export function summarizeHost(view: HostView, isRegistering: boolean, isEngineDown = false): string {
+  const { critical, warning, none, stopping, passing, unchecked } = countStates(view);
+  if (view.rows.length === 0) {
+    if (isEngineDown) return 'The containers are unknown.';
     return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';
   }
   const misconfigured = countMisconfigured(view);
@@ -204,12 +202,15 @@ export function summarizeHost(view: HostView, isRegistering: boolean): string {
     ...(none > 0 ? [`${count(none, 'port')} ${none === 1 ? 'is' : 'are'} not registered`] : []),
     ...(misconfigured > 0 ? [`${count(misconfigured, 'container is', 'containers are')} misconfigured`] : []),
   ];
-  if (problems.length === 0 && unchecked === 0 && passing > 1) return `All ${passing} services are passing.`;
+  if (problems.length === 0 && unchecked + stopping === 0 && passing > 1) return `All ${passing} services are passing.`;
   const others = [
     ...(passing > 0 ? [`${count(passing, 'service')} ${passing === 1 ? 'is' : 'are'} passing`] : []),
     ...(unchecked > 0
       ? [`${passing > 0 ? unchecked : count(unchecked, 'service')} ${unchecked === 1 ? 'has' : 'have'} no check`]
       : []),
   ];
-  return [problems, others].flatMap((clauses) => (clauses.length === 0 ? [] : `${formatList(clauses)}.`)).join(' ');
+  const maintenance = stopping > 0 ? [`${count(stopping, 'service is', 'services are')} in maintenance`] : [];
+  return [problems, others, maintenance]
+    .flatMap((clauses) => (clauses.length === 0 ? [] : `${formatList(clauses)}.`))
+    .join(' ');
 }

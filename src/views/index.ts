@@ -6,7 +6,6 @@ export {
   countMisconfigured,
   countStates,
   severityOf,
-  summarizeOutput,
   summarizeWarnings,
   type HostRow,
   type HostView,
@@ -25,5 +24,21 @@ export {
 export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
-export { bytes, portText } from './format.ts';
+export { bytes, portText, shortImage } from './format.ts';
 export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';
+export { type Availability, availabilityNames, availabilityOfInstances } from './availability.ts';
+export { checkTypeName, summarizeOutput } from './check-text.ts';
+export { type FailingChecks, failingChecks } from './failing-checks.ts';
+export {
+  type DisplayedHealth,
+  hasNoResult,
+  healthOf,
+  isAgentCheck,
+  isDiscoverable,
+  isNodeDown,
+  serverServiceId,
+  sortChecks,
+} from './instance-health.ts';
+export { maintenanceOf, nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
+export { isServer, type NodeRow, nodeRows, productOf } from './node-rows.ts';
+export { type ServiceRow, serviceRows } from './service-rows.ts';

@@ -64,8 +64,9 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   });
 
   test('a visitor without a token is told which ACL rule the page requires', async () => {
-    await page.goto(`${base}/ui/`);
+    await page.goto(`${base}/ui/dc1/nodes/this-host`);
     await page.getByText('Log in to view').waitFor();
+    await page.getByText('viewer.token').waitFor();
     await page.getByText('agent_prefix "" { policy = "read" }').waitFor();
   });
 
@@ -113,7 +114,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       await api('PUT', '/v1/txn', [{ Node: { Verb: 'set', Node: { Node, Address: '10.9.9.9' } } }, ...services]);
     }
     await page.goto(`${base}/ui/dc1/services`);
-    await page.getByText(`${(manyServices + 1).toLocaleString('en')} services are passing`).waitFor();
+    await page.getByText(`${manyServices.toLocaleString('en')} services have no check`).waitFor();
     expect(await page.locator('.services .row').count()).toBeLessThan(150);
     await page.getByLabel('Filter services').fill(`svc-${manyServices - 1}`);
     await page.getByRole('link', { name: `svc-${manyServices - 1}`, exact: true }).click();
@@ -193,7 +194,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   test('text typed immediately after the / shortcut goes into the search field', async () => {
     await page.goto(`${base}/ui/dc1/services`);
-    await page.getByText('services are passing').waitFor();
+    await page.getByText('services have no check').waitFor();
     // A fast typist presses the next key before the next paint, so the search field must have the focus by then.
     const typedInto = await page.evaluate(`(async () => {
       document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true }));
@@ -210,7 +211,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   test('a service can be found and revisited with the keyboard alone', async () => {
     await page.goto(`${base}/ui/dc1/services`);
-    await page.getByText('services are passing').waitFor();
+    await page.getByText('services have no check').waitFor();
     await page.keyboard.press('/');
     await page.keyboard.type('svc-42');
     await page.keyboard.press('Enter');

@@ -2,7 +2,7 @@
 // engines (test/browser/stack/). `npm run screenshots -- FOLDER [PATH...]` instead captures the main pages, or the
 // given paths below /ui/, in light mode, in dark mode and at a width of 360 px.
 //
-// It requires Chromium (test/browser/install.sh) and runs in a new network namespace, so that the agents can use the
+// It requires Chromium (test/browser/install.sh) and nft, and runs in a new network namespace, so that the agents can use the
 // default ports. The images use the fonts from the packages fonts-inter and fonts-urw-base35 if they are installed.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

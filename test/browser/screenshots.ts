@@ -1,5 +1,6 @@
 /** Takes screenshots of the sample stack. `screenshots.mjs` describes the arguments. */
 import { execFileSync } from 'node:child_process';
+import { Resolver } from 'node:dns/promises';
 import { join } from 'node:path';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { Stack, useStackToken } from './stack/stack.ts';
@@ -9,8 +10,8 @@ const addresses = ['10.0.1.11', '10.0.1.12', '10.0.1.13'];
 /** The pages to review, relative to `/ui/`. The prefix `host-3:` opens a page on that node instead of the first. */
 const defaultPaths = [
   '',
-  'host-3:',
-  'dc1/services',
+  'dc1/nodes/host-1',
+  'host-3:dc1/nodes/host-3',
   'dc1/services/api',
   'dc1/services/api/instances/host-1/host-1:shop-api-1:3000',
   'dc1/services/api/instances/host-2/host-2:shop-api-2:3000',
@@ -27,7 +28,7 @@ const defaultPaths = [
   'dc1/manual/guides/web-ui',
   'setting',
 ];
-const desktop = { width: 1440, height: 900 };
+const desktop = { width: 1366, height: 768 };
 const variants: Readonly<Record<string, BrowserContextOptions>> = {
   light: { viewport: desktop, colorScheme: 'light' },
   dark: { viewport: desktop, colorScheme: 'dark' },
@@ -67,7 +68,7 @@ async function capturePages(browser: Browser, stack: Stack, folder: string, targ
     const page = await newPage(browser, options);
     for (const target of targets) {
       await open(page, stack, target);
-      const path = join(folder, `${target.replaceAll(/\W+/g, '-').replace(/-$/, '') || 'host-1'}.${variant}.png`);
+      const path = join(folder, `${target.replaceAll(/\W+/g, '-').replace(/-$/, '') || 'start'}.${variant}.png`);
       await page.screenshot({ path, fullPage: true });
       console.log(path);
     }
@@ -80,6 +81,10 @@ for (const address of addresses) execFileSync('ip', ['address', 'add', `${addres
 const [folder, ...paths] = process.argv.slice(2);
 const stack = await Stack.start(addresses);
 try {
+  // A name gets its virtual address at its first lookup.
+  const resolver = new Resolver();
+  resolver.setServers([`${addresses[0]}:8600`]);
+  await resolver.resolve4('api.virtual.consul');
   const browser = await openBrowser();
   try {
     if (folder === undefined) await captureReadme(browser, stack);

@@ -38,7 +38,7 @@ export function assembleApis(
     snapshots: role.snapshots,
     cache,
     agent: assembleAgentApi(context, cluster, local, { ...actions, virtualAddresses }),
-    options: httpOptions(config, uiDirectory),
+    options: httpOptions(config, uiDirectory, context.addresses.facts.container.inContainer),
     cacheGeneration,
     clock,
     random,

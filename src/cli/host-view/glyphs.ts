@@ -28,7 +28,8 @@ const unicodeGlyphs: Glyphs = {
   ellipsis: '…',
 };
 const asciiGlyphs: Glyphs = {
-  status: { passing: '(o', unchecked: '(?', warning: '(!', critical: '(X', stopping: '(~', none: '| ' },
+  // ASCII has no symbols that explain themselves, so only problems are marked. Each row also names its state.
+  status: { passing: '| ', unchecked: '| ', warning: '|!', critical: '|!', stopping: '| ', none: '| ' },
   divider: '|',
   rule: '-',
   topJunction: '+',

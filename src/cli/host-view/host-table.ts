@@ -4,13 +4,12 @@
  */
 import {
   count,
-  summarizeOutput,
   type HostRow,
   type HostView,
   formatList,
   formatDuration,
   isHealthy,
-  stateName,
+  shortImage,
   summarizeWarnings,
 } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
@@ -25,15 +24,10 @@ const wideWidthMin = 140;
 export const isWide = (width: number): boolean => width >= wideWidthMin && width !== Infinity;
 
 const port: Column<HostRow> = { head: 'PORT', text: (line) => line.port };
-const service: Column<HostRow> = { head: 'SERVICE', canShrink: true, text: nameOf };
+const service: Column<HostRow> = { head: 'SERVICE', shrinks: 'last', text: nameOf };
 const address: Column<HostRow> = { head: 'ADDRESS', text: addressOf };
-const tags: Column<HostRow> = { head: 'TAGS', canShrink: true, text: (line) => tagsOf(line).join(',') };
-const check: Column<HostRow> = { head: 'CHECK', text: checkSummary };
-
-function checkSummary({ checks, state }: HostRow): string {
-  const worst = checks.find(({ Status }) => Status === state) ?? checks[0];
-  return worst === undefined ? '' : summarizeOutput(worst).trimEnd();
-}
+const tags: Column<HostRow> = { head: 'TAGS', shrinks: 'first', text: (line) => tagsOf(line).join(',') };
+const check: Column<HostRow> = { head: 'CHECK', text: ({ health }) => health.line.trimEnd() };
 
 export function drawHostTable(
   { rows: lines, excluded, stoppedCount }: HostView,
@@ -47,15 +41,15 @@ export function drawHostTable(
     head,
     text: ({ isFirst, container }: HostRow) => (isFirst && container !== undefined ? text(container) : ''),
   });
-  const container = { ...containerColumn('CONTAINER', ({ name }) => name), canShrink: true };
-  const image = { ...containerColumn('IMAGE', (it) => it.image), canShrink: true };
+  const container: Column<HostRow> = { ...containerColumn('CONTAINER', ({ name }) => name), shrinks: 'last' };
+  const image: Column<HostRow> = { ...containerColumn('IMAGE', (it) => shortImage(it.image)), shrinks: 'first' };
   const age = (since: number): string => formatDuration(renderOptions.nowMs - since);
   const up = containerColumn('UP', ({ startedAt }) => (startedAt === '' ? '' : age(Date.parse(startedAt))));
   const health: Column<HostRow> = {
     head: 'HEALTH',
     isHealth: true,
-    text: ({ state, since }) =>
-      since === undefined || state === 'unchecked' ? stateName(state) : `${state} ${age(since)}`,
+    text: ({ health: { state, label }, since }) =>
+      since === undefined || state === 'unchecked' || state === 'stopping' ? label : `${label} ${age(since)}`,
   };
   const footer = [
     ...(excluded.length > 0 ? [`ignored: ${formatList(excluded.map(({ name }) => name))}`] : []),
@@ -67,15 +61,14 @@ export function drawHostTable(
     rightOverride: (line: HostRow) => (line.skipped === undefined ? undefined : `not registered: ${reasonOf(line)}`),
   };
   if (isWide(renderOptions.width)) {
-    const left = [image, up, container, port];
     return drawSplitTable(
       lines,
-      { ...rowOptions, left, right: [service, address, tags, health], tail: check },
+      { ...rowOptions, left: [container, port], right: [service, address, health, up, image, tags], tail: check },
       footer,
       renderOptions,
     );
   }
-  const secondLine = (line: HostRow): string => (isHealthy(line.state) ? '' : checkSummary(line));
+  const secondLine = (line: HostRow): string => (isHealthy(line.state) ? '' : check.text(line));
   return drawSplitTable(
     lines,
     { ...rowOptions, left: [container, port], right: [service, address, health], secondLine },

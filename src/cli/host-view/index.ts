@@ -10,3 +10,4 @@ export { problemParagraphs, problemSummaries, unreportedEngineErrors } from './p
 export { toJsonRow } from './json-row.ts';
 export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';
+export { clusterAvailability } from './cluster-availability.ts';

@@ -14,7 +14,8 @@ export function toJsonRow(line: HostRow): object {
     tags: tagsOf(line),
     // A service without a check is reported as `passing`, because scripts expect that state for every discoverable
     // service. Scripts can recognize such a service by its empty `checks` list.
-    state: state === 'unchecked' ? 'passing' : stateName(state),
+    // Maintenance mode is a critical check, and is reported as such.
+    state: state === 'unchecked' ? 'passing' : state === 'stopping' ? 'critical' : stateName(state),
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,
     ...(container?.warnings && { warnings: container.warnings }),

@@ -35,7 +35,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const { view, isRegistratorEnabled, engineErrors } = host;
   const summary: Line = [
     styled(`${host.name}: `),
-    ...healthSummary(view, isRegistratorEnabled, isWide(renderOptions.width)),
+    ...healthSummary(host, isWide(renderOptions.width)),
   ];
   const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
   const [first] = view.rows;

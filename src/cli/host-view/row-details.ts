@@ -81,13 +81,15 @@ const snippetLines = (text: string): Line[] => text.split('\n').map((part) => [s
 
 function registered(line: HostRow, options: RowDetailsOptions, width: number): Section[] {
   const { events, queryTarget, virtualAddresses, nowMs } = options;
-  const { state, since, checks, service, own: agentService } = line;
+  const { state, health, since, checks, service, own: agentService } = line;
   const name = nameOf(line);
   const at = since === undefined ? '' : ` since ${formatTime(since, nowMs)}, ${formatDuration(nowMs - since)}`;
   const head: Line =
     state === 'unchecked'
       ? [styled(`${name} has no check`)]
-      : [styled(`${name} is `), styled(state, styleOf(state)), styled(at)];
+      : state === 'stopping'
+        ? [styled(`${name} is ${health.label === 'drained' ? '' : 'in '}${health.label}`)]
+        : [styled(`${name} is `), styled(state, styleOf(state)), styled(at)];
   const before = isHealthy(state) ? [] : precedingEvents(service?.id ?? agentService?.ID ?? '', events);
   const earlier = before.flatMap(({ event, seconds }) =>
     paragraph(`${seconds} s earlier: ${event.container || event.service} ${describeEvent(event)}`, width, 2),

@@ -3,10 +3,10 @@ import {
   countMisconfigured,
   countStates,
   type HostRow,
-  type HostView,
   hostPort,
   summarizeHost,
 } from '../../views/index.ts';
+import type { Host } from './fetch-host.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';
 
 export const nameOf = ({ service, own: agentService }: HostRow): string => service?.name ?? agentService?.Service ?? '';
@@ -30,18 +30,19 @@ export function reasonOf({ skipped }: HostRow): string {
 }
 
 /** Summarizes the host's health as counts, or as a sentence if the terminal is wide. */
-export function healthSummary(view: HostView, isRegistering: boolean, isWide: boolean): Line {
-  const { critical, warning, none, passing, unchecked } = countStates(view);
+export function healthSummary({ view, isRegistratorEnabled, engineErrors }: Host, isWide: boolean): Line {
+  const { critical, warning, none, stopping, passing, unchecked } = countStates(view);
   const misconfigured = countMisconfigured(view);
   const counts = [
     ...(critical > 0 ? [`${critical} critical`] : []),
     ...(warning > 0 ? [`${warning} warning`] : []),
     ...(none > 0 ? [`${none} not registered`] : []),
     ...(misconfigured > 0 ? [`${misconfigured} misconfigured`] : []),
+    ...(stopping > 0 ? [`${stopping} in maintenance`] : []),
     ...(passing > 0 ? [`${passing} passing`] : []),
     ...(unchecked > 0 ? [`${unchecked} no check`] : []),
   ];
-  const text = isWide || counts.length === 0 ? summarizeHost(view, isRegistering) : counts.join(', ');
+  const text = isWide || counts.length === 0 ? summarizeHost(view, isRegistratorEnabled, engineErrors.length > 0) : counts.join(', ');
   const words = `${text.slice(0, 1).toLowerCase()}${text.slice(1)}`.split(/\b(critical|warning)\b/);
   return words.map((word) => styled(word, styleOf(word)));
 }

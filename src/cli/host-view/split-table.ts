@@ -1,20 +1,11 @@
 /**
- * Renders a list as a split table, which is a table with a vertical divider. Each row has right-aligned columns before
- * the divider, a status glyph on it, and left-aligned columns after it. The functions are pure.
+ * Renders a list as a split table, which is a table with a vertical divider. Each row has its name before the divider, a
+ * status glyph on it, and the other columns after it. The functions are pure.
  */
 import type { State } from '../../views/index.ts';
 import type { Glyphs } from './glyphs.ts';
 import { styleOf } from './row-field-formatting.ts';
-import {
-  truncate,
-  truncateLine,
-  type Line,
-  type Span,
-  printable,
-  styled,
-  type TextStyle,
-  widthOf,
-} from './styled-text.ts';
+import { truncate, truncateLine, type Line, type Span, printable, styled, widthOf } from './styled-text.ts';
 
 /** The minimum width of a column that is shrunk to fit, in cells. */
 const columnWidthMin = 12;
@@ -34,9 +25,9 @@ export interface RenderOptions {
 export interface Column<T> {
   readonly head: string;
   readonly text: (item: T) => string;
-  /** Whether the column shrinks when the table is too wide. */
-  readonly canShrink?: boolean;
-  /** Whether the cell's text starts with the health state. That word is coloured if it is warning or critical. */
+  /** When the column shrinks if the table is too wide. Names shrink last. Without a value, it keeps its width. */
+  readonly shrinks?: 'first' | 'last';
+  /** Whether the cell's first word is the row's state. That word is coloured if it reports a problem. */
   readonly isHealth?: boolean;
 }
 
@@ -91,12 +82,12 @@ export function drawSplitTable<T>(
   });
   // The width that holds no text: a gap for each column, and two cells for the divider with its status glyph.
   const spacing = gap * columns.length + 2;
-  fit(columns, widths, width - spacing - (tail === undefined ? 0 : gap + tailMin));
+  fit(columns, widths, width - spacing, tail === undefined ? 0 : gap + tailMin);
 
-  const leftSpans = (cells: readonly string[], tone?: TextStyle): Span[] =>
+  const leftSpans = (cells: readonly string[]): Span[] =>
     left.flatMap((_, index) => {
       const text = truncate(cells[index] ?? '', widths[index]!, glyphs.ellipsis);
-      return [styled(' '.repeat(gap + widths[index]! - widthOf(text))), styled(text, tone)];
+      return [styled(' '.repeat(gap)), styled(text), styled(' '.repeat(widths[index]! - widthOf(text)))];
     });
   const rightSpans = (cells: readonly string[], state: State): Span[] =>
     right.flatMap(({ isHealth }, column) => {
@@ -106,14 +97,15 @@ export function drawSplitTable<T>(
       // The last column is not padded, so it can use the full width.
       const space = styled(isLast ? '' : ' '.repeat(gap + widths[index]! - widthOf(text)));
       if (isHealth !== true) return [styled(text), space];
-      return [styled(text.slice(0, state.length), styleOf(state)), styled(text.slice(state.length)), space];
+      const [word = ''] = text.split(' ');
+      return [styled(word, styleOf(state)), styled(text.slice(word.length)), space];
     });
   const row = (before: Line, state: State, after: Line): Line =>
     truncateLine([...before, styled(` ${glyphs.status[state]} `), ...after], width, glyphs.ellipsis);
 
   const itemLines = (item: T, itemIndex: number): Line[] => {
     const state = stateOf(item);
-    const before = leftSpans(texts[itemIndex]!, 'dim');
+    const before = leftSpans(texts[itemIndex]!);
     const override = overrides[itemIndex];
     if (override !== undefined) return [row(before, 'none', [styled(override)])];
     const tailSpans = tail === undefined ? [] : [styled(tail.text(item), 'dim')];
@@ -137,13 +129,25 @@ export function drawSplitTable<T>(
   return { head, rows, dividerColumn: left.reduce((sum, _, index) => sum + gap + widths[index]!, 1) };
 }
 
-/** Shrinks the widest shrinkable column one cell at a time until the table fits. */
-function fit(columns: readonly { readonly canShrink?: boolean }[], widths: number[], available: number): void {
+/**
+ * Shrinks the widest shrinkable column one cell at a time until the table fits.
+ * @param tailWidth The width to leave free. The columns that shrink last do not shrink for it.
+ */
+function fit(
+  columns: readonly Pick<Column<unknown>, 'shrinks'>[],
+  widths: number[],
+  available: number,
+  tailWidth: number,
+): void {
   for (const [index, width] of widths.entries()) widths[index] = Math.min(width, Math.max(available, columnWidthMin));
-  for (let missing = widths.reduce((sum, width) => sum + width, 0) - available; missing > 0; missing--) {
-    const shrinkable = widths.map((width, index) => (columns[index]!.canShrink ? width : 0));
-    const widest = Math.max(...shrinkable);
-    if (widest <= columnWidthMin) return;
-    widths[shrinkable.indexOf(widest)]!--;
-  }
+  const shrink = (turn: Column<unknown>['shrinks'], target: number): void => {
+    for (let excess = widths.reduce((sum, width) => sum + width, 0) - target; excess > 0; excess--) {
+      const shrinkable = widths.map((width, index) => (columns[index]!.shrinks === turn ? width : 0));
+      const widest = Math.max(...shrinkable);
+      if (widest <= columnWidthMin) return;
+      widths[shrinkable.indexOf(widest)]!--;
+    }
+  };
+  shrink('first', available - tailWidth);
+  shrink('last', available);
 }

@@ -2,14 +2,16 @@
  * Builds the three lists that `top` shows: this host's rows, the cluster's services and the cluster's nodes. All three
  * have the same interface. The functions are pure.
  */
-import type { HealthCheck, NodeSummary, ServiceSummary } from '../../model/index.ts';
+import type { HealthCheck, Member, NodeSummary, ServiceSummary } from '../../model/index.ts';
 import {
   type QueryTarget,
   count,
   curlCommand,
   digCommand,
   summarizeOutput,
-  formatList,
+  failingChecks,
+  nodeRows,
+  serviceRows,
   snippetOf,
   type State,
 } from '../../views/index.ts';
@@ -33,6 +35,7 @@ import {
 export interface Cluster {
   readonly services: readonly ServiceSummary[];
   readonly nodes: readonly NodeSummary[];
+  readonly members: readonly Member[];
   /** The checks that are not passing, with critical ones first. */
   readonly failingChecks: readonly HealthCheck[];
 }
@@ -57,21 +60,20 @@ export interface Listing {
 }
 
 export function hostListing(host: Host): Listing {
-  const { view, isRegistratorEnabled } = host;
+  const { view } = host;
   return {
     title: host.name,
-    summary: (isWide) => healthSummary(view, isRegistratorEnabled, isWide),
+    summary: (isWide) => healthSummary(host, isWide),
     entries: view.rows.map((line) => {
-      const { container, port, state, service, own: agentService, skipped } = line;
+      const { container, port, health, service, own: agentService, skipped } = line;
       const tags = service?.tags ?? agentService?.Tags ?? [];
-      const status = state === 'none' ? 'not registered' : state;
       const marks = line.warnings.length > 0 ? ['warning', 'misconfigured'] : [];
       // Pressing `e` copies a setting. For a skipped port, it is the setting that would register the port. For a
       // registered service, it is the first setting that can change one of the service's values.
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
       return {
         key: line.key,
-        words: [container?.name, container?.image, port, nameOf(line), status, ...tags, ...marks]
+        words: [container?.name, container?.image, port, nameOf(line), health.label, ...tags, ...marks]
           .join(' ')
           .toLowerCase(),
         service: skipped === undefined ? nameOf(line) : undefined,
@@ -94,27 +96,15 @@ export function hostListing(host: Host): Listing {
   };
 }
 
-const stateOf = ({ Critical, Warning }: Pick<ServiceSummary, 'Critical' | 'Warning'>): State =>
-  Critical > 0 ? 'critical' : Warning > 0 ? 'warning' : 'passing';
-
-/** Formats a service's health as `critical 1 of 3`. */
-const healthOf = (it: ServiceSummary): string => {
-  const state = stateOf(it);
-  return state === 'passing' || it.Instances === 1 ? state : `${state} ${it.Critical || it.Warning} of ${it.Instances}`;
-};
-
-const ranks = { critical: 0, warning: 1 } as Readonly<Partial<Record<State, number>>>;
-const worstFirst = <T extends Pick<ServiceSummary, 'Critical' | 'Warning'>>(items: readonly T[]): readonly T[] =>
-  [...items].sort((a, b) => (ranks[stateOf(a)] ?? 2) - (ranks[stateOf(b)] ?? 2));
-
-function summarizeStates(items: readonly Pick<ServiceSummary, 'Critical' | 'Warning'>[], one: string): Line {
-  const of = (state: State): number => items.filter((item) => stateOf(item) === state).length;
-  const states = (['critical', 'warning', 'passing'] as const).filter((state) => of(state) > 0);
-  const parts = states.flatMap((state, index) => [
-    styled(`${index === 0 ? '' : ', '}${of(state)} `),
-    styled(state, styleOf(state)),
+/** Counts the rows by label, as in `3 services: 1 degraded, 2 available`. The labels keep the order of the rows. */
+function summarizeStates(rows: readonly { readonly state: State; readonly label: string }[], one: string): Line {
+  const groups = new Map<string, { state: State; number: number }>();
+  for (const { state, label } of rows) groups.set(label, { state, number: (groups.get(label)?.number ?? 0) + 1 });
+  const parts = [...groups].flatMap(([label, { state, number }], index) => [
+    styled(`${index === 0 ? ':' : ','} ${number} `),
+    styled(label, styleOf(state)),
   ]);
-  return [styled(`${count(items.length, one)}${parts.length === 0 ? '' : ': '}`), ...parts];
+  return [styled(count(rows.length, one)), ...parts];
 }
 
 /** Formats the output of each check, prefixed with its node or service. */
@@ -122,30 +112,23 @@ const checkOutputLines = (checks: readonly HealthCheck[], labelOf: (check: Healt
   checks.map((check) => [styled(`  ${labelOf(check)}: `), styled(summarizeOutput(check).trimEnd(), 'dim')]);
 
 export function servicesListing(datacenter: string, cluster: Cluster, queryTarget: QueryTarget): Listing {
-  const services = worstFirst(cluster.services);
-  const failingChecksOf = ({ Name }: ServiceSummary) =>
-    cluster.failingChecks.filter(({ ServiceName }) => ServiceName === Name);
-  const where = ({ Node }: HealthCheck): string => Node;
+  const services = serviceRows(cluster.services, failingChecks(cluster.failingChecks));
   return {
     title: datacenter,
     summary: () => summarizeStates(services, 'service'),
-    entries: services.map((it) => ({
-      key: it.Name,
-      words: [it.Name, stateOf(it), ...it.Tags].join(' ').toLowerCase(),
-      service: it.Name,
+    entries: services.map(({ name, state, label, detail, placement, tags }) => ({
+      key: name,
+      words: [name, label, ...tags].join(' ').toLowerCase(),
+      service: name,
       explain: () => {
-        const state = stateOf(it);
-        const rest = healthOf(it).slice(state.length);
-        const head: Line = [styled(`${it.Name} is `), styled(state, styleOf(state)), styled(rest)];
-        const details = [
-          [styled(`  instances  ${it.Instances} on ${count(it.Nodes, 'node')}`)],
-          [styled(`  tags       ${it.Tags.join(',') || 'none'}`)],
-        ];
-        const exampleQueries = [digCommand(it.Name, queryTarget), curlCommand(it.Name, queryTarget)].filter(
+        const head: Line = [styled(`${name}: `), styled(label, styleOf(state)), styled(detail && `, ${detail}`)];
+        const checks = cluster.failingChecks.filter(({ ServiceName }) => ServiceName === name);
+        const details = [[styled(`  instances  ${placement}`)], [styled(`  tags       ${tags.join(',') || 'none'}`)]];
+        const exampleQueries = [digCommand(name, queryTarget), curlCommand(name, queryTarget)].filter(
           (line) => line !== undefined,
         );
         return [
-          [head, ...checkOutputLines(failingChecksOf(it), where)],
+          [head, ...checkOutputLines(checks, ({ Node }) => Node)],
           details,
           exampleQueries.map((line) => [styled(line)]),
         ];
@@ -155,13 +138,13 @@ export function servicesListing(datacenter: string, cluster: Cluster, queryTarge
       drawSplitTable(
         indexes.map((entryIndex) => services[entryIndex]!),
         {
-          left: [{ head: 'INSTANCES', text: (it) => `${it.Instances} on ${count(it.Nodes, 'node')}` }],
+          left: [{ head: 'SERVICE', text: ({ name }) => name, shrinks: 'last' }],
           right: [
-            { head: 'SERVICE', text: ({ Name }) => Name, canShrink: true },
-            { head: 'HEALTH', text: healthOf, isHealth: true },
+            { head: 'HEALTH', text: ({ label, detail }) => `${label} ${detail}`.trimEnd(), isHealth: true },
+            { head: 'INSTANCES', text: ({ placement }) => placement },
           ],
-          tail: { head: 'TAGS', text: ({ Tags }) => Tags.join(',') },
-          stateOf,
+          tail: { head: 'TAGS', text: ({ tags }) => tags.join(',') },
+          stateOf: ({ state }) => state,
         },
         '',
         renderOptions,
@@ -170,41 +153,41 @@ export function servicesListing(datacenter: string, cluster: Cluster, queryTarge
 }
 
 export function nodesListing(datacenter: string, cluster: Cluster): Listing {
-  const nodes = worstFirst(cluster.nodes);
-  const failingChecksOf = (it: NodeSummary) => cluster.failingChecks.filter(({ Node }) => Node === it.Node);
-  const what = ({ ServiceName, Name }: HealthCheck): string => ServiceName || Name;
+  const nodes = nodeRows({ ...cluster, failing: failingChecks(cluster.failingChecks), leader: '' });
   return {
     title: datacenter,
-    summary: () => summarizeStates(nodes, 'node'),
-    entries: nodes.map((it) => ({
-      key: it.Node,
-      words: [it.Node, it.Address, stateOf(it), ...it.Services].join(' ').toLowerCase(),
+    summary: () =>
+      summarizeStates(
+        nodes.map(({ status }) => status),
+        'node',
+      ),
+    entries: nodes.map(({ name, address, role, product, status, serviceHealth, serviceNames }) => ({
+      key: name,
+      words: [name, address, role, product, status.label, serviceHealth.label, serviceNames].join(' ').toLowerCase(),
       service: undefined,
       explain: () => {
-        const state = stateOf(it);
-        const head: Line = [styled(`${it.Node} is `), styled(state, styleOf(state))];
+        const head: Line = [styled(`${name}: `), styled(status.label, styleOf(status.state))];
+        const checks = cluster.failingChecks.filter(({ Node }) => Node === name);
         const details = [
-          [styled(`  address   ${it.Address}`)],
-          [styled(`  services  ${formatList(it.Services, it.ServiceCount) || 'none'}`)],
+          [styled(`  address   ${address}`)],
+          [styled(`  agent     ${[role, product].filter(Boolean).join(', ')}`)],
+          [styled(`  services  ${serviceNames || 'none'}`)],
         ];
-        return [
-          [head, ...checkOutputLines(failingChecksOf(it), what)],
-          details,
-          [[styled('Run "portolan ps" on that host for details.')]],
-        ];
+        return [[head, ...checkOutputLines(checks, ({ ServiceName, Name }) => ServiceName || Name)], details];
       },
     })),
     draw: (indexes, renderOptions) =>
       drawSplitTable(
         indexes.map((entryIndex) => nodes[entryIndex]!),
         {
-          left: [{ head: 'NODE', text: ({ Node }) => Node, canShrink: true }],
+          left: [{ head: 'NODE', text: ({ name }) => name, shrinks: 'last' }],
           right: [
-            { head: 'ADDRESS', text: ({ Address }) => Address },
-            { head: 'HEALTH', text: stateOf, isHealth: true },
+            { head: 'STATUS', text: ({ status }) => status.label, isHealth: true },
+            { head: 'ADDRESS', text: ({ address }) => address },
+            { head: 'VERSION', text: ({ product }) => product },
           ],
-          tail: { head: 'SERVICES', text: (it) => formatList(it.Services, it.ServiceCount) },
-          stateOf,
+          tail: { head: 'SERVICES', text: ({ serviceHealth }) => serviceHealth.label },
+          stateOf: ({ status }) => status.state,
         },
         '',
         renderOptions,

@@ -5,7 +5,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { ProblemsView, SummaryView } from '../../http/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
-import type { HealthCheck } from '../../model/index.ts';
+import type { HealthCheck, Member } from '../../model/index.ts';
 import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
 import type { Cluster } from './listings.ts';
 
@@ -155,10 +155,17 @@ export function watchCluster(
   const blockingQuery = new BlockingQuery<SummaryView>(agent, '/v1/internal/ui/summary');
   const runQuery = async (): Promise<number> => {
     const { data, nextMs } = await blockingQuery.fetch(signal);
-    const inState = (state: string): Promise<readonly HealthCheck[]> =>
-      agent.json('GET', `/v1/health/state/${state}`, { signal, timeoutMs: requestTimeoutMs });
-    const failingChecks = data && (await Promise.all([inState('critical'), inState('warning')])).flat();
-    onCluster(data && failingChecks && { services: data.Services, nodes: data.Nodes, failingChecks });
+    if (data === undefined) {
+      onCluster(undefined);
+      return nextMs;
+    }
+    const read = <T>(path: string): Promise<T> => agent.json('GET', path, { signal, timeoutMs: requestTimeoutMs });
+    const [critical, warning, members] = await Promise.all([
+      read<readonly HealthCheck[]>('/v1/health/state/critical'),
+      read<readonly HealthCheck[]>('/v1/health/state/warning'),
+      read<readonly Member[]>('/v1/agent/members'),
+    ]);
+    onCluster({ services: data.Services, nodes: data.Nodes, members, failingChecks: [...critical, ...warning] });
     return nextMs;
   };
   // Failures are ignored here, because `watchHost` already reports an unreachable agent.

@@ -40,9 +40,9 @@ export class BuiltInUi {
 
   constructor(ui: UiOptions, { datacenter, dnsDomain }: HttpOptions) {
     this.#ui = ui;
-    const { contentPath, dnsPort, version } = ui;
+    const { contentPath, dnsPort, dnsHost, isInContainer, version } = ui;
     const domain = dnsDomain.replace(/\.$/, '');
-    this.#settings = JSON.stringify({ contentPath, datacenter, domain, dnsPort, version });
+    this.#settings = JSON.stringify({ contentPath, datacenter, domain, dnsPort, dnsHost, isInContainer, version });
   }
 
   async serve(suffix: ByteString): Promise<HttpResponse> {

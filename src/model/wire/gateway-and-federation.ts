@@ -43,7 +43,14 @@ const unhealthyFields = { Critical: int, Warning: int };
 export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
   {
     Services: rows(
-      record<ServiceSummary>({ Name: str, Instances: int, Nodes: int, Tags: fullList(str), ...unhealthyFields }),
+      record<ServiceSummary>({
+        Name: str,
+        Instances: int,
+        Nodes: int,
+        Tags: fullList(str),
+        Unchecked: int,
+        ...unhealthyFields,
+      }),
     ),
     Nodes: rows(
       record<NodeSummary>({

@@ -33,6 +33,14 @@ function Notice(props: {
   );
 }
 
+/** Returns the least privileged of the tokens that `cluster init` creates that has these permissions. */
+function tokenFileFor(needs: readonly Permission[]): string {
+  const isViewable = ({ resource, access = 'read' }: Permission): boolean =>
+    access === 'read' && ['agent', 'node', 'service'].includes(resource);
+  if (needs.every(isViewable)) return 'viewer.token';
+  return needs.every((need) => isViewable(need) || need.resource === 'service') ? 'deploy.token' : 'admin.token';
+}
+
 /** @param what The denied action, such as `view services`. */
 export function Denied({ what, needs }: { readonly what: string; readonly needs: readonly Permission[] }): JSX.Element {
   return (
@@ -43,7 +51,10 @@ export function Denied({ what, needs }: { readonly what: string; readonly needs:
       </p>
       <pre>{needs.map(ruleOf).join('\n')}</pre>
       <p>
-        <LoginLink />
+        <LoginLink />{' '}
+        <span class="muted">
+          (in a cluster from <code>cluster init</code>, use <code>{tokenFileFor(needs)}</code>)
+        </span>
       </p>
     </Notice>
   );

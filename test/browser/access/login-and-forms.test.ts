@@ -376,7 +376,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     const page = await ui.open('setting', '');
     for (const [path, section] of [
       ['setting', 'Login'],
-      ['', 'This host'],
+      ['dc1/nodes/this-host', 'This host'],
       ['dc1/services', 'Services'],
       [`dc1/services/consul/instances/${nodeName}/consul`, 'Instances'],
       ['dc1/nodes', 'Nodes'],

@@ -3,7 +3,8 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { AgentSelf } from '../../../src/http/index.ts';
 import type { CheckServiceNode } from '../../../src/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { expectAccessible, tabTo } from '../access/fixture.ts';
@@ -11,6 +12,7 @@ import { browserSkipReason, openBrowser, openPage } from '../support.ts';
 import { Stack, stackToken, useStackToken } from './stack.ts';
 
 const markup = '<img src=x onerror=alert(1)>';
+const hostPath = 'dc1/nodes/host-1';
 const slowly = { timeout: 30_000 };
 /** The time limit for gossip and Raft to detect a failure on a busy machine, in ms. */
 const detectionMs = 90_000;
@@ -77,11 +79,57 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     expect(pageErrors.splice(0)).toEqual([]);
   });
 
+  test('the start page of a cluster shows the availability of its services, and its nodes with their versions', async () => {
+    await open('');
+    const health = (service: string): Promise<string | null> =>
+      page
+        .getByRole('row')
+        .filter({ has: link(service) })
+        .locator('.is')
+        .textContent();
+    await expect.poll(() => health('api'), slowly).toBe('degraded 1 of 3 healthy');
+    expect([await health('web'), await health('loki')]).toEqual(['available', 'no check']);
+    const nodes = page.getByRole('complementary', { name: 'Nodes' });
+    await nodes.getByText('3 nodes are up.').waitFor();
+    await nodes.getByText(/^leader, Portolan (?!0\.1\.0)\d/).waitFor();
+  });
+
+  test.each([
+    ['', 0],
+    ['dc1/nodes/host-3', 0],
+    ['dc1/nodes/host-3', 2],
+  ])('at a width of 1366 px, /ui/%s on the agent %i cuts no service name', async (path, node) => {
+    await page.setViewportSize({ width: 1366, height: 768 });
+    onTestFinished(() => page.setViewportSize({ width: 1440, height: 900 }));
+    await open(path, node);
+    await link('payments-reconciliation-worker').waitFor();
+    // On the host page, the short name of the container and its uptime must fit too.
+    const cells = node === 2 ? '.row > .source, .row > .source small' : '.row > .source';
+    const cut = await page.evaluate(`[...document.querySelectorAll('${cells}')]
+      .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`);
+    expect(cut).toEqual([]);
+  });
+
+  test('a page that was not loaded from the address of its agent leads to another agent through an SSH tunnel', async () => {
+    const tunnelled = await browser.newPage();
+    onTestFinished(() => tunnelled.close());
+    await useStackToken(tunnelled);
+    await tunnelled.route('**/v1/agent/self', async (route) => {
+      const self = await stack.api<AgentSelf>('GET', '/v1/agent/self');
+      await route.fulfill({ json: { ...self, Member: { ...self.Member, Addr: '192.0.2.1' } } });
+    });
+    await tunnelled.goto(`${stack.nodes[0]!.url}/ui/dc1/nodes/host-2`);
+    const { hostname, port } = new URL(stack.nodes[1]!.url);
+    await tunnelled.getByText(`ssh -N -L 18500:127.0.0.1:${port} -- ${hostname}`).waitFor();
+    expect(await tunnelled.getByRole('link', { name: 'Open this page' }).count()).toBe(0);
+    await tunnelled.getByLabel('The agent runs in a container').check();
+    await tunnelled.getByText('docker exec -e CONSUL_HTTP_TOKEN portolan portolan ps').waitFor();
+  });
+
   test.each([mouse, keyboard])(
     'the user can find out why an instance on another node is critical, using $name',
     async (input) => {
       await open('');
-      await input.activate(page.getByRole('navigation').getByRole('link', { name: 'Services' }));
       await row('api').getByText('1 of 3 healthy').waitFor();
       await input.activate(link('api'));
       await inMain('1 of 3 instances is healthy.').waitFor();
@@ -135,6 +183,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await open(instancePath('rabbitmq', 'host-3', 'shop-rabbitmq-1:5672'));
     await inMain('This is the only available instance of rabbitmq.').waitFor();
     await page.getByLabel('Reason').fill(reason);
+    await page.getByLabel('The agent runs in a container').uncheck();
     await run('portolan maint -enable');
     await page.locator('.checks').getByText(reason, { exact: true }).waitFor();
     await run('portolan maint -disable');
@@ -170,7 +219,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
   });
 
   test('the host page groups containers by Compose project and ECS task, and filters them', async () => {
-    await open('', 2);
+    await open('dc1/nodes/host-3', 2);
     const groups = page.locator('.row.group h2');
     await expect.poll(() => groups.allTextContents(), slowly).toEqual(['billing 8f03e412', 'monitoring', 'shop']);
     await page.getByLabel('Filter containers').fill('shop rabbit');
@@ -184,14 +233,14 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     // The test waits for the first check result. Until then the new service is critical, and the page would select it
     // as the worst row.
     await expect.poll(() => passing('app'), slowly).toHaveLength(1);
-    await open('');
+    await open(hostPath);
     await row('edge-old').waitFor();
     const details = page.getByRole('complementary', { name: 'Details' });
     const selected = await details.getByRole('heading', { level: 2 }).textContent();
     // Positions are relative to the table, because the summary above it can wrap.
     const positions = (): Promise<string[]> =>
       page.evaluate(`[...document.querySelectorAll('.host .row:has(a.go)')].map((row) =>
-        row.querySelector('b').textContent + ' ' + (row.offsetTop - row.parentElement.offsetTop))`);
+        row.querySelector('.source span[title]').title + ' ' + (row.offsetTop - row.parentElement.offsetTop))`);
     await row('shop-web-1').hover();
     const before = await positions();
 
@@ -219,7 +268,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
       { ...labels, SERVICE_NAME: 'marked', SERVICE_TAGS: markup, SERVICE_NOTE: markup },
       logs,
     );
-    await open('');
+    await open(hostPath);
     await page.getByRole('heading', { name: markup }).waitFor();
     await keyboard.activate(link('marked'));
     await page.keyboard.press('Tab');
@@ -242,7 +291,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     for (const result of ['fail', 'pass', 'fail', 'pass']) {
       await stack.api('PUT', `/v1/agent/check/${result}/service:flaky?note=${result}`);
     }
-    await open('');
+    await open(hostPath);
     await row('flaky').getByText('flapping').waitFor();
     expect(await row('shop-api-1').getByText('flapping').count()).toBe(0);
 
@@ -276,7 +325,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
   });
 
   test.each([
-    ['', 2, 'payments-reconciliation-worker'],
+    ['dc1/nodes/host-3', 2, 'payments-reconciliation-worker'],
     ['dc1/services', 0, 'payments-reconciliation-worker'],
     ['dc1/services/api', 0, 'shop-api-2'],
     [instancePath('api', 'host-1', 'shop-api-1:3000'), 0, 'Registration details'],
@@ -293,7 +342,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
   test('the node list distinguishes a failed server from failing services, and marks the leader', async () => {
     await open('dc1/nodes');
     await page.getByRole('row').getByText('leader', { exact: true }).waitFor();
-    await row('host-2').filter({ hasText: 'up' }).getByText('1 of 6 critical').waitFor();
+    await row('host-2').filter({ hasText: 'up' }).getByText('1 of 6 instances critical').waitFor();
     await stack.nodes[2]!.agent.stop();
     // Autopilot removes the stopped server from the catalog, but the node list must still show it.
     await row('host-3').getByText('Stopped, or removed after a failure').waitFor({ timeout: detectionMs });
@@ -308,7 +357,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     'the user can find out that the quorum is lost and which server is down, using $name',
     async (input) => {
       await stack.nodes[1]!.agent.stop();
-      await open('');
+      await open(hostPath);
       const banner = page.getByRole('region', { name: 'Agent problems' });
       await banner.getByText('No cluster leader.').waitFor({ timeout: detectionMs });
       await banner

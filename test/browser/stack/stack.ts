@@ -107,6 +107,7 @@ export class Stack {
       const name = `host-${index + 1}`;
       const engine = await MockEngine.start();
       engine.id = `engine-${index + 1}`;
+      const dnsToken = this.#hasOwnNetwork ? { dns: stackToken } : {};
       const config = {
         node_name: name,
         bind_addr: address,
@@ -118,8 +119,10 @@ export class Stack {
         retry_interval: '1s',
         performance: { raft_multiplier: 2 },
         ui: true,
+        // One network namespace has room for the kernel rules of only one agent.
+        virtual_addresses: { enabled: this.#hasOwnNetwork && index === 0 },
         primary_datacenter: 'dc1',
-        acl: { enabled: true, default_policy: 'deny', tokens: { master: stackToken, agent: stackToken } },
+        acl: { enabled: true, default_policy: 'deny', tokens: { master: stackToken, agent: stackToken, ...dnsToken } },
         registrator: {
           enabled: true,
           ip: this.#hasOwnNetwork ? address : '',

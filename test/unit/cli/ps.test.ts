@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { drainReason } from '../../../src/lib/index.ts';
 import { sampleRoutes, now, type SampleContainer, sampleContainers, sampleEvents } from './host-sample.ts';
 import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, type RunOptions } from './in-process.ts';
 
@@ -49,12 +50,12 @@ describe('the host overview of ps', () => {
 host-1: 1 critical, 1 not registered, 1 passing, 2 no check
 
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH
-       shop    80 (◆ web       192.0.2.10:8080  critical 4 min
+  shop       80   (◆ web       192.0.2.10:8080  critical 4 min
                   │            503 Service Unavailable
-     worker  9000 │  not registered: port 9000/tcp is not published on the host
-     mailer    25 (● mailer    192.0.2.10:2525  passing 38 s
-       edge    80 (○ edge-80   192.0.2.10:80    no check
-              443 (○ edge-443  192.0.2.10:443   no check
+  worker     9000 │  not registered: port 9000/tcp is not published on the host
+  mailer     25   (● mailer    192.0.2.10:2525  passing 38 s
+  edge       80   (○ edge-80   192.0.2.10:80    no check
+             443  (○ edge-443  192.0.2.10:443   no check
                   │  ignored: debug
 
 Details: portolan ps shop
@@ -68,17 +69,32 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     expect(`\n${stdout}`).toBe(`
 host-1: 1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.
 
-       IMAGE      UP  CONTAINER  PORT │  SERVICE   ADDRESS          TAGS       HEALTH          CHECK
-     web:2.3  6 days       shop    80 (◆ web       192.0.2.10:8080  v2,public  critical 4 min  503 Service Unavailable
-  worker:5.1   2 min     worker  9000 │  not registered: port 9000/tcp is not published on the host
-  mailer:0.8    38 s     mailer    25 (● mailer    192.0.2.10:2525             passing 38 s    TCP connection succeeded
-  proxy:1.27  6 days       edge    80 (○ edge-80   192.0.2.10:80    public     no check
-                                  443 (○ edge-443  192.0.2.10:443   public     no check
-                                      │  ignored: debug
+  CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH          UP      IMAGE       TAGS       CHECK
+  shop       80   (◆ web       192.0.2.10:8080  critical 4 min  6 days  web:2.3     v2,public  503 Service Unavailable
+  worker     9000 │  not registered: port 9000/tcp is not published on the host
+  mailer     25   (● mailer    192.0.2.10:2525  passing 38 s    38 s    mailer:0.8             TCP connection succeeded
+  edge       80   (○ edge-80   192.0.2.10:80    no check        6 days  proxy:1.27  public
+             443  (○ edge-443  192.0.2.10:443   no check                            public
+                  │  ignored: debug
 
 Details: portolan ps shop
 Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
 `);
+  });
+
+  test('a wide table drops the registry of an image, and shortens images before names', async () => {
+    const name = 'transactional-email-sender';
+    const image = `registry.example.com/acme/${name}:0.9.2`;
+    const container = { name: `monitoring-${name}-1`, image, services: [{ name }] };
+    const { stdout } = await ps(of(container), [], { env: { COLUMNS: '140' } });
+    expect(stdout).toMatch(new RegExp(`${container.name} +80 +\\(○ ${name} .* acme/trans`));
+  });
+
+  test('a drained service is shown as drained, and stays critical for scripts', async () => {
+    const check = { CheckID: '_service_maintenance:x', Status: 'critical', Output: '', Notes: drainReason(1, '') };
+    const routes = of({ name: 'shop', services: [{ name: 'web', check }] });
+    expect(await ps(routes)).toMatchObject({ exit: 1, stdout: expect.stringMatching(/1 in maintenance.*drained/s) });
+    expect(JSON.parse((await ps(routes, ['-format=json'])).stdout)).toMatchObject([{ state: 'critical' }]);
   });
 
   test.each([
@@ -86,9 +102,9 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     ['in locales that draw Unicode glyphs two cells wide', 'ja_JP.UTF-8'],
   ])('ps uses ASCII symbols %s', async (_title, LANG) => {
     const { stdout } = await ps(sample, [], { env: { LANG } });
-    expect(stdout).toContain('       shop    80 (X web       192.0.2.10:8080  critical 4 min\n');
-    expect(stdout).toContain('     worker  9000 |  not registered');
-    expect(stdout).toContain('     mailer    25 (o mailer');
+    expect(stdout).toContain('  shop       80   |! web       192.0.2.10:8080  critical 4 min\n');
+    expect(stdout).toContain('  worker     9000 |  not registered');
+    expect(stdout).toContain('  mailer     25   |  mailer');
   });
 
   test('ps colours only problems, and uses no colour in a pipe, with NO_COLOR or on a dumb terminal', async () => {
@@ -117,7 +133,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '', Tags: [] };
     const { exit, stdout } = await ps(sampleRoutes([], { own: [own] }));
     expect(exit).toBe(0);
-    expect(stdout).toContain('               22 (○ git      192.0.2.10:22  no check\n');
+    expect(stdout).toContain('             22   (○ git      192.0.2.10:22  no check\n');
   });
 
   test('ps lists the services of an agent without a registrator, such as Consul', async () => {

@@ -12,7 +12,7 @@ import {
   withCluster,
   withHost,
 } from '../../../src/cli/top/index.ts';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck, Member } from '../../../src/model/index.ts';
 import { now, type SampleContainer, sampleResponses, sampleContainers, sampleEvents } from './host-sample.ts';
 
 const hostWith = (containers: readonly SampleContainer[]) =>
@@ -47,12 +47,12 @@ describe('the screen', () => {
 host-1   1 critical, 1 not registered, 1 passing, 2 no check      live  14:45:40
 
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH
->      shop    80 (◆ web       192.0.2.10:8080  critical 4 min
+> shop       80   (◆ web       192.0.2.10:8080  critical 4 min
                   │            503 Service Unavailable
-     worker  9000 │  not registered: port 9000/tcp is not published on the host
-     mailer    25 (● mailer    192.0.2.10:2525  passing 38 s
-       edge    80 (○ edge-80   192.0.2.10:80    no check
-              443 (○ edge-443  192.0.2.10:443   no check
+  worker     9000 │  not registered: port 9000/tcp is not published on the host
+  mailer     25   (● mailer    192.0.2.10:2525  passing 38 s
+  edge       80   (○ edge-80   192.0.2.10:80    no check
+             443  (○ edge-443  192.0.2.10:443   no check
                   │  ignored: debug
 ──────────────────┴─────────────────────────────────────────────────────────────
 web is critical since 14:41:34, 4 min
@@ -76,12 +76,12 @@ j/k move  enter details  l events  d dig  c curl  / filter  ? help  q quit
 host-1   1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.                        live  14:45:40
 ──────────────────┬──────────────────────────────────────────────────────────────┬──────────────────────────────────────────────────────────
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH                           │ worker is not registered: port 9000/tcp is not published
-       shop    80 (◆ web       192.0.2.10:8080  critical 4 min                   │ on the host.
+  shop       80   (◆ web       192.0.2.10:8080  critical 4 min                   │ on the host.
                   │            503 Service Unavailable                           │
->    worker  9000 │  not registered: port 9000/tcp is not published on the host  │ In the Compose file, this setting publishes the port on
-     mailer    25 (● mailer    192.0.2.10:2525  passing 38 s                     │ this host:
-       edge    80 (○ edge-80   192.0.2.10:80    no check                         │
-              443 (○ edge-443  192.0.2.10:443   no check                         │   services:
+> worker     9000 │  not registered: port 9000/tcp is not published on the host  │ In the Compose file, this setting publishes the port on
+  mailer     25   (● mailer    192.0.2.10:2525  passing 38 s                     │ this host:
+  edge       80   (○ edge-80   192.0.2.10:80    no check                         │
+             443  (○ edge-443  192.0.2.10:443   no check                         │   services:
                   │  ignored: debug                                              │     worker:
                   │                                                              │       ports: ["9000:9000"]
                   │                                                              │
@@ -134,7 +134,7 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
       ...hostWith([]),
       engineErrors: ['Cannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT'],
     };
-    expect(render(initialState(engineDown))).toMatch(/^host-1.*\nCannot reach the Docker daemon at unix:.* ENOENT\n/);
+    expect(render(initialState(engineDown))).toMatch(/^host-1 +the containers are unknown.*\nCannot reach the Docker daemon at unix:.* ENOENT\n/);
     expect(render(initialState(engineDown))).not.toContain('docker run');
   });
 
@@ -174,7 +174,7 @@ describe('keys', () => {
 
   test('the / key filters the rows, and Esc clears the filter', () => {
     const found = after('/', ...Array.from('public 443'));
-    expect(render(found)).toContain('>      edge   443 (○ edge-443');
+    expect(render(found)).toContain('> edge       443  (○ edge-443');
     expect(render(found)).not.toMatch(/edge-80|ignored:/);
     expect(render(found)).toContain('\n/public 443_   enter apply   esc clear\n');
     expect(render(pressKeys(found, 'enter').state)).toContain('/public 443  1 of 5, esc to clear');
@@ -225,46 +225,35 @@ describe('keys', () => {
 
 describe('the cluster lists', () => {
   const healthyCounts = { Critical: 0, Warning: 0 };
+  const service = { ...healthyCounts, Instances: 1, Nodes: 1, Tags: [], Unchecked: 0 };
+  const node = { ...healthyCounts, Instances: 3, Services: ['git', 'web'], ServiceCount: 2 };
+  const member = (Name: string, tags: Member['Tags']): Member =>
+    ({ Name, Status: 1, Tags: { role: 'node', build: '1.8.7:portolan', ...tags } as Member['Tags'] }) as Member;
+  const failing = { CheckID: 'c', Node: 'host-2', ServiceID: 'web', ServiceName: 'web', Status: 'critical', Notes: '' };
   const cluster = {
     services: [
-      { ...healthyCounts, Name: 'git', Instances: 1, Nodes: 1, Tags: [] },
-      { ...healthyCounts, Name: 'web', Instances: 3, Nodes: 2, Tags: ['v2', 'public'], Critical: 1 },
+      { ...service, Name: 'git', Unchecked: 1 },
+      { ...service, Name: 'web', Instances: 3, Nodes: 2, Tags: ['v2', 'public'], Critical: 1 },
     ],
     nodes: [
-      {
-        ...healthyCounts,
-        Node: 'host-1',
-        Address: '192.0.2.10',
-        Instances: 3,
-        Services: ['git', 'web'],
-        ServiceCount: 2,
-      },
-      {
-        ...healthyCounts,
-        Node: 'host-2',
-        Address: '192.0.2.11',
-        Instances: 1,
-        Services: ['web'],
-        ServiceCount: 1,
-        Critical: 1,
-      },
+      { ...node, Node: 'host-1', Address: '192.0.2.10' },
+      { ...node, Node: 'host-2', Address: '192.0.2.11', Critical: 1 },
     ],
-    failingChecks: [
-      { Node: 'host-2', ServiceName: 'web', Status: 'critical', Output: 'no database', Type: 'ttl' } as HealthCheck,
-    ],
+    members: [member('host-1', { portolan_version: '0.2.0' }), member('host-2', {})],
+    failingChecks: [{ ...failing, Output: 'no database', Type: 'ttl' } as HealthCheck],
   };
   const services = withCluster(after('s'), cluster);
   const small = { ...narrow, rows: 14 };
 
   test('the s key lists the services with problems first', () => {
     expect(`\n${render(services, small)}`).toBe(`
-dc1   2 services: 1 critical, 1 passing                           live  14:45:40
+dc1   2 services: 1 degraded, 1 no check                          live  14:45:40
 
-     INSTANCES │  SERVICE  HEALTH           TAGS
-> 3 on 2 nodes (◆ web      critical 1 of 3  v2,public
-   1 on 1 node (● git      passing
-───────────────┴────────────────────────────────────────────────────────────────
-web is critical 1 of 3
+  SERVICE │  HEALTH                   INSTANCES     TAGS
+> web     (▲ degraded 2 of 3 healthy  3 on 2 nodes  v2,public
+  git     (○ no check                 1 on 1 node
+──────────┴─────────────────────────────────────────────────────────────────────
+web: degraded, 2 of 3 healthy
   host-2: no database
   instances  3 on 2 nodes
   tags       v2,public
@@ -275,11 +264,13 @@ j/k move  enter details  d dig  c curl  s services  n nodes  esc back  q quit
 `);
   });
 
-  test('the n key lists the nodes', () => {
-    expect(render(pressKeys(services, 'n').state, small)).toContain(`
-    NODE │  ADDRESS     HEALTH    SERVICES
-> host-2 (◆ 192.0.2.11  critical  web
-  host-1 (● 192.0.2.10  passing   git and web
+  test('the n key lists the nodes with their versions, and a failing service does not make its node critical', () => {
+    expect(render(pressKeys(services, 'n').state, small)).toContain(`\
+dc1   2 nodes: 2 up                                               live  14:45:40
+
+  NODE   │  STATUS  ADDRESS     VERSION         SERVICES
+> host-2 (● up      192.0.2.11  Portolan 0.1.0  1 of 3 instances critical
+  host-1 (● up      192.0.2.10  Portolan 0.2.0  3 instances, none failing
 `);
   });
 

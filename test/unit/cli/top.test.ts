@@ -11,6 +11,7 @@ const inState = (state: string): string => `GET /v1/health/state/${state}`;
 const far = { Name: 'far-away', Instances: 2, Nodes: 2, Tags: [], Critical: 0, Warning: 0 };
 const clusterRoutes: Readonly<Record<string, FakeResponse>> = {
   [summary]: { json: { Services: [far], Nodes: [] } },
+  'GET /v1/agent/members': { json: [] },
   [inState('critical')]: { json: [] },
   [inState('warning')]: { json: [] },
 };
@@ -45,7 +46,7 @@ class ChangingAgent {
         if (!this.isDown && requests.url.includes(`index=${this.#index}&`)) this.#waiting.push(reply);
         else reply();
       };
-    const paths = Object.keys(this.#routes).concat(summary, inState('critical'), inState('warning'));
+    const paths = Object.keys({ ...this.#routes, ...clusterRoutes });
     this.#agent = await fakeAgent(Object.fromEntries(paths.map((path) => [path, routeFor(path)])));
     return this.#agent;
   }
@@ -96,9 +97,9 @@ describe('top', () => {
   test('top shows changes and restores the terminal on exit', async () => {
     const session = await start();
     const { screen, events, outcome } = session;
-    expect(screen.text).toContain('>      shop    80 (◆ web');
+    expect(screen.text).toContain('> shop       80   (◆ web');
     agent!.change([{ name: 'fresh', services: [{ name: 'fresh' }] }]);
-    await waitUntil('the new container', () => screen.text.includes('>     fresh    80 (○ fresh'));
+    await waitUntil('the new container', () => screen.text.includes('> fresh      80   (○ fresh'));
     events.onInput('d');
     expect(screen.clipboard).toMatch(/^dig @127\.0\.0\.1 .* fresh\.service\.consul SRV$/);
     events.onInput('q');
@@ -112,7 +113,7 @@ describe('top', () => {
       requests.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;
     expect(summaryRequestCount()).toBe(0);
     events.onInput('s');
-    await waitUntil('the services', () => screen.text.includes('2 on 2 nodes (● far-away'));
+    await waitUntil('the services', () => screen.text.includes('far-away (● available  2 on 2 nodes'));
     events.onInput('\u001b');
     expect(screen.text).toContain('(◆ web');
     events.onInput('q');

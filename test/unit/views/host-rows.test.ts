@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { HealthCheck } from '../../../src/model/index.ts';
 import type { ContainerExplanation } from '../../../src/registrator/index.ts';
+import { managedCheckId } from '../../../src/registrator/mapping/checks/checks.ts';
 import { composeUpCommand, summarizeOutput, hostView, summarizeHost, snippetOf } from '../../../src/views/index.ts';
 
 const container = (name: string, more: Partial<ContainerExplanation> = {}): ContainerExplanation => ({
@@ -86,7 +87,15 @@ test.each([
   ['\npong in 3 ms\nmore', 'pong in 3 ms'],
   ['', 'http check'],
 ])('the check output %j is summarized as %j', (Output, line) => {
-  expect(summarizeOutput({ Output, Type: 'http' })).toBe(line);
+  expect(summarizeOutput({ CheckID: 'c', Name: 'c', Output, Type: 'http' })).toBe(line);
+});
+
+test('a check that the registrator manages is called by its name, and only a configured TTL check by its type', () => {
+  const check = { Name: 'Docker HEALTHCHECK', Output: '', Type: 'ttl' };
+  for (const idOf of Object.values(managedCheckId)) {
+    expect(summarizeOutput({ ...check, CheckID: idOf('host-1:web:80', '2') })).toBe('Docker HEALTHCHECK');
+  }
+  expect(summarizeOutput({ ...check, CheckID: 'service:host-1:web:80' })).toBe('ttl check');
 });
 
 test('snippets use Compose or docker run syntax to match the container', () => {

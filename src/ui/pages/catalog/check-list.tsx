@@ -1,11 +1,9 @@
 /** Lists checks with their status, notes and complete output, the worst first. */
 import type { JSX } from 'preact';
 import type { HealthCheck } from '../../../model/index.ts';
-import { stateOf } from '../../../views/index.ts';
+import { checkTypeName, stateOf, sortChecks, maintenanceOf } from '../../../views/index.ts';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { HealthLabel } from './health-cell.tsx';
-import { sortChecks } from './instance-health.ts';
-import { maintenanceOf } from './maintenance-notes.ts';
 
 export function CheckList({ checks }: { readonly checks: readonly HealthCheck[] }): JSX.Element {
   return (
@@ -18,10 +16,12 @@ export function CheckList({ checks }: { readonly checks: readonly HealthCheck[] 
 }
 
 function Check({ check }: { readonly check: HealthCheck }): JSX.Element {
-  const { Name, Type, Status, ServiceID, Notes, Output } = check;
+  const { Name, Status, ServiceID, Notes, Output } = check;
   const maintenance = maintenanceOf(check);
   const state = maintenance === undefined ? stateOf(Status) : 'stopping';
-  const facts = [ServiceID === '' ? 'node check' : '', maintenance === undefined ? Type : ''].filter(Boolean);
+  const facts = [ServiceID === '' ? 'node check' : '', maintenance === undefined ? checkTypeName(check) : ''].filter(
+    Boolean,
+  );
   const text = maintenance === undefined ? Output.trim() || '(no output)' : maintenance.reason || '(no reason given)';
   return (
     <li>

@@ -1,8 +1,7 @@
 /** Shows the health of an instance in a table row or a heading. */
 import type { JSX } from 'preact';
-import { isHealthy } from '../../../views/index.ts';
+import { isHealthy, type DisplayedHealth } from '../../../views/index.ts';
 import { stateClasses } from '../../components/status-icon.tsx';
-import type { DisplayedHealth } from './instance-health.ts';
 
 export function HealthLabel({ state, label }: Omit<DisplayedHealth, 'line'>): JSX.Element {
   return isHealthy(state) ? <>{label}</> : <b class={stateClasses[state]}>{label}</b>;
@@ -27,7 +26,11 @@ export function HealthCell(props: {
           </>
         )}
       </span>
-      {health.line !== '' && <small class={isHealthy(health.state) ? 'calm' : ''}>{health.line}</small>}
+      {health.line !== '' && (
+        <small class={isHealthy(health.state) ? 'calm' : ''} title={health.line}>
+          {health.line}
+        </small>
+      )}
     </>
   );
 }

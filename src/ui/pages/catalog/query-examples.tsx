@@ -1,15 +1,17 @@
-/** Example shell commands that query a service. They use the host and port from which the page was loaded. */
+/** Example shell commands that query a service. `curl` uses the address from which the page was loaded. */
 import type { JSX } from 'preact';
+import { isLoopback } from '../../../lib/index.ts';
 import type { CheckServiceNode } from '../../../model/index.ts';
 import { type QueryTarget, curlCommand, digCommand } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
+import { token } from '../../data/api-client.ts';
 import { datacenter } from '../../router.ts';
 import { settings } from '../../embedded-settings.ts';
 import { serviceUrl } from './service-url.ts';
 
 export function queryTarget(): QueryTarget {
-  const { domain, dnsPort } = settings;
-  const target = { host: location.hostname, dnsPort, domain, http: location.origin.replace('http://', '') };
+  const { domain, dnsPort, dnsHost } = settings;
+  const target = { host: dnsHost || location.hostname, dnsPort, domain, http: location.origin.replace('http://', '') };
   return datacenter.value === settings.datacenter ? target : { ...target, datacenter: datacenter.value };
 }
 
@@ -24,14 +26,22 @@ export function QueryExamples(props: {
   const host = [name, 'service', target.datacenter, target.domain].filter(Boolean).join('.');
   // `dig` is undefined if the service's DNS name cannot be queried. The URL contains that name, so it is omitted too.
   const url = dig === undefined ? undefined : serviceUrl(host, instances);
-  const lines = [dig, curlCommand(name, target), url].filter((line) => line !== undefined);
+  const header = token.value === '' ? '' : ' -H "X-Consul-Token: $CONSUL_HTTP_TOKEN"';
+  const lines = [dig, curlCommand(name, target) + header, url].filter((line) => line !== undefined);
   return (
-    <ul class="lines">
-      {lines.map((line) => (
-        <li key={line}>
-          <CopyButton text={line} />
-        </li>
-      ))}
-    </ul>
+    <>
+      <ul class="lines">
+        {lines.map((line) => (
+          <li key={line}>
+            <CopyButton text={line} />
+          </li>
+        ))}
+      </ul>
+      {dig !== undefined && isLoopback(settings.dnsHost) && (
+        <p class="muted">
+          DNS listens on loopback, so run <code>dig</code> on the agent's host.
+        </p>
+      )}
+    </>
   );
 }

@@ -42,4 +42,4 @@ export function VirtualRows<T>(props: {
 }
 
 /** The height of a row with two lines, in px. */
-export const twoLineRowPx = 57;
+export const twoLineRowPx = 46;

@@ -1,6 +1,7 @@
 /** A virtually scrolled table whose rows keep their order while the pointer or the focus is inside it. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
+import { nameWidthPx } from '../../components/name-width.ts';
 import { type Cell, SplitTable } from '../../components/split-table.tsx';
 import type { HeldRow } from './stable-row-order.ts';
 import { useHeldRows } from './use-stable-rows.ts';
@@ -14,6 +15,8 @@ export function HeldTable<T>(props: {
   /** All items, including those that the filter hides. */
   readonly unfiltered?: readonly T[];
   readonly keyOf: (item: T) => string;
+  /** Returns the name in the first column, and the note below it if there is one. */
+  readonly namesOf: (item: T) => readonly [name: string, note?: string];
   /** The height of a row, in px. The default fits two lines. */
   readonly rowPx?: number;
   /** The content to show if there are no rows. */
@@ -23,9 +26,23 @@ export function HeldTable<T>(props: {
   const { rowPx = twoLineRowPx } = props;
   const { rows, containerProps } = useHeldRows(props.items, props.keyOf, props.unfiltered);
   const heights = useMemo(() => rows.map(() => rowPx), [rows, rowPx]);
+  const all = props.unfiltered ?? props.items;
+  const widthPx = useMemo(() => {
+    const texts = all.map(props.namesOf);
+    return nameWidthPx(
+      texts.map(([name]) => name),
+      texts.map(([, note = '']) => note),
+    );
+  }, [all]);
   return (
     <div class="held" {...containerProps}>
-      <SplitTable kind={props.kind} label={props.label} count={rows.length + 1} head={props.head}>
+      <SplitTable
+        kind={`named ${props.kind}`}
+        nameWidthPx={widthPx}
+        label={props.label}
+        count={rows.length + 1}
+        head={props.head}
+      >
         <VirtualRows rows={rows} heights={heights}>
           {props.children}
         </VirtualRows>

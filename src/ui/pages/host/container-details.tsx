@@ -17,6 +17,7 @@ import {
   precedingEvents,
   snippetOf,
   isHealthy,
+  isDiscoverable,
 } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { age, clock } from '../../components/live-time.ts';
@@ -24,7 +25,6 @@ import { StatusIcon } from '../../components/status-icon.tsx';
 import { pageUrl } from '../../router.ts';
 import { CheckList } from '../catalog/check-list.tsx';
 import { HealthLabel } from '../catalog/health-cell.tsx';
-import { isDiscoverable } from '../catalog/instance-health.ts';
 import { instanceUrl } from '../catalog/instance-accessors.ts';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { LogsButton } from './container-logs.tsx';
@@ -89,7 +89,7 @@ export function ContainerDetails(props: {
             <CopyButton
               text={
                 line.container
-                  ? 'SERVICE_CHECK_HTTP: /health'
+                  ? snippetOf({ what: 'label', name: 'SERVICE_CHECK_HTTP', value: '/health' }, line.container)
                   : `"check": { "http": "http://${hostPort('127.0.0.1', line.own!.Port)}/health", "interval": "10s" }`
               }
             />

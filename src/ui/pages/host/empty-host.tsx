@@ -5,7 +5,7 @@
 import type { JSX } from 'preact';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { SplitTable, Row } from '../../components/split-table.tsx';
-import { DividerIcon } from '../../components/status-icon.tsx';
+import { NamedRow } from '../catalog/named-row.tsx';
 import { hostColumns } from './host-table.tsx';
 
 const compose = `services:
@@ -20,7 +20,7 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
   return (
     <div class="list">
       {title}
-      <SplitTable kind="host" label="Containers and their services" head={hostColumns}>
+      <SplitTable kind="named host" label="Containers and their services" head={hostColumns}>
         <Row
           cells={[
             { place: 'source' },
@@ -48,49 +48,17 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
           ]}
         />
         <div class="ghost">
-          <Row
-            cells={[
-              {
-                place: 'source',
-                children: (
-                  <>
-                    <b>hello</b>
-                    <small>
-                      <span class="narrow-only">, </span>container name
-                    </small>
-                  </>
-                ),
-              },
-              { place: 'port', children: '80' },
-              {
-                place: 'name',
-                children: (
-                  <>
-                    <DividerIcon state="unchecked" />
-                    <b>nginx</b>
-                    <small>derived from the image name</small>
-                  </>
-                ),
-              },
-              {
-                place: 'addr',
-                children: (
-                  <>
-                    <code>{address}:8080</code>
-                    <small>published on this host</small>
-                  </>
-                ),
-              },
-              {
-                place: 'health',
-                children: (
-                  <>
-                    <span class="is">no check</span>
-                    <small>always discoverable</small>
-                  </>
-                ),
-              },
-            ]}
+          <NamedRow
+            name={<b>nginx</b>}
+            note="hello"
+            health={{ state: 'unchecked', label: 'no check', line: 'always discoverable' }}
+            third={
+              <>
+                <code>{address}:8080</code>
+                <small>container port 80</small>
+              </>
+            }
+            last={<small>nginx</small>}
           />
         </div>
       </SplitTable>

@@ -1,11 +1,10 @@
 /**
- * Extends the rows of the host page with their Compose project or ECS task, their maintenance state and whether a check
- * is flapping, and sorts them in a stable order.
+ * Extends the rows of the host page with their Compose project or ECS task and whether a check is flapping, and
+ * sorts them in a stable order.
  */
-import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
+import type { TimelineEvent } from '../../../model/index.ts';
 import type { ContainerExplanation } from '../../../registrator/index.ts';
-import { type HostRow, stateName } from '../../../views/index.ts';
-import { type DisplayedHealth, hasNoResult, healthOf } from '../catalog/instance-health.ts';
+import { hasNoResult, type HostRow } from '../../../views/index.ts';
 
 /**
  * A check is flapping if its status has changed at least this many times within `flapWindowMs`. One outage causes two
@@ -21,7 +20,6 @@ export interface Group {
 
 export interface HostItem extends HostRow {
   readonly group: Group | undefined;
-  readonly health: DisplayedHealth;
   /** The number of recent status changes if a check is flapping, and otherwise 0. */
   readonly flaps: number;
 }
@@ -57,20 +55,12 @@ export function flappingServices(events: readonly TimelineEvent[], nowMs: number
 }
 
 /** Sorts by group and name, never by health, so that a change of health moves no row. Ungrouped rows come last. */
-export function hostItems(
-  rows: readonly HostRow[],
-  nodeChecks: readonly HealthCheck[],
-  flapping: ReadonlyMap<string, number>,
-): readonly HostItem[] {
+export function hostItems(rows: readonly HostRow[], flapping: ReadonlyMap<string, number>): readonly HostItem[] {
   const nameOf = (row: HostRow): string => row.container?.name ?? serviceIdOf(row);
   return rows
     .map((row): HostItem => {
-      const isRegistered = row.skipped === undefined;
-      const health: DisplayedHealth = isRegistered
-        ? healthOf([...row.checks, ...nodeChecks])
-        : { state: 'none', label: stateName('none'), line: '' };
-      const flaps = isRegistered ? (flapping.get(serviceIdOf(row)) ?? 0) : 0;
-      return { ...row, state: health.state, health, flaps, group: groupOf(row.container) };
+      const flaps = row.skipped === undefined ? (flapping.get(serviceIdOf(row)) ?? 0) : 0;
+      return { ...row, flaps, group: groupOf(row.container) };
     })
     .sort(
       (a, b) =>

@@ -23,7 +23,7 @@ import { EmptyHost } from './empty-host.tsx';
 import { EmptyTask } from './empty-task.tsx';
 import { flappingServices, groupKey, type HostItem, hostItems, serviceNameOf, tagsOf } from './host-items.ts';
 import { HostTable } from './host-table.tsx';
-import { HostTitle, isTaskSidecar } from './host-title.tsx';
+import { HostTitle, isEngineDown, isTaskSidecar } from './host-title.tsx';
 
 /** How often flapping is recomputed, in ms, so that a "flapping" label disappears even if no new event arrives. */
 const flapRecheckMs = 30_000;
@@ -74,7 +74,6 @@ function useHost(): Live<Host> {
   const data = useMemo(() => {
     if (!registrator.data || !timeline.data || !checks.data || !services.data) return undefined;
     const { events } = timeline.data;
-    const allChecks = Object.values(checks.data);
     const { engines } = registrator.data;
     const containers = engines.flatMap((engine) => engine.containers);
     // A container's services get their rows from the container list, so they are filtered out of the services response.
@@ -86,12 +85,11 @@ function useHost(): Live<Host> {
     const view = hostView({
       containers,
       services: others,
-      checks: allChecks,
+      checks: Object.values(checks.data),
       events,
       nodeAddress,
     });
-    const nodeChecks = allChecks.filter(({ ServiceID }) => ServiceID === '');
-    const items = hostItems(view.rows, nodeChecks, flappingServices(events, nowMs));
+    const items = hostItems(view.rows, flappingServices(events, nowMs));
     return { registrator: registrator.data, view, items, events };
   }, [registrator.data, timeline.data, checks.data, services.data, nodeAddress, nowMs]);
   const all = [registrator, timeline, checks, services];
@@ -117,8 +115,9 @@ function Containers(props: { readonly node: string; readonly selected: string; r
   const key = selected || (initialKey.current ?? '');
   // If the selected port's row no longer exists, the panel shows the first row of the same container.
   const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
-  const title = <HostTitle node={node} registrator={registrator} view={{ ...view, rows: items }} items={items} />;
+  const title = <HostTitle node={node} registrator={registrator} view={view} />;
   if (items.length === 0 && selected === '') {
+    if (isEngineDown(registrator)) return title;
     if (isTaskSidecar(registrator)) return <EmptyTask title={title} />;
     const { ipv4, ipv6 } = registrator.hostAddress;
     return <EmptyHost title={title} address={ipv4 ?? ipv6 ?? 'ADDRESS'} />;

@@ -1,32 +1,32 @@
 /** The table of the host page, with a heading for each Compose project and ECS task. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { capitalize, count, formatList, hostPort, type HostView, summarizeWarnings } from '../../../views/index.ts';
+import {
+  capitalize,
+  count,
+  formatList,
+  hostPort,
+  type HostRow,
+  type HostView,
+  shortImage,
+  summarizeWarnings,
+} from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { age } from '../../components/live-time.ts';
-import { type Cell, Row, SplitTable } from '../../components/split-table.tsx';
-import { DividerIcon, StatusIcon } from '../../components/status-icon.tsx';
+import { nameWidthPx } from '../../components/name-width.ts';
+import { Row, SplitTable } from '../../components/split-table.tsx';
+import { StatusIcon } from '../../components/status-icon.tsx';
 import { navigate, pageUrl } from '../../router.ts';
-import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import { removedHealth } from '../catalog/health-cell.tsx';
+import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { NoMatchRow, twoLineRowPx, VirtualRows, WideRow } from '../catalog/shared-row-components.tsx';
 import { TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { type Group, groupKey, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
 
-export const hostColumns: readonly Cell[] = [
-  { place: 'source', children: 'Container' },
-  { place: 'port', children: 'Port' },
-  { place: 'name', children: 'Service' },
-  { place: 'addr', children: 'Address' },
-  { place: 'health', children: 'Health' },
-];
+export const hostColumns = namedCells('Service and container', 'Health', 'Address', 'Image and tags');
 
-const headingPx = 37;
-/**
- * Matches the registry host at the start of an image name. It is removed, because a narrow cell would otherwise show
- * only the host.
- */
-const registryPrefix = /^[^/]*[.:][^/]*\//;
+const headingPx = 33;
 /** At this width, the stylesheet shows the panel beside the table instead of replacing it. */
 const sideBySide = matchMedia('(width > 60rem)');
 
@@ -61,9 +61,18 @@ export function HostTable(props: {
   const { node, rows, selectedKey, view } = props;
   const entries = useMemo(() => withHeadings(rows), [rows]);
   const heights = useMemo(() => entries.map((entry) => ('items' in entry ? headingPx : twoLineRowPx)), [entries]);
+  const widthPx = useMemo(
+    () =>
+      nameWidthPx(
+        view.rows.map(serviceNameOf),
+        view.rows.map((row) => `${shortNameOf(row)}, up 00 days`),
+      ),
+    [view],
+  );
   return (
     <SplitTable
-      kind="host two-lines"
+      kind="named host two-lines"
+      nameWidthPx={widthPx}
       label="Containers and their services, sorted by project and name"
       head={hostColumns}
     >
@@ -147,102 +156,109 @@ function RowLink(props: { readonly node: string; readonly rowKey: string; readon
   );
 }
 
-function containerCell({ container, isFirst }: HostItem, isRemoved: boolean): Cell {
-  if (container === undefined) return { place: 'source', children: <small>no container</small> };
-  const { name, image, startedAt } = container;
-  return {
-    place: 'source',
-    children: (
-      <>
-        <b class={isFirst ? '' : 'narrow-only'}>{name}</b>
-        {isFirst && (
-          <small>
-            <span class="narrow-only">, </span>
-            {image.replace(registryPrefix, '')}
-            {startedAt !== '' && !isRemoved && <span class="up">, up {age(Date.parse(startedAt))}</span>}
-          </small>
-        )}
-      </>
-    ),
-  };
+/** Returns the container's name without the part that repeats the heading of its Compose project or ECS task. */
+function shortNameOf({ container }: HostRow): string {
+  if (container === undefined) return '';
+  const { name, compose, ecs } = container;
+  if (compose !== undefined && name.startsWith(`${compose.project}-`)) return name.slice(compose.project.length + 1);
+  // The ECS agent names a container `ecs-FAMILY-REVISION-NAME-HASH`.
+  const prefix = `ecs-${ecs?.family}-`;
+  return name.startsWith(prefix) ? name.slice(prefix.length).replace(/^\d+-|-[\da-f]{20}$/g, '') : name;
 }
 
-function ItemRow(props: {
+/** Shows the short name. Screen readers and the browser's search get the full name. */
+function ContainerName({ item }: { readonly item: HostItem }): JSX.Element {
+  const { name } = item.container!;
+  const short = shortNameOf(item);
+  const at = name.lastIndexOf(short);
+  return (
+    <span title={name}>
+      <span class="sr">{name.slice(0, at)}</span>
+      {short}
+      <span class="sr">{name.slice(at + short.length)}</span>
+    </span>
+  );
+}
+
+interface ItemRowProps {
   readonly row: HeldRow<HostItem>;
   readonly node: string;
   readonly isSelected: boolean;
-}): JSX.Element {
+}
+
+function UnregisteredRow({ row: { item, isRemoved, key }, node, isSelected }: ItemRowProps): JSX.Element {
+  const name = (
+    <>
+      <b>
+        <ContainerName item={item} />
+      </b>
+      {item.port !== '' && (
+        <small>
+          <span class="narrow-only">, </span>port {item.port}
+        </small>
+      )}
+    </>
+  );
+  const explanation = (
+    <>
+      <StatusIcon state="none" />{' '}
+      <RowLink node={node} rowKey={key}>
+        Not registered
+      </RowLink>
+      <small>{isRemoved ? 'Removed' : capitalize(item.skipped!.reason)}</small>
+    </>
+  );
+  const cells = [
+    { place: 'source', children: name },
+    { place: 'port' },
+    { place: 'name wide last', children: explanation },
+  ];
+  return <Row on={isSelected} cells={cells} />;
+}
+
+function ItemRow(props: ItemRowProps): JSX.Element {
   const { row, node, isSelected } = props;
   const { item, isRemoved, key } = row;
-  const { port, skipped, service, own, since } = item;
-  if (skipped !== undefined) {
-    const portText = port !== '' && (
-      <>
-        <span class="narrow-only">port </span>
-        {port}
-      </>
-    );
-    const reason = isRemoved ? 'Removed' : capitalize(skipped.reason);
-    const explanation = (
-      <>
-        <StatusIcon state="none" />{' '}
-        <RowLink node={node} rowKey={key}>
-          Not registered
-        </RowLink>
-        <small>{reason}</small>
-      </>
-    );
-    // The `only` class keeps the port visible in narrow layouts, because an unregistered port has no address.
-    const cells = [
-      containerCell(item, isRemoved),
-      { place: 'port only', children: portText },
-      { place: 'name wide last', children: explanation },
-    ];
-    return <Row on={isSelected} cells={cells} />;
-  }
+  const { container, port, service, own, since } = item;
+  if (item.skipped !== undefined) return <UnregisteredRow {...props} />;
   const health = isRemoved ? removedHealth : item.health;
   const address = service?.address ?? own!.Address;
   // The time of the last change is known only for the results of checks.
   const hasAge = since !== undefined && ['passing', 'warning', 'critical'].includes(health.state);
   return (
-    <Row
-      on={isSelected}
-      cells={[
-        containerCell(item, isRemoved),
-        { place: 'port', children: port },
-        {
-          place: 'name',
-          children: (
-            <>
-              <DividerIcon state={health.state} />
-              <RowLink node={node} rowKey={key}>
-                {serviceNameOf(item)}
-              </RowLink>
-              {item.warnings.length > 0 && !isRemoved ? (
-                <small title={summarizeWarnings(item)}>
-                  <b class="warn">Warning:</b> {summarizeWarnings(item)}
-                </small>
-              ) : (
-                <TagSummary tags={tagsOf(item)} />
-              )}
-            </>
-          ),
-        },
-        {
-          place: 'addr',
-          children: address !== '' && <CopyButton text={hostPort(address, service?.port ?? own!.Port)} />,
-        },
-        {
-          place: 'health',
-          children: (
-            <HealthCell
-              health={health.state === 'unchecked' ? { ...health, line: 'always discoverable' } : health}
-              detail={hasAge ? age(since) : ''}
-              isFlapping={item.flaps > 0 && !isRemoved}
-            />
-          ),
-        },
-      ]}
+    <NamedRow
+      isSelected={isSelected}
+      name={
+        <RowLink node={node} rowKey={key}>
+          {serviceNameOf(item)}
+        </RowLink>
+      }
+      note={
+        container === undefined ? (
+          'no container'
+        ) : (
+          <>
+            <ContainerName item={item} />
+            {container.startedAt !== '' && !isRemoved && `, up ${age(Date.parse(container.startedAt))}`}
+          </>
+        )
+      }
+      health={health.state === 'unchecked' ? { ...health, line: 'always discoverable' } : health}
+      detail={hasAge ? age(since) : ''}
+      isFlapping={item.flaps > 0 && !isRemoved}
+      warning={isRemoved ? '' : summarizeWarnings(item)}
+      third={
+        <>
+          {address !== '' && <CopyButton text={hostPort(address, service?.port ?? own!.Port)} />}
+          {container !== undefined && port !== '' && <small>container port {port}</small>}
+        </>
+      }
+      last={
+        <>
+          <small title={container?.image}>{shortImage(container?.image ?? '')}</small>
+          <TagSummary tags={tagsOf(item)} />
+        </>
+      }
     />
   );
 }

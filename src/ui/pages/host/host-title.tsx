@@ -3,24 +3,26 @@ import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { RegistratorView } from '../../../http/index.ts';
 import { ecsTaskEndpoint } from '../../../interfaces/index.ts';
-import { count, countStates, type HostView, summarizeHost } from '../../../views/index.ts';
+import { countStates, type HostView, summarizeHost } from '../../../views/index.ts';
 import { announceThrottled } from '../../components/live-region.tsx';
-import type { HostItem } from './host-items.ts';
 
 /** Returns whether the agent reads its containers from the metadata of its ECS task. */
 export function isTaskSidecar({ engines }: RegistratorView): boolean {
   return engines.some(({ status }) => status.engine.name === ecsTaskEndpoint);
 }
 
+export function isEngineDown({ engines }: RegistratorView): boolean {
+  return engines.some(({ status, error }) => status.engine.state !== 'up' || error !== undefined);
+}
+
 export function HostTitle(props: {
   readonly node: string;
   readonly registrator: RegistratorView;
   readonly view: HostView;
-  readonly items: readonly HostItem[];
 }): JSX.Element {
-  const { node, registrator, view, items } = props;
+  const { node, registrator, view } = props;
   const { hostAddress, engines } = registrator;
-  const summary = summarize(view, items, engines.length > 0);
+  const summary = summarizeHost(view, engines.length > 0, isEngineDown(registrator));
   useEffect(() => announceThrottled(summary), [summary]);
   const isTask = isTaskSidecar(registrator);
   const address = isTask ? undefined : (hostAddress.ipv4 ?? hostAddress.ipv6);
@@ -53,14 +55,6 @@ export function HostTitle(props: {
       </p>
     </div>
   );
-}
-
-function summarize(view: HostView, items: readonly HostItem[], isRegistering: boolean): string {
-  const text = summarizeHost(view, isRegistering);
-  const inMaintenance = items.filter(({ state }) => state === 'stopping').length;
-  if (inMaintenance === 0) return text;
-  const maintenance = `${count(inMaintenance, 'service is', 'services are')} in maintenance.`;
-  return inMaintenance === items.length ? maintenance : `${text.replace(/^All /, '')} ${maintenance}`;
 }
 
 /** Renders the summary with its leading clause in the colour of the worst state. */

@@ -2,7 +2,18 @@
 import type { JSX } from 'preact';
 import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
 import type { CheckServiceNode } from '../../../model/index.ts';
-import { count, hostPort, portText } from '../../../views/index.ts';
+import {
+  count,
+  hostPort,
+  portText,
+  healthOf,
+  isAgentCheck,
+  isDiscoverable,
+  isNodeDown,
+  serverServiceId,
+  nodeMaintenanceIn,
+} from '../../../views/index.ts';
+import { CliCommand } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty } from '../../components/data-states.tsx';
 import { Loaded } from '../../components/loaded.tsx';
@@ -12,7 +23,6 @@ import { datacenter, pageUrl } from '../../router.ts';
 import { settings } from '../../embedded-settings.ts';
 import { CheckList } from '../catalog/check-list.tsx';
 import { HealthLabel } from '../catalog/health-cell.tsx';
-import { healthOf, isAgentCheck, isDiscoverable, isNodeDown, serverServiceId } from '../catalog/instance-health.ts';
 import {
   addressOf,
   containerIdOf,
@@ -20,7 +30,6 @@ import {
   instanceName,
   useInstances,
 } from '../catalog/instance-accessors.ts';
-import { nodeMaintenanceIn } from '../catalog/maintenance-notes.ts';
 import { PairList, TagList } from '../catalog/tags-and-metadata.tsx';
 import { LogsButton } from '../host/container-logs.tsx';
 import { LocalMaintenance } from './local-maintenance.tsx';
@@ -137,16 +146,17 @@ function Instance(props: {
             </p>
           )}
           {nodeMaintenance !== undefined && (
-            <p>
-              The whole node is in maintenance mode. To end it, run <code>portolan maint -disable</code> on {node.Node}.
-            </p>
+            <div>
+              <p>The whole node is in maintenance mode. To end it, run this on {node.Node}:</p>
+              <CliCommand args="maint -disable" />
+            </div>
           )}
           {unavailableReason !== undefined ? (
             <p>{unavailableReason}</p>
           ) : isLocal ? (
             <LocalMaintenance instance={instance} startedAt={container?.startedAt ?? ''} />
           ) : (
-            (self.data ?? self.error) !== undefined && <RemoteMaintenance instance={instance} self={self.data} />
+            (self.data ?? self.error) !== undefined && <RemoteMaintenance instance={instance} />
           )}
         </section>
         {registrator !== undefined && container !== undefined && (

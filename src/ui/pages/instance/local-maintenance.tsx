@@ -14,8 +14,8 @@ import { apiRequest } from '../../data/api-client.ts';
 import { useLive } from '../../data/live-query.ts';
 import { useCanWrite } from '../../data/permissions.ts';
 import { containerIdOf } from '../catalog/instance-accessors.ts';
-import { serviceMaintenanceIn } from '../catalog/maintenance-notes.ts';
 import { drainHelp, maintenanceHelp, ReasonField } from './reason-field.tsx';
+import { serviceMaintenanceIn } from '../../../views/index.ts';
 
 /** @param notes The reason, or undefined to end the maintenance mode. */
 async function setMaintenance(id: string, notes: string | undefined): Promise<void> {

@@ -5,6 +5,7 @@ import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { bytes, shellQuote } from '../../../views/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
+import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { ConfirmButton } from '../../components/confirm-button.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { Denied, Empty } from '../../components/data-states.tsx';
@@ -16,12 +17,18 @@ import { apiRequest } from '../../data/api-client.ts';
 import { useDraft } from '../../data/drafts.ts';
 import { refresh, useLive } from '../../data/live-query.ts';
 import { useCanWrite } from '../../data/permissions.ts';
-import { navigate } from '../../router.ts';
+import { settings } from '../../embedded-settings.ts';
+import { datacenter, navigate } from '../../router.ts';
 import { folderOf, keyUrl, kvApi, kvPath } from './kv-paths.ts';
 import { describe, type KvRecord, parseKv } from './kv-record.ts';
 
 /** The number of bytes of a binary value that are shown. */
 const hexBytes = 256;
+
+function getCommand(key: string): string {
+  const flag = datacenter.value === settings.datacenter ? '' : `-datacenter=${shellQuote(datacenter.value)} `;
+  return `kv get ${flag}${key.startsWith('-') ? '-- ' : ''}${shellQuote(key)}`;
+}
 
 interface Draft {
   readonly text: string;
@@ -162,11 +169,8 @@ function Value({ watched }: { readonly watched: KvRecord }): JSX.Element {
       </div>
       <section>
         <h3>CLI command</h3>
-        <ul class="lines">
-          <li>
-            <CopyButton text={`portolan kv get ${shellQuote(key)}`} />
-          </li>
-        </ul>
+        <CliCommand args={getCommand(key)} />
+        <CliSetup />
       </section>
     </div>
   );

@@ -2,20 +2,31 @@
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { NodeInfo, NodeService } from '../../../model/index.ts';
-import { bySeverity, checksByService, hostPort, shellQuote, type State } from '../../../views/index.ts';
+import {
+  bySeverity,
+  checksByService,
+  hostPort,
+  productOf,
+  type State,
+  type DisplayedHealth,
+  healthOf,
+  isAgentCheck,
+  isNodeDown,
+} from '../../../views/index.ts';
+import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty } from '../../components/data-states.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { Row } from '../../components/split-table.tsx';
-import { DividerIcon } from '../../components/status-icon.tsx';
 import { useLive } from '../../data/live-query.ts';
+import { useMembers } from '../../data/members.ts';
 import { inDatacenter, pageUrl } from '../../router.ts';
 import { CheckList } from '../catalog/check-list.tsx';
 import { Clauses } from '../catalog/count-summary.tsx';
-import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import { removedHealth } from '../catalog/health-cell.tsx';
+import { namedCells, NamedRow } from '../catalog/named-row.tsx';
+import { OpenOnAgent } from '../catalog/open-on-agent.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
-import { type DisplayedHealth, healthOf, isAgentCheck, isNodeDown } from '../catalog/instance-health.ts';
 import { instanceName, instanceUrl } from '../catalog/instance-accessors.ts';
 import { WideRow } from '../catalog/shared-row-components.tsx';
 import { PairList, TagSummary } from '../catalog/tags-and-metadata.tsx';
@@ -63,6 +74,7 @@ function NodeDetails({ node }: { readonly node: NodeInfo }): JSX.Element {
   );
   const hasAgent = nodeChecks.some(isAgentCheck);
   const isDown = isNodeDown(nodeChecks);
+  const product = productOf(useMembers().data?.find(({ Name }) => Name === node.Node));
   return (
     <div class="split">
       <div class="list">
@@ -80,23 +92,22 @@ function NodeDetails({ node }: { readonly node: NodeInfo }): JSX.Element {
           </p>
           <p class="facts">
             <span>{node.Address}</span>
+            <span>{product}</span>
           </p>
         </div>
         <InstanceTable node={node} instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${node.Node}`}>
-        {hasAgent ? (
+        {!hasAgent && <p>This is an external node. It runs no agent and was registered through the catalog API.</p>}
+        {hasAgent && !isDown && !product.startsWith('Consul') && (
           <section class="actions">
             <h2>Containers</h2>
-            <p>Only the agent on {node.Node} knows its containers. To list them, run:</p>
-            <ul class="lines">
-              <li>
-                <CopyButton text={`ssh -- ${shellQuote(node.Address)} portolan ps`} />
-              </li>
-            </ul>
+            <p>Only the agent on {node.Node} knows its containers, their logs and their timeline.</p>
+            <OpenOnAgent node={node} />
+            <p>To list the containers in a terminal, run this on {node.Node}:</p>
+            <CliCommand args="ps" />
+            <CliSetup />
           </section>
-        ) : (
-          <p>This is an external node. It runs no agent and was registered through the catalog API.</p>
         )}
         {nodeChecks.length > 0 && (
           <section>
@@ -137,15 +148,10 @@ function InstanceTable({
 }): JSX.Element {
   return (
     <HeldTable
-      kind="host node-services two-lines"
+      kind="instances two-lines"
       label={`Services on ${node.Node}`}
-      head={[
-        { place: 'source', children: 'Instance' },
-        { place: 'port' },
-        { place: 'name', children: 'Service' },
-        { place: 'addr', children: 'Address' },
-        { place: 'health last', children: 'Health' },
-      ]}
+      head={namedCells('Service', 'Health', 'Address and tags')}
+      namesOf={({ service }) => [service.Service, instanceName(service)]}
       items={instances}
       keyOf={({ service }) => service.ID}
       empty={
@@ -168,26 +174,21 @@ function InstanceRow(props: {
   const { service } = row.item;
   const health = row.isRemoved ? removedHealth : row.item.health;
   return (
-    <Row
+    <NamedRow
       index={index}
-      cells={[
-        { place: 'source', children: <b>{instanceName(service)}</b> },
-        { place: 'port' },
-        {
-          place: 'name',
-          children: (
-            <>
-              <DividerIcon state={health.state} />
-              <a class="go" href={instanceUrl(service.Service, node.Node, service.ID)} title={service.Service}>
-                {service.Service}
-              </a>
-              <TagSummary tags={service.Tags ?? []} />
-            </>
-          ),
-        },
-        { place: 'addr', children: <CopyButton text={hostPort(service.Address || node.Address, service.Port)} /> },
-        { place: 'health last', children: <HealthCell health={health} /> },
-      ]}
+      name={
+        <a class="go" href={instanceUrl(service.Service, node.Node, service.ID)} title={service.Service}>
+          {service.Service}
+        </a>
+      }
+      note={instanceName(service)}
+      health={health}
+      third={
+        <>
+          <CopyButton text={hostPort(service.Address || node.Address, service.Port)} />
+          <TagSummary tags={service.Tags ?? []} />
+        </>
+      }
     />
   );
 }

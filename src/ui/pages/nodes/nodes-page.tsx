@@ -1,18 +1,13 @@
 /** The list of all nodes of a datacenter, with the state of each agent, the leader and the health of the services. */
 import type { JSX } from 'preact';
-import { useEffect, useMemo } from 'preact/hooks';
-import type { Member, NodeSummary } from '../../../model/index.ts';
-import { count, formatList } from '../../../views/index.ts';
+import { useMemo } from 'preact/hooks';
+import type { SummaryView } from '../../../http/index.ts';
+import { isServer, type NodeRow } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { Row } from '../../components/split-table.tsx';
-import { DividerIcon } from '../../components/status-icon.tsx';
 import { useSummary } from '../../data/catalog-summary.ts';
-import { useLive } from '../../data/live-query.ts';
-import { datacenter, inDatacenter, pageUrl } from '../../router.ts';
-import { settings } from '../../embedded-settings.ts';
-import { Clauses } from '../catalog/count-summary.tsx';
-import { useFailingChecks } from '../catalog/failing-checks.ts';
+import { useNodeList } from '../../data/members.ts';
+import { datacenter } from '../../router.ts';
 import {
   FilterBar,
   filterText,
@@ -22,14 +17,13 @@ import {
   type StateFilters,
   termsOf,
 } from '../catalog/filter-bar.tsx';
-import { HealthCell, HealthLabel, removedHealth } from '../catalog/health-cell.tsx';
+import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
 import { NoMatchRow } from '../catalog/shared-row-components.tsx';
-import { isServer, type NodeRow, nodeRows } from './node-rows.ts';
-
-const hasFailingCheck = ({ isDown, status, serviceHealth }: NodeRow): boolean =>
-  !isDown && [status.state, serviceHealth.state].some((state) => state === 'critical' || state === 'warning');
+import { hasFailingCheck, NodeSummary } from './node-summary.tsx';
+import { NodeName } from './nodes-panel.tsx';
 
 const states: StateFilters<NodeRow> = {
   down: ({ isDown }) => isDown,
@@ -53,24 +47,8 @@ export function NodesPage(): JSX.Element {
   );
 }
 
-function Nodes({ title, nodes }: { readonly title: string; readonly nodes: readonly NodeSummary[] }): JSX.Element {
-  const isLocal = datacenter.value === settings.datacenter;
-  const members = useLive<readonly Member[]>(isLocal ? '/v1/agent/members' : undefined);
-  const leader = useLive<string>(inDatacenter('/v1/status/leader'));
-  const failing = useFailingChecks();
-  // The member list and the leader are only polled. They are refreshed before their next poll when the catalog shows
-  // that a node has changed.
-  useEffect(() => {
-    members.refresh();
-    leader.refresh();
-  }, [nodes.length, failing.ofNodes.size]);
-  // Without a leader, a client agent fails the request instead of returning "", so that failure also counts as "no
-  // leader".
-  const leaderAddress = leader.stale?.cause === 'leader' ? '' : leader.data;
-  const all = useMemo(
-    () => nodeRows({ nodes, members: members.data, failing, leader: leaderAddress ?? '' }),
-    [nodes, members.data, failing, leaderAddress],
-  );
+function Nodes({ title, nodes }: { readonly title: string; readonly nodes: SummaryView['Nodes'] }): JSX.Element {
+  const { rows: all, hasNoLeader } = useNodeList(nodes);
   const filter = filterText();
   const found = useMemo(() => {
     const terms = termsOf(filter);
@@ -84,64 +62,16 @@ function Nodes({ title, nodes }: { readonly title: string; readonly nodes: reado
         {all.length === 0 ? (
           <Empty title="There are no nodes." />
         ) : (
-          <Summary rows={all} hasNoLeader={leaderAddress === ''} />
+          <NodeSummary rows={all} hasNoLeader={hasNoLeader} />
         )}
       </div>
-      <FilterBar label="Filter nodes" placeholder="Filter by name, address or role" items={found} states={states} />
+      <FilterBar
+        label="Filter nodes"
+        placeholder="Filter by name, address, role or version"
+        items={found}
+        states={states}
+      />
       <NodeTable shown={shown} all={all} />
-    </>
-  );
-}
-
-function Summary({
-  rows,
-  hasNoLeader,
-}: {
-  readonly rows: readonly NodeRow[];
-  readonly hasNoLeader: boolean;
-}): JSX.Element {
-  const down = rows.filter(({ isDown }) => isDown).map(({ name }) => name);
-  const left = rows.filter(({ hasLeft }) => hasLeft).map(({ name }) => name);
-  const servers = rows.filter((row) => isServer(row) && !row.hasLeft);
-  const serversUp = servers.filter(({ isDown }) => !isDown).length;
-  const leader = rows.find(({ role }) => role === 'leader');
-  const agents = rows.filter(({ role }) => role !== 'external').length;
-  return (
-    <>
-      <p class="summary">
-        {down.length > 0 && (
-          <b class="crit">
-            {formatList(down)} {down.length === 1 ? 'is' : 'are'} down.{' '}
-          </b>
-        )}
-        {left.length > 0 && (
-          <b>
-            {formatList(left)} {left.length === 1 ? 'is' : 'are'} no longer in the cluster.{' '}
-          </b>
-        )}
-        <Clauses
-          clauses={[
-            { number: agents - down.length - left.length, one: 'node is up', many: 'nodes are up' },
-            { number: rows.length - agents, one: 'node is external', many: 'nodes are external' },
-            {
-              number: rows.filter(hasFailingCheck).length,
-              one: 'has a failing check',
-              many: 'have failing checks',
-              tone: 'warn',
-            },
-          ]}
-        />
-      </p>
-      <p class="facts">
-        {hasNoLeader && <b class="crit">No leader</b>}
-        {leader !== undefined && <span>Leader: {leader.name}</span>}
-        {servers.length > 0 && (
-          <span>
-            {serversUp} of {count(servers.length, 'server')} up
-          </span>
-        )}
-        <a href={pageUrl('operate')}>Raft status</a>
-      </p>
     </>
   );
 }
@@ -149,15 +79,10 @@ function Summary({
 function NodeTable(props: { readonly shown: readonly NodeRow[]; readonly all: readonly NodeRow[] }): JSX.Element {
   return (
     <HeldTable
-      kind="nodes node-list two-lines"
+      kind="node-list two-lines"
       label="Nodes, with unavailable nodes and servers first"
-      head={[
-        { place: 'source', children: 'Node' },
-        { place: 'port' },
-        { place: 'name', children: 'Status' },
-        { place: 'addr', children: 'Role' },
-        { place: 'health last', children: 'Services' },
-      ]}
+      head={namedCells('Node', 'Status', 'Role and version', 'Services')}
+      namesOf={({ name, address }) => [name, address]}
       items={props.shown}
       unfiltered={props.all}
       keyOf={({ name }) => name}
@@ -169,70 +94,26 @@ function NodeTable(props: { readonly shown: readonly NodeRow[]; readonly all: re
 }
 
 function NodeTableRow({ row, index }: { readonly row: HeldRow<NodeRow>; readonly index: number }): JSX.Element {
-  const { name, address, role, product, serviceHealth, serviceNames, isInCatalog } = row.item;
-  const status = row.isRemoved ? removedHealth : row.item.status;
+  const { address, role, product, status, serviceHealth, serviceNames } = row.item;
   return (
-    <Row
+    <NamedRow
       index={index}
-      cells={[
-        {
-          place: 'source',
-          children: (
+      name={<NodeName row={row.item} />}
+      note={address}
+      health={row.isRemoved ? removedHealth : status}
+      third={
+        <>
+          {role === 'leader' ? (
             <>
-              {isInCatalog ? (
-                <a class="go" href={pageUrl('nodes', name)} title={name}>
-                  {name}
-                </a>
-              ) : (
-                <b title={name}>{name}</b>
-              )}
-              <small>
-                <span class="narrow-only">, </span>
-                {address}
-              </small>
+              server <span class="badge">leader</span>
             </>
-          ),
-        },
-        { place: 'port' },
-        {
-          place: 'name',
-          children: (
-            <>
-              <DividerIcon state={status.state} />
-              <span class="is">
-                <HealthLabel {...status} />
-              </span>
-              {status.line !== '' && <small>{status.line}</small>}
-            </>
-          ),
-        },
-        {
-          place: 'addr',
-          children: (
-            <>
-              {role === 'leader' ? (
-                <>
-                  server <span class="badge">leader</span>
-                </>
-              ) : (
-                role
-              )}
-              {product !== '' && (
-                <small>
-                  <span class="narrow-only">, </span>
-                  {product}
-                </small>
-              )}
-            </>
-          ),
-        },
-        {
-          place: 'health last',
-          children: !row.isRemoved && (
-            <HealthCell health={{ ...serviceHealth, line: serviceHealth.line || serviceNames }} />
-          ),
-        },
-      ]}
+          ) : (
+            role
+          )}
+          {product !== '' && <small>{product}</small>}
+        </>
+      }
+      last={!row.isRemoved && <HealthCell health={{ ...serviceHealth, line: serviceHealth.line || serviceNames }} />}
     />
   );
 }

@@ -1,4 +1,4 @@
-/** The page for one kind of datacenter-wide record, with a list on the left and the selected record on the right. */
+/** The page for one kind of datacenter-wide record, with a list and, beside it, the selected record. */
 import type { JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { count } from '../../../views/index.ts';
@@ -26,7 +26,7 @@ export function RecordsPage(props: { readonly kind: RecordKind; readonly selecte
   const isDenied = typeof missing !== 'string' && missing.length > 0;
   const canCreate = kind.create !== undefined && !isDenied && list.error === undefined;
   return (
-    <div class={selected === '' ? 'split even' : 'split even detail'}>
+    <div class={selected === '' ? 'list' : 'split even detail'}>
       <div class="list">
         <div class="title">
           <nav class="tabs" aria-label="Operations">
@@ -45,6 +45,7 @@ export function RecordsPage(props: { readonly kind: RecordKind; readonly selecte
               </a>
             )}
           </div>
+          {selected === '' && <p class="muted">{kind.description}.</p>}
         </div>
         <Loaded
           live={list}
@@ -55,20 +56,20 @@ export function RecordsPage(props: { readonly kind: RecordKind; readonly selecte
           {(entries) => <Table kind={kind} entries={entries ?? []} selected={selected} />}
         </Loaded>
       </div>
-      <section class={selected === '' ? 'panel follows' : 'panel'} aria-label={`Selected ${kind.singular}`}>
-        <p class="back">
-          <a href={recordUrl(kind)}>All {kind.title.toLowerCase()}</a>
-        </p>
-        {selected === '' ? (
-          <p class="muted">{kind.description}.</p>
-        ) : selected === 'create' && kind.create !== undefined ? (
-          <RecordEditor key="create" kind={kind} id="" record={kind.create.template} />
-        ) : newToken.value !== undefined ? (
-          <NewSecret created={newToken.value} />
-        ) : (
-          <SelectedRecord key={selected} kind={kind} id={selected} list={list} />
-        )}
-      </section>
+      {selected !== '' && (
+        <section class="panel" aria-label={`Selected ${kind.singular}`}>
+          <p class="back">
+            <a href={recordUrl(kind)}>All {kind.title.toLowerCase()}</a>
+          </p>
+          {selected === 'create' && kind.create !== undefined ? (
+            <RecordEditor key="create" kind={kind} id="" record={kind.create.template} />
+          ) : newToken.value !== undefined ? (
+            <NewSecret created={newToken.value} />
+          ) : (
+            <SelectedRecord key={selected} kind={kind} id={selected} list={list} />
+          )}
+        </section>
+      )}
     </div>
   );
 }

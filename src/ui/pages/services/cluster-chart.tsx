@@ -4,9 +4,8 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { bySeverity } from '../../../views/index.ts';
+import { bySeverity, isHealthy, type ServiceRow } from '../../../views/index.ts';
 import { shapeOf, stateClasses } from '../../components/status-icon.tsx';
-import type { ServiceRow } from './service-row.ts';
 import { navigate, pageUrl } from '../../router.ts';
 
 const height = 164;
@@ -57,7 +56,7 @@ function Drawing({
   const line = smoothPath(points, width);
   const failing = services
     .map((service, index) => ({ service, index }))
-    .filter(({ service }) => service.state !== 'passing')
+    .filter(({ service }) => !isHealthy(service.state))
     .sort((a, b) => bySeverity(a.service.state, b.service.state));
   const labelled = chooseLabels(failing, services.length).sort((a, b) => a.index - b.index);
   let taken = -nameGapPx;

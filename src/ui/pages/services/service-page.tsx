@@ -2,19 +2,28 @@
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { CheckServiceNode } from '../../../model/index.ts';
-import { bySeverity, count, formatList, hostPort, type State } from '../../../views/index.ts';
+import {
+  availabilityOfInstances,
+  bySeverity,
+  count,
+  formatList,
+  hostPort,
+  type State,
+  type DisplayedHealth,
+  healthOf,
+  isDiscoverable,
+} from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty } from '../../components/data-states.tsx';
 import { age } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
-import { Row } from '../../components/split-table.tsx';
-import { DividerIcon } from '../../components/status-icon.tsx';
+import { StatusIcon } from '../../components/status-icon.tsx';
 import { datacenter, pageUrl } from '../../router.ts';
 import { Clauses } from '../catalog/count-summary.tsx';
-import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import { HealthLabel, removedHealth } from '../catalog/health-cell.tsx';
+import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
-import { type DisplayedHealth, healthOf, isDiscoverable } from '../catalog/instance-health.ts';
 import { addressOf, instanceName, instanceUrl, useInstances } from '../catalog/instance-accessors.ts';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
@@ -79,10 +88,13 @@ function Service({ name, data }: { readonly name: string; readonly data: readonl
         <InstanceTable instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${name}`}>
+        <ConnectByName name={name} />
         <section>
           <h2>Query this service</h2>
           <QueryExamples name={name} instances={data} />
-          <ConnectByName name={name} hasDifferentPorts={new Set(data.map((each) => each.Service.Port)).size > 1} />
+          {new Set(data.map((each) => each.Service.Port)).size > 1 && (
+            <p class="muted">The instances use different ports, which only SRV records include.</p>
+          )}
         </section>
         <DnsRecords available={instances.filter(({ health }) => isDiscoverable(health.state))} />
         <section>
@@ -103,13 +115,14 @@ function describeSources(instances: readonly CheckServiceNode[]): string {
 
 function Summary({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
   const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
-  const [all, healthy, unchecked] = [instances.length, of('passing'), of('unchecked')];
+  const [all, unchecked] = [instances.length, of('unchecked')];
+  const healthy = of('passing') + unchecked;
+  const availability = availabilityOfInstances(instances);
   if (unchecked === all) return <p class="summary">{count(all, 'instance has', 'instances have')} no health check.</p>;
   return (
     <p class="summary">
-      <b>
-        {healthy.toLocaleString('en')} of {count(all, 'instance')} {healthy === 1 || all === 1 ? 'is' : 'are'} healthy.
-      </b>{' '}
+      <StatusIcon state={availability.state} /> <HealthLabel {...availability} />: {healthy.toLocaleString('en')} of{' '}
+      {count(all, 'instance')} {healthy === 1 || all === 1 ? 'is' : 'are'} healthy.{' '}
       <Clauses
         clauses={[
           { number: of('critical'), one: 'is critical', many: 'are critical', tone: 'crit' },
@@ -144,12 +157,8 @@ function InstanceTable({ instances }: { readonly instances: readonly Instance[] 
     <HeldTable
       kind="instances two-lines"
       label="Instances, sorted by health"
-      head={[
-        { place: 'source', children: 'Instance' },
-        { place: 'port' },
-        { place: 'name', children: 'Address and tags' },
-        { place: 'health last', children: 'Health' },
-      ]}
+      head={namedCells('Instance', 'Health', 'Address and tags')}
+      namesOf={({ Node, Service }) => [instanceName(Service), `on ${Node.Node}`]}
       items={instances}
       keyOf={(each) => JSON.stringify([each.Node.Node, each.Service.ID])}
     >
@@ -163,36 +172,22 @@ function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly
   const health = row.isRemoved ? removedHealth : row.item.health;
   const since = stateChanges.record(`${datacenter.value}/${row.key}`, health.state, Date.now());
   return (
-    <Row
+    <NamedRow
       index={index}
-      cells={[
-        {
-          place: 'source',
-          children: (
-            <>
-              <a class="go" href={instanceUrl(service.Service, node.Node, service.ID)} title={service.ID}>
-                {instanceName(service)}
-              </a>
-              <small> on {node.Node}</small>
-            </>
-          ),
-        },
-        { place: 'port' },
-        {
-          place: 'name',
-          children: (
-            <>
-              <DividerIcon state={health.state} />
-              <CopyButton text={hostPort(addressOf(row.item), service.Port)} />
-              <TagSummary tags={service.Tags ?? []} />
-            </>
-          ),
-        },
-        {
-          place: 'health last',
-          children: <HealthCell health={health} detail={since === undefined ? '' : age(since)} />,
-        },
-      ]}
+      name={
+        <a class="go" href={instanceUrl(service.Service, node.Node, service.ID)} title={service.ID}>
+          {instanceName(service)}
+        </a>
+      }
+      note={`on ${node.Node}`}
+      health={health}
+      detail={since === undefined ? '' : age(since)}
+      third={
+        <>
+          <CopyButton text={hostPort(addressOf(row.item), service.Port)} />
+          <TagSummary tags={service.Tags ?? []} />
+        </>
+      }
     />
   );
 }

@@ -1,19 +1,20 @@
-/** The page for all services of a datacenter, with a summary, a chart and a list that scales to 10,000 services. */
+/**
+ * The page for all services of a datacenter, with a summary, a chart and a list that scales to 10,000 services. In a
+ * cluster, it is the start page and also shows the nodes.
+ */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../../http/index.ts';
 import type { NodeService } from '../../../model/index.ts';
-import { bySeverity, count, type State } from '../../../views/index.ts';
+import { availabilityNames, count, type ServiceRow, serviceRows, type State } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { announceThrottled } from '../../components/live-region.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { Row } from '../../components/split-table.tsx';
-import { DividerIcon } from '../../components/status-icon.tsx';
-import { useSummary } from '../../data/catalog-summary.ts';
+import { useFailingChecks, useSummary } from '../../data/catalog-summary.ts';
 import { usePolled } from '../../data/live-query.ts';
+import { useNodeList } from '../../data/members.ts';
 import { datacenter, inDatacenter, pageUrl } from '../../router.ts';
 import { Clauses } from '../catalog/count-summary.tsx';
-import { useFailingChecks } from '../catalog/failing-checks.ts';
 import {
   FilterBar,
   filterText,
@@ -22,13 +23,14 @@ import {
   type StateFilters,
   termsOf,
 } from '../catalog/filter-bar.tsx';
-import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
+import { removedHealth } from '../catalog/health-cell.tsx';
+import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
 import { NoMatchRow } from '../catalog/shared-row-components.tsx';
 import { TagSummary } from '../catalog/tags-and-metadata.tsx';
+import { NodesPanel } from '../nodes/nodes-panel.tsx';
 import { ClusterChart } from './cluster-chart.tsx';
-import { type ServiceRow, serviceRows } from './service-row.ts';
 
 /** The minimum number of services for the chart. With fewer, it adds nothing to the list. */
 const chartServicesMin = 25;
@@ -37,12 +39,9 @@ const chartServicesMin = 25;
  */
 const rowPx = 37;
 
-const states: StateFilters<ServiceRow> = {
-  critical: ({ state }) => state === 'critical',
-  warning: ({ state }) => state === 'warning',
-  maintenance: ({ state }) => state === 'stopping',
-  passing: ({ state }) => state === 'passing',
-};
+const states: StateFilters<ServiceRow> = Object.fromEntries(
+  Object.values(availabilityNames).map((name) => [name, ({ label }: ServiceRow) => label === name]),
+);
 
 export function ServicesPage(): JSX.Element {
   const title = `Services in ${datacenter.value}`;
@@ -54,8 +53,21 @@ export function ServicesPage(): JSX.Element {
       needs={[{ resource: 'service' }, { resource: 'node' }]}
       isEmpty={({ Services }) => Services.length === 0}
     >
-      {(data) => <Services title={title} data={data} />}
+      {(data) => <ServicesAndNodes title={title} data={data} />}
     </Loaded>
+  );
+}
+
+function ServicesAndNodes({ title, data }: { readonly title: string; readonly data: SummaryView }): JSX.Element {
+  const nodes = useNodeList(data.Nodes);
+  const isCluster = nodes.rows.length > 1;
+  return (
+    <div class={isCluster ? 'split overview' : 'list'}>
+      <div class="list">
+        <Services title={title} data={data} />
+      </div>
+      {isCluster && <NodesPanel {...nodes} />}
+    </div>
   );
 }
 
@@ -65,10 +77,7 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
   const filter = filterText();
   const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
   const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
-  const rows = useMemo(
-    () => [...inSelectedState(found, states)].sort((a, b) => bySeverity(a.state, b.state)),
-    [found, selectedState()],
-  );
+  const rows = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
   const nodes = data.Nodes.filter(({ Instances }) => Instances > 0).length;
   const instances = services.reduce((sum, each) => sum + each.instances, 0);
   const hasChart = services.length >= chartServicesMin;
@@ -106,22 +115,23 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
 
 function Summary({ services }: { readonly services: readonly ServiceRow[] }): JSX.Element {
   const of = (wanted: State): number => services.filter(({ state }) => state === wanted).length;
-  const [critical, warning, passing] = [of('critical'), of('warning'), of('passing')];
+  const [unavailable, degraded, available] = [of('critical'), of('warning'), of('passing')];
   useEffect(
-    () => announceThrottled(`${critical} critical, ${warning} warning, ${passing} passing`),
-    [critical, warning, passing],
+    () => announceThrottled(`${unavailable} unavailable, ${degraded} degraded, ${available} available`),
+    [unavailable, degraded, available],
   );
   return (
     <p class="summary">
-      {passing === services.length && passing > 1 ? (
-        <b>All {passing.toLocaleString('en')} services are passing.</b>
+      {available === services.length && available > 1 ? (
+        <b>All {available.toLocaleString('en')} services are available.</b>
       ) : (
         <Clauses
           clauses={[
-            { number: critical, one: 'service is critical', many: 'services are critical', tone: 'crit' },
-            { number: warning, one: 'service has a warning', many: 'services have warnings', tone: 'warn' },
+            { number: unavailable, one: 'service is unavailable', many: 'services are unavailable', tone: 'crit' },
+            { number: degraded, one: 'service is degraded', many: 'services are degraded', tone: 'warn' },
             { number: of('stopping'), one: 'service is in maintenance', many: 'services are in maintenance' },
-            { number: passing, one: 'service is passing', many: 'services are passing' },
+            { number: available, one: 'service is available', many: 'services are available' },
+            { number: of('unchecked'), one: 'service has no check', many: 'services have no check' },
           ]}
         />
       )}
@@ -137,16 +147,11 @@ function ServiceTable(props: {
     <HeldTable
       kind="services single-line"
       label="Services, sorted by health"
-      head={[
-        { place: 'source', children: 'Instances' },
-        { place: 'port' },
-        { place: 'name', children: 'Service' },
-        { place: 'health', children: 'Health' },
-        { place: 'tags last', children: 'Tags' },
-      ]}
+      head={namedCells('Service', 'Health', 'Instances', 'Tags')}
       items={props.shown}
       unfiltered={props.all}
       keyOf={({ name }) => name}
+      namesOf={({ name }) => [name]}
       rowPx={rowPx}
       empty={<NoMatchRow what="services" />}
     >
@@ -156,29 +161,19 @@ function ServiceTable(props: {
 }
 
 function ServiceTableRow({ row, index }: { readonly row: HeldRow<ServiceRow>; readonly index: number }): JSX.Element {
-  const { name, instances, healthy, nodes, tags } = row.item;
-  const health = row.isRemoved ? removedHealth : row.item;
-  const detail = row.isRemoved || healthy === instances || instances === 1 ? '' : `${healthy} of ${instances} healthy`;
+  const { name, detail, placement, tags } = row.item;
   return (
-    <Row
+    <NamedRow
       index={index}
-      cells={[
-        { place: 'source', children: `${instances.toLocaleString('en')} on ${count(nodes, 'node')}` },
-        { place: 'port' },
-        {
-          place: 'name',
-          children: (
-            <>
-              <DividerIcon state={health.state} />
-              <a class="go" href={pageUrl('services', name)} title={name}>
-                {name}
-              </a>
-            </>
-          ),
-        },
-        { place: 'health', children: <HealthCell health={health} detail={detail} /> },
-        { place: 'tags last', children: <TagSummary tags={tags} /> },
-      ]}
+      name={
+        <a class="go" href={pageUrl('services', name)} title={name}>
+          {name}
+        </a>
+      }
+      health={row.isRemoved ? removedHealth : row.item}
+      detail={row.isRemoved ? '' : detail}
+      third={placement}
+      last={<TagSummary tags={tags} />}
     />
   );
 }

@@ -1,13 +1,12 @@
 /** Lists the events of the timeline, newest first. */
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../../model/index.ts';
-import { count, describeEvent, type State, stateOf } from '../../../views/index.ts';
+import { count, describeEvent, type State, stateOf, hasNoResult } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock } from '../../components/live-time.ts';
 import { Row, SplitTable } from '../../components/split-table.tsx';
 import { DividerIcon, stateClasses } from '../../components/status-icon.tsx';
 import { pageUrl } from '../../router.ts';
-import { hasNoResult } from '../catalog/instance-health.ts';
 import { WideRow } from '../catalog/shared-row-components.tsx';
 
 /** The maximum number of events listed. The agent stores more. */

@@ -1,8 +1,15 @@
 /** Reconstructs the health of each of a host's service instances over time, from the events and the current checks. */
 import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
-import { bySeverity, checksByService, isHealthy, type State, stateOf, worstOf } from '../../../views/index.ts';
-import { hasNoResult } from '../catalog/instance-health.ts';
-import { maintenanceOf } from '../catalog/maintenance-notes.ts';
+import {
+  bySeverity,
+  checksByService,
+  isHealthy,
+  type State,
+  stateOf,
+  worstOf,
+  hasNoResult,
+  maintenanceOf,
+} from '../../../views/index.ts';
 import type { TimeRange } from './time-range.ts';
 
 interface Segment extends TimeRange {

@@ -18,7 +18,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }));
 afterEach(stopAll);
 
-const own = { builtInDir: '/nonexistent', dnsPort: 8600, version: '1.2.3' };
+const own = { builtInDir: '/nonexistent', dnsPort: 8600, dnsHost: '', isInContainer: false, version: '1.2.3' };
 const serve = () => start({}, { ui: { contentPath: '/ui/', dir: join(directory, 'ui'), ...own } });
 
 describe('files in ui_dir', () => {

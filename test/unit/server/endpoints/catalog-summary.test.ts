@@ -32,8 +32,8 @@ describe('the summary of a datacenter', () => {
     await check('b', 'c3', 'web-2', 'warning');
     const { Services, Nodes } = await single.call('Internal.Summary', {});
     expect(Services).toEqual([
-      { Name: 'db', Instances: 1, Nodes: 1, Tags: [], Critical: 0, Warning: 0 },
-      { Name: 'web', Instances: 2, Nodes: 2, Tags: ['v1', 'v2'], Critical: 1, Warning: 1 },
+      { Name: 'db', Instances: 1, Nodes: 1, Tags: [], Unchecked: 1, Critical: 0, Warning: 0 },
+      { Name: 'web', Instances: 2, Nodes: 2, Tags: ['v1', 'v2'], Unchecked: 0, Critical: 1, Warning: 1 },
     ]);
     expect(Nodes).toMatchObject([
       { Node: 'a', Instances: 1, Services: ['web'], ServiceCount: 1, Critical: 2 },

@@ -3,9 +3,8 @@ import { expect, test } from 'vitest';
 import { drainReason } from '../../../../src/lib/index.ts';
 import type { HealthCheck, NodeService } from '../../../../src/model/index.ts';
 import { type HeldRow, holdOrder, removedRowsMax } from '../../../../src/ui/pages/catalog/stable-row-order.ts';
-import { healthOf } from '../../../../src/ui/pages/catalog/instance-health.ts';
-import { maintenanceOf } from '../../../../src/ui/pages/catalog/maintenance-notes.ts';
 import { serviceUrl } from '../../../../src/ui/pages/catalog/service-url.ts';
+import { healthOf, maintenanceOf } from '../../../../src/views/index.ts';
 
 const check = (fields: Partial<HealthCheck>): HealthCheck =>
   ({ CheckID: 'c', ServiceID: 'web', Status: 'passing', Notes: '', Output: '', Type: '', ...fields }) as HealthCheck;

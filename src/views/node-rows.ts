@@ -1,15 +1,18 @@
 /** Builds the rows of the node list. The state of a node is separate from the health of its services. */
-import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../../../model/index.ts';
-import { bySeverity, count, formatList, type State, summarizeOutput } from '../../../views/index.ts';
-import { type FailingChecks, type FailingInstance, groupBy } from '../catalog/failing-checks.ts';
-import { type DisplayedHealth, healthOf, isNodeDown, sortChecks } from '../catalog/instance-health.ts';
+import { portolanVersionTag } from '../lib/index.ts';
+import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../model/index.ts';
+import { summarizeOutput } from './check-text.ts';
+import { type FailingChecks, type FailingInstance, groupBy } from './failing-checks.ts';
+import { count, formatList } from './format.ts';
+import { bySeverity, type State } from './health-states.ts';
+import { type DisplayedHealth, healthOf, isNodeDown, sortChecks } from './instance-health.ts';
 
 export interface NodeRow {
   readonly name: string;
   readonly address: string;
   /** `external` is a node without an agent. The role is "" if the gossip pool of the datacenter is unknown. */
   readonly role: 'leader' | 'server' | 'client' | 'external' | '';
-  /** `Portolan`, `Consul 1.8.7`, or "". */
+  /** `Portolan 0.2.0`, `Consul 1.8.7`, or "". */
   readonly product: string;
   /** Whether the agent is a member of the cluster and does not respond. */
   readonly isDown: boolean;
@@ -52,13 +55,11 @@ export function nodeRows(input: {
     const hasLeft = member?.Status === left;
     const isDown = !hasLeft && (isNodeDown(nodeChecks) || member?.Status === failed);
     const role = members === undefined ? roleInCatalog(node, leader) : roleOf(member, leader);
-    // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
-    const [version, revision] = member?.Tags['build']?.split(':') ?? [];
     return {
       name,
       address,
       role,
-      product: version === undefined ? '' : revision === 'portolan' ? 'Portolan' : `Consul ${version}`,
+      product: productOf(member),
       isDown,
       hasLeft,
       isInCatalog: node !== undefined,
@@ -79,6 +80,14 @@ export function nodeRows(input: {
       (isServer(a) ? 0 : bySeverity(a.serviceHealth.state, b.serviceHealth.state)) ||
       (a.name < b.name ? -1 : 1),
   );
+}
+
+/** Returns the program that a member runs with its version, or "" if it is unknown. */
+export function productOf(member: Member | undefined): string {
+  // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
+  const [version, revision] = member?.Tags['build']?.split(':') ?? [];
+  if (version === undefined) return '';
+  return revision === 'portolan' ? `Portolan ${member?.Tags[portolanVersionTag] ?? '0.1.0'}` : `Consul ${version}`;
 }
 
 const hostOf = (address: string): string => address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
@@ -109,7 +118,7 @@ function liveStatus(checks: readonly HealthCheck[], role: NodeRow['role']): Disp
 
 function serviceHealthOf(instances: number, failures: readonly FailingInstance[], isDown: boolean): DisplayedHealth {
   if (instances === 0) return { state: 'unchecked', label: 'no services', line: '' };
-  if (isDown) return { state: 'stopping', label: `${instances} unavailable`, line: '' };
+  if (isDown) return { state: 'stopping', label: `${count(instances, 'instance')} unavailable`, line: '' };
   const [worst] = [...failures].sort((a, b) => bySeverity(a.state, b.state));
   if (worst === undefined)
     return { state: 'passing', label: `${count(instances, 'instance')}, none failing`, line: '' };
@@ -117,7 +126,7 @@ function serviceHealthOf(instances: number, failures: readonly FailingInstance[]
   const affected = failures.filter(({ state }) => state === worst.state).length;
   return {
     state: worst.state,
-    label: `${affected} of ${instances} ${words[worst.state] ?? worst.state}`,
+    label: `${affected} of ${count(instances, 'instance')} ${words[worst.state] ?? worst.state}`,
     line: `${worst.service}: ${worst.line || worst.label}`,
   };
 }

@@ -1,6 +1,7 @@
 /** Derives the displayed health of an instance from its checks. */
-import type { HealthCheck } from '../../../model/index.ts';
-import { bySeverity, type State, stateName, stateOf, summarizeOutput } from '../../../views/index.ts';
+import type { HealthCheck } from '../model/index.ts';
+import { summarizeOutput } from './check-text.ts';
+import { bySeverity, type State, stateName, stateOf } from './health-states.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
 
 export interface DisplayedHealth {

@@ -1,11 +1,11 @@
 /** Reads the notes of maintenance checks. A drain is a maintenance mode whose notes have a fixed format. */
-import { isDrainReason } from '../../../lib/index.ts';
-import type { HealthCheck } from '../../../model/index.ts';
+import { isDrainReason } from '../lib/index.ts';
+import type { HealthCheck } from '../model/index.ts';
 
 /** The agent stores this text if no reason is given. */
 const defaultNotes = /^Maintenance mode is enabled for this \w+, but no reason was provided/;
 
-export interface Maintenance {
+interface Maintenance {
   readonly kind: 'drain' | 'service' | 'node';
   /** The operator's reason, or "". */
   readonly reason: string;

@@ -1,0 +1,38 @@
+/** Reads the gossip members, and combines them with the catalog into the rows of the node list. */
+import { useEffect, useMemo } from 'preact/hooks';
+import type { Member, NodeSummary } from '../../model/index.ts';
+import { type NodeRow, nodeRows } from '../../views/index.ts';
+import { settings } from '../embedded-settings.ts';
+import { datacenter, inDatacenter } from '../router.ts';
+import { useFailingChecks } from './catalog-summary.ts';
+import { useLive } from './live-query.ts';
+
+/** The result has no data for another datacenter, whose members this agent does not know. */
+export function useMembers(): ReturnType<typeof useLive<readonly Member[]>> {
+  return useLive(datacenter.value === settings.datacenter ? '/v1/agent/members' : undefined);
+}
+
+export interface NodeList {
+  readonly rows: readonly NodeRow[];
+  readonly hasNoLeader: boolean;
+}
+
+export function useNodeList(nodes: readonly NodeSummary[]): NodeList {
+  const members = useMembers();
+  const leader = useLive<string>(inDatacenter('/v1/status/leader'));
+  const failing = useFailingChecks();
+  // The member list and the leader are only polled. They are refreshed before their next poll when the catalog shows
+  // that a node has changed.
+  useEffect(() => {
+    members.refresh();
+    leader.refresh();
+  }, [nodes.length, failing.ofNodes.size]);
+  // Without a leader, a client agent fails the request instead of returning "", so that failure also counts as "no
+  // leader".
+  const leaderAddress = leader.stale?.cause === 'leader' ? '' : leader.data;
+  const rows = useMemo(
+    () => nodeRows({ nodes, members: members.data, failing, leader: leaderAddress ?? '' }),
+    [nodes, members.data, failing, leaderAddress],
+  );
+  return { rows, hasNoLeader: leaderAddress === '' };
+}

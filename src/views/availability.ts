@@ -1,0 +1,55 @@
+/** Decides whether a service as a whole is available. The web UI, `top` and `ps` all show this result. */
+import type { CheckServiceNode } from '../model/index.ts';
+import type { State } from './health-states.ts';
+import { healthOf } from './instance-health.ts';
+
+/** The name of each state of a service, with problems first. */
+export const availabilityNames = {
+  critical: 'unavailable',
+  warning: 'degraded',
+  stopping: 'maintenance',
+  unchecked: 'no check',
+  passing: 'available',
+} as const satisfies Partial<Record<State, string>>;
+
+export interface Availability {
+  readonly state: keyof typeof availabilityNames;
+  readonly label: string;
+  /** A count such as `5 of 6 healthy`, or "" if it would add nothing to the label. */
+  readonly detail: string;
+}
+
+/** The numbers of a service's instances in each state. The remaining instances are passing. */
+type InstanceCounts = Readonly<Record<'all' | 'critical' | 'warning' | 'stopping' | 'unchecked', number>>;
+
+/**
+ * A service is unavailable if lookups return no instance, and degraded if some instances fail. Maintenance is intended,
+ * so it does not degrade a service that has other instances.
+ */
+function stateOfCounts({ all, critical, warning, stopping, unchecked }: InstanceCounts): Availability['state'] {
+  if (critical + stopping >= all) return critical === 0 ? 'stopping' : 'critical';
+  if (critical + warning > 0) return 'warning';
+  return unchecked >= all ? 'unchecked' : 'passing';
+}
+
+export function availabilityOf(counts: InstanceCounts): Availability {
+  const { all, critical, warning, stopping, unchecked } = counts;
+  const state = stateOfCounts(counts);
+  const healthy = all - critical - warning - stopping;
+  const withoutCheck = state === 'passing' && unchecked > 0 ? `${unchecked} of ${all} without a check` : '';
+  const detail = healthy < all && all > 1 ? `${healthy} of ${all} healthy` : withoutCheck;
+  return { state, label: availabilityNames[state], detail };
+}
+
+/** @param instances All instances of one service. */
+export function availabilityOfInstances(instances: readonly CheckServiceNode[]): Availability {
+  const states = instances.map(({ Checks, Service }) => healthOf(Checks, Service.ID).state);
+  const of = (wanted: State): number => states.filter((state) => state === wanted).length;
+  return availabilityOf({
+    all: states.length,
+    critical: of('critical'),
+    warning: of('warning'),
+    stopping: of('stopping'),
+    unchecked: of('unchecked'),
+  });
+}

@@ -1,0 +1,23 @@
+/** Describes a health check in a few words. */
+import type { HealthCheck } from '../model/index.ts';
+
+/** Matches the IDs of the checks whose status the registrator sets, such as the mirror of Docker's HEALTHCHECK. */
+const managedId = /^service:.*:(?:health|container|labels|note(?:-\w+)?)$|^portolan-container-state:/s;
+
+/**
+ * Returns the type of a check, such as `http`. It is "" for a check that the registrator manages. Such a check is
+ * stored as a TTL check, but the user never configured a TTL.
+ */
+export function checkTypeName({ CheckID, Type }: Pick<HealthCheck, 'CheckID' | 'Type'>): string {
+  return Type === 'ttl' && managedId.test(CheckID) ? '' : Type;
+}
+
+/** Returns a short summary of a check's output, or says what kind of check it is if it has no output. */
+export function summarizeOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'>): string {
+  const { Output: output } = check;
+  const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
+  if (http !== undefined) return http;
+  if (/^TCP connect \S+: Success/.test(output)) return 'TCP connection succeeded';
+  const type = checkTypeName(check);
+  return output.split('\n').find((line) => line.trim() !== '') ?? (type === '' ? check.Name : `${type} check`);
+}

@@ -1,0 +1,43 @@
+/** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
+import type { HealthCheck } from '../model/index.ts';
+import { type DisplayedHealth, healthOf } from './instance-health.ts';
+
+export interface FailingChecks {
+  /** The instances with a failing check of their own. */
+  readonly instances: readonly FailingInstance[];
+  /** The failing node-level checks, by node name. */
+  readonly ofNodes: ReadonlyMap<string, readonly HealthCheck[]>;
+}
+
+export interface FailingInstance extends DisplayedHealth {
+  readonly node: string;
+  readonly service: string;
+}
+
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): ReadonlyMap<string, readonly T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) {
+    const group = groups.get(keyOf(item));
+    if (group === undefined) groups.set(keyOf(item), [item]);
+    else group.push(item);
+  }
+  return groups;
+}
+
+/** @param checks The checks that are critical or have a warning. */
+export function failingChecks(checks: readonly HealthCheck[]): FailingChecks {
+  const byInstance = groupBy(
+    checks.filter(({ ServiceID }) => ServiceID !== ''),
+    ({ Node, ServiceID }) => JSON.stringify([Node, ServiceID]),
+  );
+  const instances = [...byInstance.values()].map((own) => ({
+    ...healthOf(own),
+    node: own[0]!.Node,
+    service: own[0]!.ServiceName,
+  }));
+  const ofNodes = groupBy(
+    checks.filter(({ ServiceID }) => ServiceID === ''),
+    ({ Node }) => Node,
+  );
+  return { instances, ofNodes };
+}

@@ -1,0 +1,44 @@
+// Tests that a service has the same availability whether it is computed from the catalog summary or from its instances.
+import { expect, test } from 'vitest';
+import { runSync } from '../../../src/interfaces/index.ts';
+import { type CheckServiceNode, summarizeServiceSliced } from '../../../src/model/index.ts';
+import { availabilityOfInstances, failingChecks, serviceRows } from '../../../src/views/index.ts';
+
+type Kind = 'passing' | 'warning' | 'critical' | 'unchecked' | 'drained' | 'node down';
+
+function instance(kind: Kind, index: number, name: string): CheckServiceNode {
+  const Node = `host-${index}`;
+  const common = { Node, Notes: '', Output: '', Type: '', Name: 'probe', ServiceID: name, ServiceName: name };
+  const agentStatus = kind === 'node down' ? 'critical' : 'passing';
+  const checks = [{ ...common, CheckID: 'serfHealth', ServiceID: '', ServiceName: '', Status: agentStatus }];
+  if (kind === 'drained') checks.push({ ...common, CheckID: `_service_maintenance:${name}`, Status: 'critical' });
+  else if (kind !== 'unchecked' && kind !== 'node down') checks.push({ ...common, CheckID: 'c', Status: kind });
+  return { Node: { Node }, Service: { ID: name, Service: name }, Checks: checks } as unknown as CheckServiceNode;
+}
+
+function rowOf(kinds: readonly Kind[], name = 'web') {
+  const instances = kinds.map((kind, index) => instance(kind, index, name));
+  const failing = instances.flatMap(({ Checks }) => Checks).filter(({ Status }) => Status !== 'passing');
+  const [row] = serviceRows([runSync(summarizeServiceSliced(instances))], failingChecks(failing));
+  expect(row).toMatchObject(availabilityOfInstances(instances));
+  return row!;
+}
+
+test.each<[readonly Kind[], string, string, string]>([
+  [['passing', 'passing'], 'available', '', ''],
+  [['unchecked', 'unchecked'], 'no check', '', ''],
+  [['passing', 'unchecked'], 'available', '1 of 2 without a check', ''],
+  [['passing', 'drained'], 'available', '1 of 2 healthy', ''],
+  [['passing', 'passing', 'critical'], 'degraded', '2 of 3 healthy', 'host-2: probe'],
+  [['unchecked', 'node down'], 'degraded', '1 of 2 healthy', 'Failing nodes: host-1'],
+  [['warning'], 'degraded', '', 'host-0: probe'],
+  [['critical'], 'unavailable', '', 'host-0: probe'],
+  [['drained', 'critical'], 'unavailable', '0 of 2 healthy', 'host-1: probe'],
+  [['drained'], 'maintenance', '', 'host-0: maintenance'],
+])('a service with the instances %j is %s', (kinds, label, detail, line) => {
+  expect(rowOf(kinds)).toMatchObject({ label, detail, line });
+});
+
+test("the servers' own service is available without a check of its own", () => {
+  expect(rowOf(['unchecked'], 'consul').label).toBe('available');
+});
