@@ -278,6 +278,11 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await anonymous.route('**/v1/status/leader', (route) => route.fulfill({ body: '""' }));
     await anonymous.goto(`${base}/ui/dc1/services`);
     await anonymous.getByRole('alert').getByText('No cluster leader.').waitFor();
+    const problem = { code: 'no_leader', severity: 'critical', title: 'No cluster leader', subject: '', remedy: '' };
+    const problems = [{ ...problem, cause: '1 of the 3 expected servers have joined.' }];
+    await anonymous.route('**/v1/agent/connectivity', (route) => route.fulfill({ json: { problems } }));
+    await anonymous.reload();
+    await anonymous.getByText('1 of the 3 expected servers have joined.').waitFor();
     await anonymous.close();
   });
 

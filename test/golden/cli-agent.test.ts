@@ -171,7 +171,11 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
         text
           .split('\n')
           .filter((line) => /^(Node|srv-1) /.test(line))
-          .map((line) => line.replaceAll(/,?\b((bootstrap|ft_fs)=1|consul_version=[\d.]+)\b/g, '').replace(/(build=1\.8\.7:)\w*/, '$1'))
+          .map((line) =>
+            line
+              .replaceAll(/,?\b((bootstrap|ft_fs)=1|consul_version=[\d.]+)\b/g, '')
+              .replace(/(build=1\.8\.7:)\w*/, '$1'),
+          )
           .map((line) => line.split(/ {2,}/));
       expect(cells(outcome.stdout)).toEqual(cells(capture.stdout.text));
     },

@@ -2,6 +2,7 @@ import { shellQuote } from '../../views/index.ts';
 import { CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import {
+  clusterAvailability,
   containerPage,
   hostPage,
   allPassing,
@@ -66,7 +67,11 @@ export const ps = command({
     if (json) {
       for (const line of problems) warn(toAnsi(line, false));
       writeJson(io, lines.map(toJsonRow));
-    } else for (const line of [...problems, ...page]) out(toAnsi(line, color));
+    } else {
+      const cluster = target === undefined ? [] : await clusterAvailability(client(), lines);
+      for (const line of [...problems, ...page, ...(cluster.length > 0 ? [[], ...cluster] : [])])
+        out(toAnsi(line, color));
+    }
     if (host.engineErrors.length > 0) return exitCodes.error;
     return allPassing(host, target) ? exitCodes.passing : exitCodes.failing;
   },

@@ -33,14 +33,11 @@ const paragraph = (text: string, width: number): Line[] =>
  */
 export function hostPage(host: Host, renderOptions: RenderOptions, flags: string): readonly Line[] {
   const { view, isRegistratorEnabled, engineErrors } = host;
-  const summary: Line = [
-    styled(`${host.name}: `),
-    ...healthSummary(host, isWide(renderOptions.width)),
-  ];
+  const summary: Line = [styled(`${host.name}: `), ...healthSummary(host, isWide(renderOptions.width))];
   const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
   const [first] = view.rows;
   if (first === undefined) {
-    if (engineErrors.length > 0) return [[styled(`${host.name}: the containers are unknown.`)], ...engines];
+    if (engineErrors.length > 0) return [summary, ...engines];
     const [advice, example] = host.isTaskSidecar
       ? [" Set the container's port in the task definition:", taskLabelsExample]
       : [' Start a container:', 'docker run -d --name hello -p 8080:80 nginx'];

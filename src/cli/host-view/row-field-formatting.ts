@@ -1,11 +1,5 @@
 /** Formats the fields of a host row for the terminal. A host row is one line of `ps`: a container port or a service. */
-import {
-  countMisconfigured,
-  countStates,
-  type HostRow,
-  hostPort,
-  summarizeHost,
-} from '../../views/index.ts';
+import { countMisconfigured, countStates, type HostRow, hostPort, summarizeHost } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';
 
@@ -42,7 +36,10 @@ export function healthSummary({ view, isRegistratorEnabled, engineErrors }: Host
     ...(passing > 0 ? [`${passing} passing`] : []),
     ...(unchecked > 0 ? [`${unchecked} no check`] : []),
   ];
-  const text = isWide || counts.length === 0 ? summarizeHost(view, isRegistratorEnabled, engineErrors.length > 0) : counts.join(', ');
+  const text =
+    isWide || counts.length === 0
+      ? summarizeHost(view, isRegistratorEnabled, engineErrors.length > 0)
+      : counts.join(', ');
   const words = `${text.slice(0, 1).toLowerCase()}${text.slice(1)}`.split(/\b(critical|warning)\b/);
   return words.map((word) => styled(word, styleOf(word)));
 }

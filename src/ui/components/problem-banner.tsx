@@ -13,8 +13,10 @@ export function ProblemBanner(): JSX.Element | null {
   // If the problem list cannot be read, for example without the agent:read permission, the page checks whether a leader
   // exists. The banner can then still warn that the data may be outdated.
   const leader = useLive<string>(error === undefined ? undefined : '/v1/status/leader');
-  const problems = data?.problems ?? (leader.data === '' ? [leaderlessProblem] : []);
-  const isLeaderless = problems.some(({ code }) => code === leaderlessProblem.code);
+  // The agent tells the cause without a token to a browser on its own host, which includes an SSH tunnel.
+  const causes = useLive<ProblemsView>(leader.data === '' ? '/v1/agent/connectivity' : undefined).data?.problems ?? [];
+  const problems = data?.problems ?? (leader.data === '' && causes.length === 0 ? [leaderlessProblem] : causes);
+  const isLeaderless = leader.data === '' || problems.some(({ code }) => code === leaderlessProblem.code);
   useEffect(() => reportLeaderless(isLeaderless), [isLeaderless]);
   if (problems.length === 0) return null;
   const more = problems.slice(shownProblemsMax);

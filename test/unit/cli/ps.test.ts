@@ -235,8 +235,19 @@ web is critical since 14:41:34, 4 min
 
 dig @127.0.0.1 -p 8600 web.service.consul SRV
 curl '127.0.0.1:8500/v1/health/service/web?passing'
+
+All instances of web: unknown
 `);
     expect(exit).toBe(1);
+  });
+
+  test('the details say whether other instances keep the service available', async () => {
+    const instances = ['critical', 'passing', 'passing'].map((Status) => ({
+      Service: { ID: 'web' },
+      Checks: [{ CheckID: 'c', ServiceID: 'web', Status, Notes: '', Output: '' }],
+    }));
+    const { stdout } = await ps({ ...sample, 'GET /v1/health/service/web': { json: instances } }, ['shop']);
+    expect(stdout).toContain('\nAll instances of web: degraded, 2 of 3 healthy\n');
   });
 
   test('a container is also found by its service name, container ID and service ID', async () => {

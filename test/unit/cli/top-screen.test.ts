@@ -134,7 +134,9 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
       ...hostWith([]),
       engineErrors: ['Cannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT'],
     };
-    expect(render(initialState(engineDown))).toMatch(/^host-1 +the containers are unknown.*\nCannot reach the Docker daemon at unix:.* ENOENT\n/);
+    expect(render(initialState(engineDown))).toMatch(
+      /^host-1 +the containers are unknown.*\nCannot reach the Docker daemon at unix:.* ENOENT\n/,
+    );
     expect(render(initialState(engineDown))).not.toContain('docker run');
   });
 

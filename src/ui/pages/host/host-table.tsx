@@ -64,7 +64,7 @@ export function HostTable(props: {
   const widthPx = useMemo(
     () =>
       nameWidthPx(
-        view.rows.map(serviceNameOf),
+        view.rows.map((row) => serviceNameOf(row) || shortNameOf(row)),
         view.rows.map((row) => `${shortNameOf(row)}, up 00 days`),
       ),
     [view],
