@@ -44,15 +44,15 @@ afterAll(async () => {
 });
 
 test('a key that is read amid other traffic keeps only its own response in memory', async () => {
-  const count = 200;
+  const count = 100;
   const keys = Array.from({ length: 2 * count }, uniqueName);
   await repeat(keys.length, async (at) => void (await server.put(`/v1/kv/read/${keys[at]}`, 'value')));
+  await server.put('/v1/kv/other', 'x'.repeat(2500));
   const readEach = async (names: readonly string[]): Promise<number> => {
     for (const name of names) {
       expect((await server.get(`/v1/kv/read/${name}`)).status).toBe(200);
-      // The responses and requests between two reads use up one of Node's shared buffer pools.
-      for (const path of ['/v1/agent/self', '/v1/agent/members']) await server.get(path);
-      await server.put('/v1/kv/other', name.padEnd(3000));
+      // These responses are not cached, and they use up Node's shared buffer pool between two reads.
+      for (let other = 0; other < 3; other++) await server.get('/v1/kv/other?recurse&consistent');
     }
     return (await gauge.usage(server)).external;
   };

@@ -51,7 +51,7 @@ export class BroadcastQueue {
     return this.#length;
   }
 
-  /** Queues a non-empty message. It is copied, because it may wait for long and a slice keeps its whole buffer in memory. */
+  /** Queues a copy of a non-empty message. A slice would keep its whole buffer in memory while it waits. */
   queue(message: Uint8Array, options: BroadcastOptions = {}): void {
     const { name, onFinished } = options;
     if (name !== undefined) {

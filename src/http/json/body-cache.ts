@@ -2,7 +2,7 @@
 import { CacheBudget } from '../../lib/index.ts';
 import type { Body } from '../response.ts';
 
-/** The total size of all cached bodies and their compressed forms, in bytes. It holds about 25,000 service instances. */
+/** The total size of all cached bodies and their compressed forms, in bytes. It holds about 25,000 instances. */
 const budget = new CacheBudget(64 * 1024 * 1024);
 /** The size of the objects of one cached body, in bytes. */
 const bodyOverheadBytes = 512;

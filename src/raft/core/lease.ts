@@ -1,6 +1,6 @@
 /**
- * The leader lease. A leader steps down if no majority has responded within the lease, which bounds how long two servers
- * can both consider themselves leader. The lease is not sufficient for consistent reads (see leader-verification.ts).
+ * The leader lease. A leader steps down if no majority has responded within the lease, which bounds how long two
+ * servers can both consider themselves leader. It is not sufficient for consistent reads (leader-verification.ts).
  *
  * A leader does not count its own pauses against its followers. After a pause it postpones stepping down, but the lease
  * itself is not extended, so the leader serves no request until a majority has responded again.
@@ -40,7 +40,7 @@ export class Lease {
 
   /**
    * Records how late a timer was. A pause counts twice, because the followers apply the log entry that caused it after
-   * the leader does. The total is limited, because after that much silence the followers have probably held an election.
+   * the leader does. The total is limited, because a longer silence has probably caused an election.
    */
   recordDelay(lateMs: number): void {
     if (lateMs < pauseMsMin) return;

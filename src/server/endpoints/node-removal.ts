@@ -6,8 +6,8 @@ import { type DeregisterRequest, emptyService, type TxnOp } from '../../model/in
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 
-/** The number of services that one log entry removes. With one check each, that takes about 20 ms. */
-export const servicesPerEntry = 1000;
+/** The number of services that one log entry removes. It keeps an entry at some tens of ms. */
+const servicesPerEntry = 1000;
 
 /** Proposes a Deregister command, which may name a service, a check or the whole node. */
 export async function deregister(store: StateStore, log: CommandLog, request: DeregisterRequest): Promise<null> {

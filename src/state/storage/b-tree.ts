@@ -5,7 +5,7 @@
 
 /** The maximum number of keys in a node. A larger node makes the tree lower, but a write copies more after a clone. */
 const nodeKeysMax = 32;
-/** Two neighbours are merged if they have at most this many keys. The margin keeps the next insert from splitting them. */
+/** Two neighbours with at most this many keys are merged. The margin keeps the next insert from splitting them. */
 const mergedKeysMax = 24;
 
 /** The keys from `low` up to `high`. Without `high`, the range extends to the last key. */
@@ -73,7 +73,7 @@ export class BTree<V> {
     visitRange(this.#root, range, visit);
   }
 
-  /** Iterates lazily over the range in key order. The tree must not change during iteration; use a clone if it might. */
+  /** Iterates lazily over the range in key order. The tree must not change meanwhile; use a clone if it might. */
   *map<R>(range: KeyRange, resultOf: (value: V, key: string) => R): Generator<R, void> {
     for (const { keys, items } of leavesOf(this.#root, range)) {
       for (let at = lowerBound(keys, range.low), end = endOf(keys, range); at < end; at++) {

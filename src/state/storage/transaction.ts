@@ -6,7 +6,7 @@ import type { ByteString } from '../../lib/index.ts';
 import type { Session } from '../../model/index.ts';
 import type { KvKeySet, Watches, WatchGroup } from './watches.ts';
 
-/** The keys that a session had locked when it ended. Many keys are given as a set, so that nothing has to visit them. */
+/** The keys that a session had locked when it ended. Many keys are given as a set, so that none is visited. */
 export type HeldKeys = readonly ByteString[] | Pick<KvKeySet, 'has'>;
 
 /**
@@ -47,7 +47,7 @@ export class Transaction {
     this.#watches.addGroupsOfKv(key, this.#touched);
   }
 
-  /** Like {@link touchKv} for all keys of a set. The cost depends on the number of watched keys, not on the set's size. */
+  /** Like {@link touchKv} for all keys of a set. The cost depends only on the number of watched keys. */
   touchKvSet(keys: KvKeySet): void {
     this.#watches.addGroupsOfKvSet(keys, this.#touched);
   }

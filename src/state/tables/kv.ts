@@ -37,7 +37,7 @@ const listsMax = 32;
  * The number of keys from which an operation no longer changes them one by one. Changing fewer keys takes about 1 ms,
  * keeps the cached lists, and does not visit the watchers of other keys.
  */
-export const bulkKeysMin = 256;
+const bulkKeysMin = 256;
 
 export class KvTable {
   #entries = new OrderedMap<Stored>();
@@ -142,8 +142,8 @@ export class KvTable {
     if (first.length === 0) return;
     this.#checkpoint(tx);
     // Older tombstones under the prefix are removed, so that a query for a longer prefix notices this deletion. Such a
-    // query does not see the new tombstone and would keep reporting an old one's index. Without any tombstone, it reports
-    // the index of the whole KV table, which this deletion increases.
+    // query does not see the new tombstone and would keep reporting an old one's index. Without any tombstone, it
+    // reports the index of the whole KV table, which this deletion increases.
     for (const longer of this.#longerPrefixes(prefix)) this.#tombstones.deletePrefix(longer);
     if (first.length < bulkKeysMin) for (const [{ Key }] of first) this.#remove(rows, tx, Key);
     else this.#removeRange(rows, tx, prefix);
