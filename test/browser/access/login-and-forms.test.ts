@@ -213,7 +213,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     const NodeIdentities = [{ NodeName: 'edge', Datacenter: 'dc1' }];
     await ui.api('PUT', path, { Description: 'old', ...grants, NodeIdentities });
     await button(page, 'Save').click();
-    await page.locator('form').getByText('Saved').waitFor();
+    await page.locator('form').getByText('Saved', { exact: true }).waitFor();
     expect(await ui.api('GET', path)).toMatchObject({
       ...grants,
       NodeIdentities,
@@ -227,7 +227,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     await page.getByRole('alert').getByText('Description: theirs').waitFor();
     expect(await button(page, 'Save').isDisabled()).toBe(true);
     await button(page, 'Overwrite').click();
-    await page.locator('form').getByText('Saved').waitFor();
+    await page.locator('form').getByText('Saved', { exact: true }).waitFor();
     expect(await ui.api('GET', path)).toMatchObject({ Description: 'mine again', ...grants });
   });
 
@@ -297,7 +297,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     await button(page, 'Save').click();
     await page.getByRole('cell', { name: 'deny' }).waitFor();
     // The form ignores Delete until it has finished saving, which can be after the list has changed.
-    await page.locator('form').getByText('Saved').waitFor();
+    await page.locator('form').getByText('Saved', { exact: true }).waitFor();
     expect(await ui.api('GET', path)).toMatchObject({ Action: 'deny', Meta: { ticket: 'OPS-1' } });
     await expectAccessible(page);
     await button(page, 'Delete').click();
@@ -318,7 +318,7 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
       const definition = field(page, 'JSON definition');
       await definition.fill((await definition.inputValue()).replace(from, to));
       await button(page, 'Save').click();
-      await page.locator('form').getByText('Saved').waitFor();
+      await page.locator('form').getByText('Saved', { exact: true }).waitFor();
     }
     expect(await ui.api('GET', '/v1/config/service-defaults/web')).toMatchObject({ Protocol: 'grpc' });
     expect(await ui.api('GET', '/v1/query')).toMatchObject([{ Service: { Near: '_ip' } }]);
