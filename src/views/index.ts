@@ -26,7 +26,7 @@ export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
 export { bytes, portText, shortImage } from './format.ts';
 export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';
-export { type Availability, availabilityNames, availabilityOfInstances } from './availability.ts';
+export { availabilityNames, availabilityOfInstances } from './availability.ts';
 export { checkTypeName, summarizeOutput } from './check-text.ts';
 export { type FailingChecks, failingChecks } from './failing-checks.ts';
 export {

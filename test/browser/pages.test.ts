@@ -265,6 +265,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   // This agent has no token for its own node, so the problem banner is also visible in the following tests.
   test("a banner on every page shows the agent's problems", async () => {
+    await logIn(master);
     for (const path of ['', 'dc1/services', 'dc1/kv', 'setting']) {
       await page.goto(`${base}/ui/${path}`);
       const banner = page.getByRole('region', { name: 'Agent problems' });
