@@ -40,7 +40,11 @@ export class ProblemList implements ProblemReporter {
 
   /** The problems that explain a missing leader, including those in their grace period. */
   get connectivity(): readonly AgentProblem[] {
-    return connectivityCodes.flatMap((code) => [...this.#entries.get(code)!.values()].map(({ problem }) => problem));
+    // An agent does not join before it has a certificate, so the advice about its gossip port would mislead.
+    const lacksCertificate = this.#entries.get('certificate_missing')!.size > 0;
+    return connectivityCodes
+      .filter((code) => code !== 'no_known_server' || !lacksCertificate)
+      .flatMap((code) => [...this.#entries.get(code)!.values()].map(({ problem }) => problem));
   }
 
   /** Adds or updates a problem. A new problem is ignored if the list already holds the maximum number with its code. */

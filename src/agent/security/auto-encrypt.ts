@@ -34,6 +34,7 @@ const longestPauseMs = 30_000;
 const connectionWaitMs = 3_000;
 /** A missing certificate is normal during the servers' first election, which takes up to this long, in ms. */
 const problemGraceMs = 15_000;
+const unreachableFix = 'start the servers, or open their RPC port (8300, TCP) in the firewall';
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.7;
 /**
@@ -143,6 +144,8 @@ export class AutoEncrypt {
     const { clock, random, logger } = this.#options;
     const { signal } = this.#stop;
     const backoff = new Backoff(random, firstPauseMs, longestPauseMs);
+    // Behind a firewall, the first round of requests lasts until the connection to every server has timed out.
+    this.#reportMissing({ error: 'none has responded yet', fix: unreachableFix });
     while (!signal.aborted) {
       let pauseMs = checkIntervalMs;
       try {
@@ -217,15 +220,17 @@ export class AutoEncrypt {
       log('auto_encrypt: failed to discover servers', { error });
     }
     log('auto_encrypt: no server has signed a certificate; retrying', {});
-    if (this.#isValid()) return false;
-    const cause = `No server has signed a TLS certificate for this agent (${failure.error}). It can serve only its own host.`;
-    problems.raise({
+    if (!this.#isValid()) this.#reportMissing(failure);
+    return false;
+  }
+
+  #reportMissing({ error, fix }: { readonly error: string; readonly fix: string }): void {
+    this.#options.problems.raise({
       code: 'certificate_missing',
-      cause,
-      remedy: `To fix this, ${failure.fix}.`,
+      cause: `No server has signed a TLS certificate for this agent (${error}). It can serve only its own host.`,
+      remedy: `To fix this, ${fix}.`,
       graceMs: problemGraceMs,
     });
-    return false;
   }
 
   /** @param verify whether servers are verified. Otherwise, gossip alone must not choose who receives the token. */
@@ -282,9 +287,7 @@ function fixForSigningError(error: unknown, nodeName: string): string {
     return `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`;
   }
   const message = messageOf(error);
-  if (/timeout|timed out|refused|no route to host|unreachable/i.test(message)) {
-    return 'start the servers, or open their RPC port (8300, TCP) in the firewall';
-  }
+  if (/timeout|timed out|refused|no route to host|unreachable/i.test(message)) return unreachableFix;
   if (/unknown authority|self.signed|unable to (verify|get)|signature failure/i.test(message)) {
     return 'use the secret or the CA of these servers, because the configured one belongs to another cluster';
   }

@@ -1,10 +1,11 @@
 // Tests `doctor` on the most common faults of a first installation, with agents that use cluster secrets.
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { freePorts } from '../../helpers/free-ports.mjs';
 import { waitUntil } from '../../helpers/wait.ts';
 import { type ClusterSecrets, initCluster } from '../support/secure-server.ts';
 import { portolan } from './command-process.ts';
@@ -95,9 +96,12 @@ test('doctor names the secret on a host that has the secret of another cluster',
 });
 
 test('doctor names the firewall on a host that cannot reach the RPC port', { timeout }, async () => {
-  const [closedPort] = await freePorts(1);
-  const host = await launch(hostSecretOf(secrets), { ports: { server: closedPort } });
-  const pattern = /No TLS certificate.*\n.*RPC port \(8300, TCP\) in the firewall/;
+  // Like a firewall that drops packets, this listener never responds.
+  const silent = createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const host = await launch(hostSecretOf(secrets), { ports: { server: (silent.address() as AddressInfo).port } });
+  const pattern = /^1 problem found.*\n.*No TLS certificate.*\n.*RPC port \(8300, TCP\) in the firewall/;
   expect(await codeWhenDoctorSays(host, secrets.adminToken, pattern)).toBe(1);
   await host.stop();
   expect(await doctor(host, '')).toMatchObject({ code: 1, stdout: expect.stringMatching(/^No agent responds at /) });
@@ -105,12 +109,18 @@ test('doctor names the firewall on a host that cannot reach the RPC port', { tim
 
 test('doctor fails on both remaining servers after the third has left', { timeout }, async () => {
   const [second, third] = [await launch(secrets.file), await launch(secrets.file)];
+  // The token can read before the leader has created it, but it cannot write.
+  const hasTokens = async (): Promise<boolean> =>
+    (await third.get('/v1/acl/tokens?stale', secrets.adminToken)).status === 200;
+  await waitUntil('the tokens', hasTokens, timeout / 3);
   expect(await codeWhenDoctorSays(third, secrets.adminToken, /^The agent reports no problems/)).toBe(0);
   expect((await third.get('/v1/agent/connectivity')).json).toEqual({ problems: [] });
-  await third.put('/v1/agent/leave', undefined, secrets.adminToken);
+  expect(await third.put('/v1/agent/leave', undefined, secrets.adminToken)).toMatchObject({ status: 200 });
   for (const server of [first, second]) {
-    await waitUntil('the problem', async () =>
-      (await server.get('/v1/agent/problems', secrets.adminToken)).text.includes('voters_missing'),
+    await waitUntil(
+      () => `the problem\n${server.log}`,
+      async () => (await server.get('/v1/agent/problems', secrets.adminToken)).text.includes('voters_missing'),
+      timeout / 3,
     );
     expect(await codeWhenDoctorSays(server, secrets.adminToken, /2 of the 3 expected voters/)).toBe(1);
   }
