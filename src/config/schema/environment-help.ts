@@ -26,6 +26,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
       'A file that contains such a secret. `-cluster-secret-file` overrides both variables.',
     'HOST_IP, NODE_IP': "The host's address. The agent uses it only when it runs in a container.",
     POD_IP: "The pod's address. An agent in a container advertises it if `HOST_IP` and `NODE_IP` are not set.",
+    NODE_OPTIONS: 'Options for Node.js. `--max-old-space-size=MB` replaces the heap limit that the agent would choose.',
     PORTOLAN_GC_TUNING: "Set it to `off` to use V8's default garbage collection settings.",
     SHELL: 'The shell for script checks, watch handlers and the child commands of the CLI. The default is `/bin/sh`.',
     'HTTPS_PROXY, NO_PROXY':
