@@ -26,6 +26,11 @@ import type { RaftStores, SnapshotMeta, SnapshotPoint } from './storage/store-in
 
 /** The maximum number of pending commands. Further ones fail with `queue-full`. */
 const pendingCommandsMax = 65_536;
+/**
+ * This many queued proposals are appended without waiting for the end of the event loop iteration, so that the disk and
+ * the followers work while this server parses further requests.
+ */
+const earlyFlushProposals = 64;
 /** The interval between checks that the files of the log still exist, in ms. */
 const fileCheckIntervalMs = 2_000;
 
@@ -426,13 +431,15 @@ export class RaftNode {
     const id = ++this.#ids;
     const applied = this.#futures.wait(id);
     this.#proposals.push({ id, type, data, extensions });
-    this.#queueFlush();
+    if (this.#appending === 0 && this.#proposals.length >= earlyFlushProposals) this.#flush();
+    else this.#queueFlush();
     return applied;
   }
 
   /**
    * Implements group commit. Proposals from one event loop iteration are appended together at its end, after all ready
-   * client sockets have been read. Proposals made during a disk write wait for the next batch.
+   * client sockets have been read, unless `#enqueue` finds a full batch earlier. Proposals made during a disk write
+   * wait for the next batch.
    */
   #queueFlush(): void {
     if (this.#flushQueued || this.#appending > 0 || this.#proposals.length === 0) return;
