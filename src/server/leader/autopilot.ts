@@ -46,6 +46,8 @@ export interface AutopilotDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly healthIntervalMs: number;
+  /** Applies while the stored `MinQuorum` is 0. */
+  readonly minQuorumDefault: number;
   /** Fetches a server's Raft statistics. */
   readonly statsOf: (server: ConsulServer) => Promise<ServerStats>;
   /** Marks a failed server as left. */
@@ -235,12 +237,12 @@ export class Autopilot {
     }
     const dead = stale.length + failed.length;
     if (dead === 0) return;
-    const { MinQuorum } = this.#settings;
-    if (voters.length - dead < MinQuorum || dead > (voters.length - 1) / 2) {
+    const minQuorum = this.#settings.MinQuorum || this.#deps.minQuorumDefault;
+    if (voters.length - dead < minQuorum || dead > (voters.length - 1) / 2) {
       logger.debug('not removing failed servers, because too few voters would remain', {
         dead,
         voters: voters.length,
-        minQuorum: MinQuorum,
+        minQuorum,
       });
       return;
     }

@@ -159,5 +159,6 @@ function createAutopilot(
         : callServer(server, 'Status.RaftStats', null, { timeoutMs: statsTimeoutMs }),
     forceLeave: async (name) => await cluster?.forceLeave(name),
     healthIntervalMs: options.serverHealthIntervalMs ?? healthIntervalMsDefault,
+    minQuorumDefault: options.minQuorumDefault ?? 0,
   });
 }

@@ -21,7 +21,7 @@ let fetchStats: (name: string) => Promise<ServerStats>;
 let responding: Set<string>;
 let actions: string[];
 let autopilot: Autopilot;
-let createAutopilot: (healthIntervalMs: number) => Autopilot;
+let createAutopilot: (healthIntervalMs: number, minQuorumDefault?: number) => Autopilot;
 
 const healthyStats: ServerStats = { LastContact: '12.5ms', LastTerm: 3, LastIndex: 1000 };
 
@@ -55,7 +55,7 @@ beforeEach(() => {
       servers = servers.filter(({ ID }) => ID !== id);
     },
   } as unknown as Consensus;
-  createAutopilot = (healthIntervalMs) =>
+  createAutopilot = (healthIntervalMs, minQuorumDefault = 0) =>
     new Autopilot({
       store,
       log,
@@ -64,6 +64,7 @@ beforeEach(() => {
       logger: silentLogger,
       metrics: { count() {}, gauge() {}, sample() {} },
       healthIntervalMs,
+      minQuorumDefault,
       statusOf: (id, address) => (responding.has(id) ? 'running' : statusFromGossip(lan)(id, address)),
       statsOf: ({ name }) => fetchStats(name),
       forceLeave: async (name) => void actions.push(`force-leave ${name}`),
@@ -262,6 +263,17 @@ describe('dead servers', () => {
     settings({ MinQuorum: 3 });
     fail(2);
     expect(await runCleanup()).toEqual([]);
+  });
+
+  test.each([
+    ['is kept while it has no replacement', () => undefined, []],
+    ['is removed once its replacement votes', () => add(4), ['force-leave s2']],
+    ['is removed if the stored MinQuorum allows it', () => settings({ MinQuorum: 1 }), ['force-leave s2']],
+  ])('with a default of three voters, a dead server %s', async (_, prepare, expected) => {
+    autopilot = createAutopilot(healthIntervalMs, 3);
+    prepare();
+    fail(2);
+    expect(await runCleanup()).toEqual(expected);
   });
 
   test('dead servers are always removed if they are non-voters', async () => {
