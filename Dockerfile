@@ -35,6 +35,7 @@ COPY --from=build /build/dist/ui /usr/local/lib/portolan/ui
 COPY LICENSE /usr/local/lib/portolan/LICENSE
 COPY --from=build /build/dist/THIRD-PARTY-NOTICES.txt /build/dist/contents.cdx.json /usr/local/lib/portolan/
 COPY docker/config.json /portolan/defaults/image.json
+COPY docker/dev.json /portolan/defaults/dev.json
 COPY docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
 COPY docker/drop-root.sh /usr/local/bin/portolan-drop-root
 COPY docker/portolan.sh /usr/local/bin/portolan

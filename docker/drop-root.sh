@@ -22,5 +22,13 @@ done
 socket=${DOCKER_HOST:-unix:///var/run/docker.sock}
 [ ! -S "${socket#unix://}" ] || groups=$groups,$(stat -c %g "${socket#unix://}")
 
-exec /usr/bin/setpriv --reuid=8500 --regid=8500 --groups="$groups" --inh-caps="$kept" --ambient-caps="$kept" \
-  tini -- portolan-entrypoint "$@"
+as_user="/usr/bin/setpriv --reuid=8500 --regid=8500 --groups=$groups"
+
+# A mounted secret belongs to a user of the host. With DAC_OVERRIDE, root can read it, and the agent gets a copy in memory.
+if has 1 && [ -f "${PORTOLAN_CLUSTER_SECRET_FILE:-}" ]; then
+  copy=$($as_user mktemp -d -p /dev/shm)/cluster.secret
+  $as_user sh -c 'cat >"$1"' - "$copy" <"$PORTOLAN_CLUSTER_SECRET_FILE"
+  PORTOLAN_CLUSTER_SECRET_FILE=$copy
+fi
+
+exec $as_user --inh-caps="$kept" --ambient-caps="$kept" tini -- portolan-entrypoint "$@"

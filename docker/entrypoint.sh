@@ -65,6 +65,11 @@ if [ "${1:-}" = agent ]; then
   fi
   # Consul's image expects its configuration to be mounted in this directory.
   [ ! -d /consul/config ] || set -- -config-dir /consul/config "$@"
-  set -- agent -config-file /portolan/defaults/image.json -config-dir /portolan/config -data-dir /portolan/data "$@"
+  set -- -config-dir /portolan/config -data-dir /portolan/data "$@"
+  # Unlike other servers, a development agent leaves the cluster when it is stopped, because it loses its data.
+  case " $* " in
+    *' -dev '* | *' --dev '* | *' -dev=true '*) set -- -config-file /portolan/defaults/dev.json "$@" ;;
+  esac
+  set -- agent -config-file /portolan/defaults/image.json "$@"
 fi
 exec portolan "$@"

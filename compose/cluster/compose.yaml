@@ -14,8 +14,8 @@
 # Access to the socket is equivalent to root access on the host. The agent uses the socket to list and inspect
 # containers and to run checks.
 x-agent: &agent
-  build: ../..
   image: portolan
+  pull_policy: never # The service `client` builds the image.
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -27,9 +27,6 @@ x-server: &server
   <<: *agent
   environment:
     PORTOLAN_BIND_INTERFACE: eth0
-    # By default, the image leaves the cluster when it is stopped, which suits client agents. A stopped server restarts
-    # with its data, so it should remain one of the three members in the meantime.
-    PORTOLAN_LOCAL_CONFIG: leave_on_terminate = false
   command:
     - agent
     - -server
@@ -55,6 +52,7 @@ services:
 
   client:
     <<: *agent
+    build: ../.. # Only one service builds the image, because parallel builds of one tag fail with the containerd image store.
     hostname: client
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:

@@ -17,8 +17,8 @@ x-server: &server
 services:
   # Creates the secrets at the first start. Each kind of agent gets a volume that holds only its own secret.
   init:
-    build: ../..
     image: portolan
+    pull_policy: never # The service `client` builds the image.
     user: "0:0" # New volumes belong to root.
     read_only: true
     cap_drop: [ALL]
