@@ -1,0 +1,62 @@
+# Runs the agent of one production host. docs/tutorial-cluster.md sets up three of them. Put the host's secret next to
+# this file as cluster.secret. With server.secret, the agent is a server, and with any other secret a client agent.
+#
+#   docker compose up -d --wait
+#
+# A file .env in this directory can set these variables:
+#
+#   PORTOLAN_IMAGE            the image, if it is not the local build `portolan`
+#   PORTOLAN_ADVERTISE_ADDR   the address at which other hosts reach this one, if the agent detects another one
+#   PORTOLAN_LOCAL_CONFIG     more settings in JSON or HCL, which override those below
+#   DOCKER_SOCKET_DIR         the directory of docker.sock, if it is not /var/run
+name: portolan
+
+services:
+  portolan:
+    image: ${PORTOLAN_IMAGE:-portolan}
+    container_name: portolan
+    restart: unless-stopped
+    network_mode: host # The node has the host's name and address. The API and the web UI listen on its loopback.
+    command:
+      - agent
+      - -registrator
+      - -ui
+      - -container-dns
+      - -virtual-addresses
+      # The host's services stay discoverable while its agent restarts: the agent does not leave the cluster, and other
+      # hosts wait 10 s instead of 4 s before they declare it failed.
+      - -hcl=leave_on_terminate = false
+      - -hcl=gossip_lan { suspicion_mult = 10 }
+    environment:
+      DOCKER_HOST: unix:///host/run/docker.sock
+      PORTOLAN_CLUSTER_SECRET_FILE: /run/secrets/cluster.secret
+      PORTOLAN_ADVERTISE_ADDR:
+      PORTOLAN_LOCAL_CONFIG:
+    secrets: [cluster.secret]
+    volumes:
+      # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts. Access to the
+      # socket is equivalent to root access on the host.
+      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
+      - data:/portolan/data
+    labels:
+      SERVICE_IGNORE: "true"
+    logging:
+      driver: json-file
+      options: { max-size: 20m, max-file: "5" }
+
+    # The entry point starts as root, reads the secret, and runs the agent as user 8500 with only the first two
+    # capabilities: NET_ADMIN for virtual addresses, and NET_BIND_SERVICE for port 53.
+    user: "0"
+    entrypoint: [portolan-drop-root]
+    cap_drop: [ALL]
+    cap_add: [NET_ADMIN, NET_BIND_SERVICE, DAC_OVERRIDE, SETUID, SETGID]
+    security_opt: ["no-new-privileges:true"]
+    read_only: true
+
+secrets:
+  cluster.secret:
+    file: cluster.secret
+
+volumes:
+  data:
+    name: portolan # The README's `docker run` command uses the same volume.

@@ -1,0 +1,183 @@
+/** The deployment of the cluster tutorial: three hosts with `compose/host`, a service on each, and constant load. */
+import { mkdtempSync, readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Machine, Switch } from './machine.ts';
+import { Workstation } from './workstation.ts';
+import { pollCommand } from '../support/poll-command.ts';
+
+/** How long the cluster may take to recover from an event on a busy machine, in ms. */
+const recoveryMsMax = 180_000;
+/** The longest time from the start of a call until caller.mjs has printed its result, in ms. */
+const callMsMax = 5500;
+
+/** Replaces nginx. The last line of its page names the version and the host. */
+const nginx = (version: string): string =>
+  `trap exit TERM; printf '<title>Welcome to nginx!</title>\\n${version} on %s\\n' "$MACHINE" >/tmp/index.html; httpd -p 80 -h /tmp; sleep 1000000 & wait`;
+
+/** One line of caller.mjs. */
+export interface Call {
+  readonly atMs: number;
+  readonly from: string;
+  /** The version and the host of the instance that responded, such as `1.28 on host-a`. */
+  readonly instance?: string;
+  readonly lookupError?: string;
+  readonly connectionError?: string;
+}
+
+export type TokenName = 'viewer' | 'deploy' | 'admin';
+
+export class Deployment {
+  readonly workstation: Workstation;
+  readonly hosts: readonly [Machine, Machine, Machine];
+  readonly #repository: string;
+  readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-production-'));
+  readonly #lan: Switch;
+
+  /** @param dockerHost the workstation's engine, which has the image `portolan`. */
+  constructor(lan: Switch, repository: string, dockerHost: string) {
+    this.#lan = lan;
+    this.#repository = repository;
+    const machines = join(this.#directory, 'machines');
+    const directory = join(this.#directory, 'workstation');
+    this.workstation = new Workstation({ directory, machines, dockerHost, repository });
+    const machine = (name: string, address: string, ...dockerdArgs: string[]): Machine =>
+      new Machine(lan, { name, address, directory: join(machines, address), dockerdArgs });
+    this.hosts = [
+      machine('host-a', '10.0.0.11'),
+      machine('host-b', '10.0.0.12', '--feature=containerd-snapshotter=true'),
+      machine('host-c', '10.0.0.13'),
+    ];
+  }
+
+  get runningHosts(): readonly Machine[] {
+    return this.hosts.filter(({ isRunning }) => isRunning);
+  }
+
+  /** Starts the hosts, and gives them substitutes for the images that the tutorial pulls. */
+  async boot(): Promise<void> {
+    const busybox = join(this.#repository, '.cache/base-images/busybox-1.36.tar');
+    const prepare = async (host: Machine): Promise<void> => {
+      await host.boot();
+      await host.docker('import', busybox, 'busybox');
+      for (const version of ['1.28', '1.29']) {
+        const changes = [
+          `ENV MACHINE=${host.name}`,
+          'EXPOSE 80',
+          `CMD ${JSON.stringify(['sh', '-c', nginx(version)])}`,
+        ];
+        await host.docker('import', ...changes.map((change) => `--change=${change}`), busybox, `nginx:${version}`);
+      }
+    };
+    await Promise.all(this.hosts.map(prepare));
+  }
+
+  /** Follows the tutorial up to the first call by name, and returns the output of that call. */
+  async setUp(): Promise<string> {
+    await this.boot();
+    for (const [step, block] of [[2], [3], [3, 1], [4]] as const) await this.workstation.follow(step, block);
+    return this.workstation.follow(4, 1);
+  }
+
+  /** Starts a caller on each host. It borrows Node.js from the agent's image. */
+  async startLoad(): Promise<void> {
+    const script = readFileSync(join(this.#repository, 'test/engine/production/caller.mjs'), 'utf8');
+    const options = ['--name=caller', '--restart=unless-stopped', '--dns=172.17.0.1', '--no-healthcheck'];
+    const command = ['--entrypoint=node', 'portolan', '--input-type=module', '-e', script];
+    await Promise.all(this.hosts.map((host) => host.docker('run', '-d', ...options, ...command)));
+    await this.untilServed();
+  }
+
+  /** Returns the finished calls that the running hosts have started since a time. */
+  async callsSince(sinceMs: number): Promise<readonly Call[]> {
+    const read = async (host: Machine): Promise<readonly Call[]> => {
+      const log = await host.docker('logs', `--since=${Math.floor(sinceMs / 1000)}`, 'caller');
+      return [...log.matchAll(/^\{.*\}$/gm)].map(([line]) => ({ ...JSON.parse(line), from: host.name }));
+    };
+    return (await Promise.all(this.runningHosts.map(read))).flat().filter(({ atMs }) => atMs >= sinceMs);
+  }
+
+  /** Returns all calls that started during an event. */
+  async callsDuring(event: () => Promise<unknown>): Promise<readonly Call[]> {
+    const startMs = Date.now();
+    await event();
+    const endMs = Date.now();
+    await sleep(callMsMax);
+    return (await this.callsSince(startMs)).filter(({ atMs }) => atMs <= endMs);
+  }
+
+  /** Waits until each of the hosts reaches an instance on each of them, and has had no failure for a while. */
+  async untilServed(hosts = this.runningHosts): Promise<void> {
+    const names = hosts.map(({ name }) => name);
+    let pending: readonly string[] = [];
+    const startMs = Date.now();
+    const isServed = async (): Promise<boolean> => {
+      const sinceMs = Math.max(startMs, Date.now() - callMsMax - 1000);
+      const calls = (await this.callsSince(sinceMs)).filter(({ from }) => names.includes(from));
+      const reached = new Set(calls.map(({ from, instance }) => `${from} to ${instance?.split(' ').at(-1)}`));
+      pending = [
+        ...names.flatMap((from) => names.map((to) => `${from} to ${to}`)).filter((pair) => !reached.has(pair)),
+        ...calls.filter((call) => call.lookupError ?? call.connectionError).map((call) => JSON.stringify(call)),
+      ];
+      return pending.length === 0 && sinceMs > startMs;
+    };
+    await this.until(() => `calls: ${pending.slice(0, 10).join(', ')}`, isServed);
+  }
+
+  /** Waits until `doctor` reports no problem on any host. */
+  async untilHealthy(): Promise<void> {
+    for (const host of this.runningHosts) await this.untilDoctorSays(host, /^No problems found/, 0);
+  }
+
+  async untilDoctorSays(host: Machine, text: RegExp, exitCode = 1): Promise<void> {
+    let last = { code: -1, output: '' };
+    const says = async (): Promise<boolean> => {
+      last = await this.portolan(host, 'viewer', 'doctor').then(
+        (output) => ({ code: 0, output }),
+        ({ code, stdout, stderr }) => ({ code, output: stdout + stderr }),
+      );
+      return last.code === exitCode && text.test(last.output);
+    };
+    await this.until(() => `doctor on ${host.name} to say ${text}, not:\n${last.output}`, says);
+  }
+
+  /** Polls a condition. On a timeout, the error includes the end of each agent's log. */
+  async until(what: string | (() => string), condition: () => Promise<boolean>): Promise<void> {
+    try {
+      await pollCommand(what, condition, recoveryMsMax);
+    } catch (error) {
+      const tail = async (host: Machine): Promise<string> =>
+        `${host.name}:\n${await host.sh('docker logs --tail=30 portolan 2>&1 || true')}`;
+      const logs = await Promise.all(this.runningHosts.map(tail));
+      throw new Error([(error as Error).message, ...logs].join('\n'), { cause: error });
+    }
+  }
+
+  token(name: TokenName): string {
+    return readFileSync(join(this.#directory, `workstation/cluster/secrets/${name}.token`), 'utf8').trim();
+  }
+
+  /** Runs the CLI in the agent of a host. */
+  portolan(host: Machine, token: TokenName, ...args: readonly string[]): Promise<string> {
+    return host.docker('exec', '-e', `CONSUL_HTTP_TOKEN=${this.token(token)}`, 'portolan', 'portolan', ...args);
+  }
+
+  /** Reads from the HTTP API of a host, without a token. */
+  async read<T>(host: Machine, path: string): Promise<T> {
+    return JSON.parse(await host.sh('curl -sSf --noproxy "*" "$1"', `http://127.0.0.1:8500/v1/${path}`));
+  }
+
+  async close(): Promise<void> {
+    // Removing the containers also removes their cgroups, which are outside of the machines' namespaces.
+    const switchOff = (host: Machine): Promise<void> =>
+      host
+        .sh('docker ps -aq | xargs -r docker rm -f')
+        .catch(() => undefined)
+        .then(() => host.cutPower());
+    await Promise.all(this.hosts.map(switchOff));
+    await this.#lan.close();
+    await rm(this.#directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Simulates Linux hosts on one LAN. Each has its own network, processes, mounts and host name, and runs Docker with its
+ * default socket and bridge. Only its disk survives a power cut, including writes that were not synced.
+ */
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { waitUntil } from '../../helpers/wait.ts';
+import { dockerConfigDir, engineEnv } from '../support/engine-programs.ts';
+import { pollCommand } from '../support/poll-command.ts';
+import { dnsmasq } from '../support/router.ts';
+
+const run = promisify(execFile);
+
+/** The address of the LAN's gateway and DNS server. It has no route to any other network. */
+const gateway = '10.0.0.1';
+/** How long Docker may take to start or stop on a busy machine, in ms. */
+const daemonMsMax = 90_000;
+
+/** The environment of commands on the hosts. */
+export const dockerEnv = { ...engineEnv('docker-28'), DOCKER_CONFIG: dockerConfigDir, DOCKER_HOST: '' };
+
+/** A set of new namespaces. Their first process ends when its input closes, so nothing outlives the test run. */
+class Namespaces {
+  readonly pid: number;
+  readonly #parent: ChildProcess;
+
+  private constructor(parent: ChildProcess, pid: number) {
+    this.#parent = parent;
+    this.pid = pid;
+  }
+
+  static async create(): Promise<Namespaces> {
+    const options = ['--net', '--uts', '--pid', '--fork', '--kill-child', '--mount-proc'];
+    const parent = spawn('unshare', [...options, 'tini', '--', 'cat'], { stdio: ['pipe', 'pipe', 'ignore'] });
+    parent.stdin.write('ready\n');
+    await once(parent.stdout, 'data');
+    return new Namespaces(parent, Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')));
+  }
+
+  async sh(script: string, ...args: readonly string[]): Promise<string> {
+    const enter = [`--target=${this.pid}`, '--net', '--uts', '--pid', '--mount'];
+    const running = run('nsenter', [...enter, 'sh', '-ec', script, '-', ...args], {
+      env: dockerEnv,
+      maxBuffer: 64 << 20,
+    });
+    running.child.stdin?.end();
+    return (await running).stdout.trim();
+  }
+
+  /** Kills all processes. */
+  async destroy(): Promise<void> {
+    const exited = once(this.#parent, 'exit');
+    process.kill(this.pid, 'SIGKILL');
+    await exited;
+  }
+}
+
+export class Switch {
+  readonly #namespaces: Namespaces;
+
+  private constructor(namespaces: Namespaces) {
+    this.#namespaces = namespaces;
+  }
+
+  static async create(): Promise<Switch> {
+    const namespaces = await Namespaces.create();
+    await namespaces.sh(`
+      ip link set lo up
+      ip link add lan type bridge
+      ip address add ${gateway}/24 dev lan
+      ip link set lan up
+      ${dnsmasq.join(' ')} '--local=/#/' >/dev/null 2>&1 &`);
+    return new Switch(namespaces);
+  }
+
+  /** Gives the network namespace of a process the interface `eth0`. */
+  async connect(port: string, pid: number): Promise<void> {
+    // Only the network namespace is entered, because the switch has other process IDs.
+    const add = [
+      'link',
+      'add',
+      port,
+      'master',
+      'lan',
+      'up',
+      'type',
+      'veth',
+      'peer',
+      'name',
+      'eth0',
+      'netns',
+      String(pid),
+    ];
+    await run('nsenter', [`--target=${this.#namespaces.pid}`, '--net', 'ip', ...add]);
+  }
+
+  async setLink(port: string, state: 'up' | 'down'): Promise<void> {
+    await this.#namespaces.sh(`ip link set ${port} ${state}`);
+  }
+
+  async disconnect(port: string): Promise<void> {
+    await this.#namespaces.sh(`ip link delete ${port}`);
+  }
+
+  close(): Promise<void> {
+    return this.#namespaces.destroy();
+  }
+}
+
+export interface MachineOptions {
+  readonly name: string;
+  /** An address in 10.0.0.0/24. */
+  readonly address: string;
+  /** The directory for the machine's disk. Its file `pid` names a process of the machine while it runs. */
+  readonly directory: string;
+  readonly dockerdArgs: readonly string[];
+}
+
+export class Machine {
+  readonly name: string;
+  readonly address: string;
+  readonly #options: MachineOptions;
+  readonly #lan: Switch;
+  #namespaces: Namespaces | undefined;
+
+  constructor(lan: Switch, options: MachineOptions) {
+    this.#lan = lan;
+    this.#options = options;
+    this.name = options.name;
+    this.address = options.address;
+    mkdirSync(join(options.directory, 'home'), { recursive: true });
+    writeFileSync(join(options.directory, 'resolv.conf'), `nameserver ${gateway}\n`);
+  }
+
+  get isRunning(): boolean {
+    return this.#namespaces !== undefined;
+  }
+
+  async boot(): Promise<void> {
+    const { name, address, directory, dockerdArgs } = this.#options;
+    const namespaces = (this.#namespaces = await Namespaces.create());
+    writeFileSync(join(directory, 'pid'), String(namespaces.pid));
+    await this.#lan.connect(name, namespaces.pid);
+    // The interface keeps its hardware address, so that the neighbours' ARP entries stay valid.
+    await this.sh(`
+      hostname ${name}
+      mount --bind ../resolv.conf /etc/resolv.conf
+      mount -t tmpfs -o mode=755 run /run
+      ip link set lo up
+      ip link set eth0 address 02:00:00:00:00:${address.split('.')[3]} up
+      ip address add ${address}/24 dev eth0
+      ip route add default via ${gateway}
+      setsid dockerd --data-root=${directory}/docker ${dockerdArgs.join(' ')} >>../dockerd.log 2>&1 &`);
+    await pollCommand(`Docker on ${name}`, () => this.docker('version').catch(() => false as const), daemonMsMax);
+  }
+
+  /** Runs a script in the home directory and returns its trimmed output. */
+  sh(script: string, ...args: readonly string[]): Promise<string> {
+    if (this.#namespaces === undefined) return Promise.reject(new Error(`${this.name} is switched off`));
+    return this.#namespaces.sh(`cd ${this.#options.directory}/home\n${script}`, ...args);
+  }
+
+  docker(...args: readonly string[]): Promise<string> {
+    return this.sh('exec docker "$@"', ...args);
+  }
+
+  setLink(state: 'up' | 'down'): Promise<void> {
+    return this.#lan.setLink(this.name, state);
+  }
+
+  /** Stops Docker and its containers as a shutdown of the system does, and then switches the machine off. */
+  async shutDown(): Promise<void> {
+    await this.sh('kill $(cat /run/docker.pid)');
+    const hasStopped = async (): Promise<boolean> => (await this.sh('cat /run/docker.pid || true')) === '';
+    await waitUntil(`Docker on ${this.name} to stop`, hasStopped, daemonMsMax);
+    await this.cutPower();
+  }
+
+  /** The cable goes first, because a host without power closes no connections. */
+  async cutPower(): Promise<void> {
+    const namespaces = this.#namespaces;
+    this.#namespaces = undefined;
+    if (namespaces === undefined) return;
+    await this.#lan.disconnect(this.name).finally(() => namespaces.destroy());
+  }
+}
