@@ -47,6 +47,7 @@ function soakSteps() {
   const files = soakFiles().filter((file) => !fuzzers.some((prefix) => file.startsWith(prefix)));
   return [
     ...fuzzers.map((prefix) => suite(prefix, fuzzEnv)),
+    ...['engine/image', 'engine/compose'].map((prefix) => suite(prefix, { PORTOLAN_TEST_IMAGE_STORE: 'containerd' })),
     // All unit tests run, because each property test gets a new seed.
     suite('unit/', env),
     ...files.filter((file) => !file.startsWith('unit/')).map((file) => suite(file, env)),

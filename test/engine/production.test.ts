@@ -1,6 +1,8 @@
 // Follows the cluster tutorial on three hosts with the image and compose/host, and applies the events of production to
 // it while a container on each host calls a service by name.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isSoak, runSeed } from '../helpers/settings.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
@@ -8,6 +10,8 @@ import { engineSkipReason } from './support/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 
 const timeout = 900_000;
+/** The duration of the random events in a soak run, in ms. */
+const soakMs = 3_600_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 interface Instance {
@@ -30,7 +34,6 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   }, timeout);
 
   afterAll(async () => {
-    if (process.env['KEEP']) await new Promise((resolve) => setTimeout(resolve, 850_000));
     await deployment?.close();
     await build?.engine.close();
   }, timeout);
@@ -38,7 +41,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('the tutorial ends with a call by name, and each agent runs without root', async () => {
     expect(firstCall).toBe('<title>Welcome to nginx!</title>');
     for (const host of deployment.hosts) {
-      const status = await host.sh('cat /proc/$(pgrep -f "portolan.cjs agent")/status');
+      const status = await host.sh('cat /proc/$(pgrep -o -P $(docker inspect -f {{.State.Pid}} portolan))/status');
       expect(status).toMatch(/^Uid:\t8500\t8500\t8500\t8500$/m);
       // Bit 10 is NET_BIND_SERVICE, and bit 12 is NET_ADMIN.
       expect(status).toMatch(/^CapPrm:\t0+1400$/m);
@@ -69,9 +72,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   test('the cluster recovers from a power cut of its leader', async () => {
-    const leader = await deployment.read<string>(deployment.hosts[0], 'status/leader');
-    const order = deployment.hosts.toSorted((a, b) => +leader.startsWith(b.address) - +leader.startsWith(a.address));
-    const calls = await deployment.callsDuring(() => events.cutPower(deployment, order as unknown as events.Order));
+    const order = await deployment.leaderFirst();
+    const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
     expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0]!.name)).toEqual([]);
   });
 
@@ -82,4 +84,18 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('a backup restores into a new cluster', async () => {
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();
   });
+
+  test.runIf(isSoak)(
+    `the cluster recovers from random events (seed ${runSeed})`,
+    { timeout: soakMs + timeout },
+    async () => {
+      const random = new SeededRandom(runSeed);
+      const all = Object.entries(events);
+      for (const endMs = Date.now() + soakMs; Date.now() < endMs;) {
+        const [name, event] = all[Math.floor(random.next() * all.length)]!;
+        const order = deployment.startingWith(Math.floor(random.next() * deployment.hosts.length));
+        await expect(event(deployment, order), `${name} from ${order[0].name}`).resolves.toBeUndefined();
+      }
+    },
+  );
 });

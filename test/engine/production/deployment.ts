@@ -27,11 +27,14 @@ export interface Call {
   readonly connectionError?: string;
 }
 
-export type TokenName = 'viewer' | 'deploy' | 'admin';
+/** The hosts in the order in which an event affects them. */
+export type Order = readonly [Machine, Machine, Machine];
+
+type TokenName = 'viewer' | 'deploy' | 'admin';
 
 export class Deployment {
   readonly workstation: Workstation;
-  readonly hosts: readonly [Machine, Machine, Machine];
+  readonly hosts: Order;
   readonly #repository: string;
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-production-'));
   readonly #lan: Switch;
@@ -153,6 +156,17 @@ export class Deployment {
       const logs = await Promise.all(this.runningHosts.map(tail));
       throw new Error([(error as Error).message, ...logs].join('\n'), { cause: error });
     }
+  }
+
+  /** Returns the hosts, starting with the leader. */
+  async leaderFirst(): Promise<Order> {
+    const leader = await this.read<string>(this.hosts[0], 'status/leader');
+    return this.startingWith(this.hosts.findIndex(({ address }) => leader.startsWith(`${address}:`)));
+  }
+
+  startingWith(index: number): Order {
+    const at = (offset: number): Machine => this.hosts.at((index + offset) % this.hosts.length)!;
+    return [at(0), at(1), at(2)];
   }
 
   token(name: TokenName): string {

@@ -5,11 +5,9 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Deployment } from './deployment.ts';
+import type { Deployment, Order } from './deployment.ts';
 import type { Machine } from './machine.ts';
 
-/** The hosts in the order in which an event affects them. */
-export type Order = readonly [Machine, Machine, Machine];
 export type Event = (deployment: Deployment, order: Order) => Promise<void>;
 
 /** Longer than the interval at which autopilot looks for failed servers to remove, in ms. */

@@ -46,6 +46,8 @@ export async function buildSkipReason(): Promise<string | undefined> {
   return undefined;
 }
 
+const imageStoreArgs =
+  process.env['PORTOLAN_TEST_IMAGE_STORE'] === 'containerd' ? ['--feature=containerd-snapshotter=true'] : [];
 const baseImages = ['node:24-bookworm-slim', 'busybox:1.36'];
 
 export interface BuildEngineOptions {
@@ -76,7 +78,7 @@ export class BuildEngine {
 
   static async start({ agentImage, args = [], ...options }: BuildEngineOptions = {}): Promise<BuildEngine> {
     const build = new BuildEngine(
-      await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`, ...args] }),
+      await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`, ...imageStoreArgs, ...args] }),
     );
     try {
       if (agentImage === undefined) await build.#importBaseImages();
