@@ -97,4 +97,4 @@ console.log(`
 ==> release/ has ${readdirSync(out).join(', ')}
     Shorten CHANGELOG.md to what users notice. Then:
       git add -A && git commit -m "Release ${version}" && git tag -a ${tag} -m "${version}" && git push --follow-tags
-      npm publish release/portolan-${version}.tgz`);
+      npm publish ./release/portolan-${version}.tgz`);

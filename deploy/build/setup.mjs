@@ -13,7 +13,9 @@ const stamp = join(root, 'node_modules', '.portolan-lock');
 
 function run(description, command, args) {
   console.error(`==> ${description}`);
-  const { status } = spawnSync(command, args, { cwd: root, stdio: ['ignore', 2, 2] });
+  // On Windows, npm is a batch file, which only a shell can start.
+  const shell = process.platform === 'win32' && command === 'npm';
+  const { status } = spawnSync(command, args, { cwd: root, stdio: ['ignore', 2, 2], shell });
   if (status !== 0) {
     console.error(`==> ${description} failed (exit code ${status}). Command: ${command} ${args.join(' ')}`);
     process.exit(1);

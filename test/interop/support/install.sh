@@ -11,7 +11,8 @@ npm_consul=2.0.1
 # The tools suite requires the versions in docs/reference/compatibility.md.
 traefik=3.7.1
 vault=2.0.1
-clients=$(cd "$(dirname "$0")/../../.." && pwd)/.cache/clients
+repository=$(cd "$(dirname "$0")/../../.." && pwd)
+clients=$repository/.cache/clients
 root=$clients/root
 others=$clients/others
 packages='haproxy dnsmasq-base bind9 bind9-dnsutils unbound systemd-resolved'
@@ -46,27 +47,17 @@ fi
 if ! debian_is_there; then
   command -v apt-get >/dev/null 2>&1 || { echo "interop: no apt-get here to fetch prometheus $packages" >&2; exit 1; }
   archives=$clients/archives
-  lists=$clients/lists
-  mkdir -p "$archives/partial" "$lists/partial" "$root"
+  mkdir -p "$archives/partial" "$root"
   # The system is not modified, so apt needs no lock.
   apt() { apt-get -qy -o Debug::NoLocking=1 -o APT::Sandbox::User=root -o Dir::Cache::archives="$archives" "$@" >&2; }
   # Download only the packages and libraries that this system lacks.
   # shellcheck disable=SC2086
   download() { apt --no-install-recommends --download-only install $packages; }
   download || { apt-get -q update >&2 && download; }
-  # Prometheus has consul_sd_configs in Debian 11 but not in 12. Use the first mirror whose path ends in /debian.
-  archive=$(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources 2>/dev/null |
-    grep -v '^ *#' | grep -oE '[a-z+]+://[^] ]+/debian/?( |$)' | head -n 1 | tr -d ' ')
-  [ -n "$archive" ] || { echo "interop: no Debian archive among apt's sources to fetch prometheus from" >&2; exit 1; }
-  echo "deb $archive bullseye main" >"$clients/sources.list"
-  apt_old() {
-    apt -o Dir::Etc::SourceList="$clients/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$lists" \
-      -o Dir::Cache="$clients" -o Acquire::Languages=none "$@"
-  }
-  apt_old update
-  (cd "$archives" && apt_old download prometheus)
+  # Prometheus has consul_sd_configs in Debian 11 but not in 12.
+  (cd "$archives" && sh "$repository/test/bench/support/download-debian-11.sh" prometheus)
   for package in "$archives"/*.deb; do dpkg -x "$package" "$root"; done
-  rm -rf "$archives" "$lists" "$clients/sources.list" "$clients"/*.bin
+  rm -rf "$archives"
 fi
 debian_is_there || { echo "interop: the packages do not hold prometheus and all of $packages" >&2; exit 1; }
 echo "$clients"
