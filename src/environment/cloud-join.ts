@@ -17,7 +17,7 @@ const lookupTimeoutMs = 30_000;
 
 const addressTypes: readonly AddressType[] = ['private_v4', 'public_v4', 'public_v6'];
 const supported =
-  'supported providers: aws (tag_key, tag_value, region, addr_type, access_key_id, secret_access_key, service, ecs_cluster, ecs_family, endpoint). For other clouds, list the addresses or DNS names of cluster members';
+  'supported providers: aws (tag_key, tag_value, region, addr_type, access_key_id, secret_access_key, session_token, service, ecs_cluster, ecs_family, endpoint). For other clouds, list the addresses or DNS names of cluster members';
 const awsKeys = new Set([
   'provider',
   'region',
@@ -26,6 +26,7 @@ const awsKeys = new Set([
   'addr_type',
   'access_key_id',
   'secret_access_key',
+  'session_token',
   'service',
   'ecs_cluster',
   'ecs_family',
@@ -97,7 +98,7 @@ async function discoverAws(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const unknown = [...values.keys()].filter((key) => !awsKeys.has(key));
-  if (unknown.length > 0) throw new Error(`unknown key ${unknown.join(', ')}; ${supported}`);
+  if (unknown.length > 0) deps.logger.warn(`Ignoring the unknown key ${unknown.join(', ')}; ${supported}`);
   const value = (key: string): string | undefined => values.get(key) || undefined;
   const [tagKey, tagValue] = [value('tag_key'), value('tag_value')];
   if (tagKey === undefined || tagValue === undefined) {
@@ -131,7 +132,11 @@ function givenCredentials(values: ReadonlyMap<string, string>): FoundCredentials
   if (accessKeyId === '' || secretAccessKey === '') {
     throw new Error('access_key_id=… and secret_access_key=… must be set together');
   }
-  return { credentials: { accessKeyId, secretAccessKey }, source: 'join string' };
+  const sessionToken = values.get('session_token') ?? '';
+  return {
+    credentials: { accessKeyId, secretAccessKey, ...(sessionToken !== '' && { sessionToken }) },
+    source: 'join string',
+  };
 }
 
 /** Parses `addr_type`. An unknown value falls back to `private_v4`, as in Consul. */

@@ -751,7 +751,7 @@ describe('the resulting config', () => {
           'acl { tokens { default = "s3cret" } } service { name = "a" token = "s3cret" check { http = "http://x" interval = "1s" header { Authorization = ["s3cret"] } } }',
       },
       '-encrypt=czNjcmV0czNjcmV0czNjcg==',
-      '-retry-join=provider=aws secret_access_key=s3cret region="x y"',
+      '-retry-join=provider=aws secret_access_key=s3cret session_token=s3cret region="x y"',
     );
     const view = viewOf(config);
     expect(JSON.stringify(view)).not.toMatch(/s3cret|czNjcmV0/);
@@ -760,7 +760,7 @@ describe('the resulting config', () => {
       ACLToken: 'hidden',
       ACLAgentToken: '',
       EncryptKey: 'hidden',
-      RetryJoinLAN: ['provider=aws secret_access_key=hidden region="x y"'],
+      RetryJoinLAN: ['provider=aws secret_access_key=hidden session_token=hidden region="x y"'],
     });
   });
 });

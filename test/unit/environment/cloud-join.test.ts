@@ -136,7 +136,6 @@ describe('the join string', () => {
     ],
     ['tag_key=provider=aws', /^discover: unknown provider none/],
     ['provider=aws tag_key=role', /^discover-aws: tag_key=… and tag_value=… are both required/],
-    [`provider=aws ${tags} zone=a`, /^discover-aws: unknown key zone; supported providers/],
     [`provider=aws ${tags} service=eks`, /^discover-aws: service=eks is not supported; use ec2 or ecs/],
     [`provider=aws ${tags} access_key_id=AKID region=eu-west-1`, /must be set together/],
     [`provider=aws ${tags} region=eu.example.com/`, /"eu.example.com\/" is not the name of an AWS region/],
@@ -157,6 +156,12 @@ describe('EC2 discovery', () => {
     const { resolve, lines } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     expect(await resolve(`provider=aws ${tags} ${more}`)).toEqual(addresses);
     expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([]);
+  });
+
+  test('an unknown key is ignored with a warning', async () => {
+    const { resolve, lines } = setUp({ variables: inEurope, responses: { [ec2]: both } });
+    expect(await resolve(`provider=aws ${tags} zone=a`)).toEqual(['10.0.1.11', '10.0.1.12']);
+    expect(lines).toContainEqual(expect.stringMatching(/^WARN Ignoring the unknown key zone; supported providers/));
   });
 
   test('an unknown addr_type falls back to the default with a warning', async () => {
@@ -269,8 +274,9 @@ describe('credential sources', () => {
 
   test('credentials come from the join string, which has the highest priority', async () => {
     const { resolve, requests } = setUp({ variables: inEurope, responses: { [ec2]: both } });
-    await resolve(`${entry} access_key_id=GIVEN secret_access_key=TOPSECRET`);
+    await resolve(`${entry} access_key_id=GIVEN secret_access_key=TOPSECRET session_token=SESSION`);
     expect(signedBy(requests)).toBe('GIVEN/20261121/eu-west-1');
+    expect(requests[0]!.headers['X-Amz-Security-Token']).toBe('SESSION');
   });
 
   test('credentials come from the environment', async () => {
