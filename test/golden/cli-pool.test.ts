@@ -1,10 +1,12 @@
 // Replays recorded commands that need a three-member pool, with the built program on loopback.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasLoopbackRange } from '../helpers/loopback.ts';
 import { readCapture } from './cli-capture.ts';
 import { failing, keyChanges, leaving, partlyCompared, withAllMembers } from './cli-pool-captures.ts';
 import { built, type Outcome, RecordedAgent, recordedOutcome } from './recorded-agent.ts';
 
 if (!built) console.log('golden/cli-pool: skipped, dist/portolan.js is not built (npm run build)');
+if (!hasLoopbackRange) console.log('golden/cli-pool: skipped, the loopback interface lacks 127.0.0.2');
 
 const settings = {
   // The recordings used this gossip key.
@@ -23,7 +25,7 @@ const cells = ({ exit, stdout, stderr }: Outcome): object => ({
   lines: stdout.split('\n').map((line) => line.split(/ {2,}/)),
 });
 
-describe.skipIf(!built)('recorded Consul commands with a gossip pool', () => {
+describe.skipIf(!built || !hasLoopbackRange)('recorded Consul commands with a gossip pool', () => {
   let server: RecordedAgent;
   let first: RecordedAgent;
   let second: RecordedAgent;

@@ -12,6 +12,7 @@ import type { Clock } from '../../../src/interfaces/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { hasLoopbackRange } from '../../helpers/loopback.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { waitUntil } from '../../helpers/wait.ts';
@@ -182,7 +183,7 @@ describe('start', () => {
     expect(await queryTcp(free, query('n1.node.consul'), timeoutMs)).toBeNull();
   });
 
-  test('start binds an additional address', async () => {
+  test.runIf(hasLoopbackRange)('start binds an additional address', async () => {
     const { server } = await serve();
     const [second] = await server.start([{ host: '127.0.0.2', port: 0 }]);
     expect(second!.port).toBeGreaterThan(0);
@@ -199,19 +200,22 @@ describe('start', () => {
   });
 });
 
-test.runIf(hasIpv6)('a listener on :: also listens on IPv4, unless an IPv4 address is configured too', async () => {
-  const { server } = await serve();
-  const [all] = await server.start([{ host: '::', port: 0 }]);
-  expect(codeAt(await queryUdp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
-  expect(codeAt(await queryTcp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
-  const port = await freePort();
-  const named = [
-    { host: '::', port },
-    { host: '127.0.0.2', port },
-  ];
-  expect(await server.start(named)).toEqual(named);
-  expect(await queryTcp(port, query('n1.node.consul'), timeoutMs)).toBeNull();
-});
+test.runIf(hasIpv6 && hasLoopbackRange)(
+  'a listener on :: also listens on IPv4, unless an IPv4 address is configured too',
+  async () => {
+    const { server } = await serve();
+    const [all] = await server.start([{ host: '::', port: 0 }]);
+    expect(codeAt(await queryUdp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
+    expect(codeAt(await queryTcp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
+    const port = await freePort();
+    const named = [
+      { host: '::', port },
+      { host: '127.0.0.2', port },
+    ];
+    expect(await server.start(named)).toEqual(named);
+    expect(await queryTcp(port, query('n1.node.consul'), timeoutMs)).toBeNull();
+  },
+);
 
 describe('recursors', () => {
   const answering = (name: string) => [{ name, type: 'A', answer: [`${name} 9 IN A 192.0.2.1`] }];
