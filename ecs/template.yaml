@@ -11,9 +11,9 @@ Parameters:
   Image:
     Type: String
     Description: The Portolan image, in ECR or in a registry that needs no login
+  # Security and ServiceNames have no default, which an update would apply to a stack that was created without them.
   Security:
     Type: String
-    Default: enabled
     AllowedValues: [enabled, disabled]
     Description: Enables gossip encryption, TLS and ACLs, and blocks the instance role for tasks. Use disabled to update a stack that was created without them.
   SecretPath:
@@ -30,7 +30,7 @@ Parameters:
     Type: String
     Default: user-data
     AllowedValues: [user-data, daemon]
-    Description: How the agent runs. With user-data, it starts before any task, as servers require. With daemon, ECS manages it as a daemon service.
+    Description: How the agent runs. With user-data, it starts before any task, as servers require. With daemon, ECS manages it as a daemon service. Do not change it later.
   Size:
     Type: Number
     Default: 3
@@ -48,9 +48,8 @@ Parameters:
     Description: The network mode of the agent's container with Run=user-data. Servers and Security=enabled require host.
   ServiceNames:
     Type: String
-    Default: ecs-family
     AllowedValues: [ecs-family, ecs, image]
-    Description: The source of default service names, which is the task definition's family, the container's name or the image's name
+    Description: The source of default service names, which is the task definition's family, the container's name or the image's name. Use image to update a stack that was created without this parameter.
   Updates:
     Type: String
     Default: rolling
@@ -60,7 +59,7 @@ Parameters:
     Type: AWS::EC2::VPC::Id
   Subnets:
     Type: List<AWS::EC2::Subnet::Id>
-    Description: The subnets of the instances. They need outbound access to the AWS APIs and the image registry, through a NAT gateway or VPC endpoints.
+    Description: The subnets of the instances, in three Availability Zones for servers. They need outbound access to the AWS APIs and the image registry, through a NAT gateway or VPC endpoints.
   Cidr:
     Type: String
     AllowedPattern: (\d{1,3}\.){3}\d{1,3}/\d{1,2}
@@ -139,6 +138,19 @@ Resources:
             Statement:
               - Effect: Allow
                 Action: ec2:DescribeInstances
+                Resource: "*"
+        # AmazonSSMManagedInstanceCore is not used, because it can read every parameter.
+        - PolicyName: session-manager
+          PolicyDocument:
+            Version: "2012-10-17"
+            Statement:
+              - Effect: Allow
+                Action:
+                  - ssm:UpdateInstanceInformation
+                  - ssmmessages:CreateControlChannel
+                  - ssmmessages:CreateDataChannel
+                  - ssmmessages:OpenControlChannel
+                  - ssmmessages:OpenDataChannel
                 Resource: "*"
         - PolicyName: signal-stack
           PolicyDocument:
@@ -266,6 +278,7 @@ Resources:
                   : "${PORTOLAN_TASK_DNS:=true}"
                   : "${PORTOLAN_ARGS:=}"
                   : "${PORTOLAN_OPEN_FILES:=65536}"
+                  : "${PORTOLAN_READY_TIMEOUT:=300}"
                   : "${PORTOLAN_STACK:=}"
                   : "${ECS_CLUSTER:=default}"
                   : "${DOCKER_SOCKET:=/var/run/docker.sock}"
@@ -273,7 +286,8 @@ Resources:
                   readonly container=portolan agent_uid=8500
                   readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
                   readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
-                  readonly docker_timeout_s=120 agent_timeout_s=300 attempts_max=5
+                  readonly setup=/etc/ecs/portolan-setup.sh setup_unit=portolan-setup.service
+                  readonly docker_timeout_s=120 attempts_max=5 setup_retry_s=30
                   readonly reserved_memory_mib=256
 
                   log() { echo "portolan: $*"; }
@@ -317,10 +331,31 @@ Resources:
                     aws --region "$region" "$@"
                   }
 
+                  start_setup_unit() {
+                    systemctl disable --now --no-block ecs.service
+                    install -D -m 700 "$0" "$setup"
+                    cat >"/etc/systemd/system/$setup_unit" <<END
+                  [Unit]
+                  Description=Set up Portolan and ECS
+                  After=docker.service network-online.target
+                  [Service]
+                  ExecStart=/bin/bash $setup
+                  Restart=on-failure
+                  RestartSec=$setup_retry_s
+                  [Install]
+                  WantedBy=multi-user.target
+                  END
+                    systemctl enable --now --no-block "$setup_unit"
+                    log "the setup continues in $setup_unit"
+                  }
+
                   signal_stack() {
-                    local status=SUCCESS action=enable
-                    [ "$1" = 0 ] || status=FAILURE action=disable
-                    systemctl "$action" --now --no-block ecs.service || true
+                    local status=SUCCESS
+                    if [ "$1" != 0 ]; then
+                      [ ! -e "$setup.failed" ] || return 0
+                      touch "$setup.failed"
+                      status=FAILURE
+                    fi
                     aws_cli cloudformation signal-resource --stack-name "$PORTOLAN_STACK" --logical-resource-id Instances \
                       --unique-id "$name" --status "$status" ||
                       log "CloudFormation did not accept the $status signal, which is expected outside a stack creation or update"
@@ -373,7 +408,7 @@ Resources:
                     local protocol dns_action=add_rule
                     echo 'set -e'
                     declare -f add_rule remove_rule
-                    if [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
+                    if $by_name || [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
                       dns_action=remove_rule
                     fi
                     for protocol in udp tcp; do
@@ -413,6 +448,7 @@ Resources:
                     mkdir -p /etc/portolan
                     cat >/etc/portolan/00-instance.hcl <<END
                   node_name = "$name"
+                  leave_on_terminate = true
                   recursors = [${recursors%,}]
                   registrator {
                     name_from          = "$PORTOLAN_NAME_FROM"
@@ -459,6 +495,10 @@ Resources:
                     if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
                       run+=(-v "$secret_dir:/portolan/secret:ro")
                       agent+=(-cluster-secret-file /portolan/secret/cluster.secret)
+                    fi
+                    if $by_name; then
+                      run+=(--user 0 --entrypoint portolan-drop-root --cap-add={NET_ADMIN,NET_BIND_SERVICE,SETUID,SETGID})
+                      agent+=(-virtual-addresses -container-dns)
                     fi
                     if [ "$PORTOLAN_NETWORK" = host ]; then
                       run+=(--network host)
@@ -517,6 +557,29 @@ Resources:
                   }
                   is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
                   is_ready_or_crashing() { is_ready || is_crashing; }
+                  is_registered() { curl -sf --noproxy '*' --max-time 5 http://127.0.0.1:51678/v1/metadata | grep '"ContainerInstanceArn":"arn:'; }
+
+                  start_agent() {
+                    [ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
+                    docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
+                    if $by_name && ! docker run --rm --network none --entrypoint sh "$PORTOLAN_IMAGE" -c 'command -v portolan-drop-root' >/dev/null; then
+                      log 'this image is too old for virtual addresses'
+                      by_name=false
+                      configure_firewall
+                    fi
+                    define_container
+                    start_container
+                    if ! await "$PORTOLAN_READY_TIMEOUT" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
+                      docker logs --tail 50 "$container" >&2
+                      die 'the agent did not become ready; its last log lines are above'
+                    fi
+                    log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
+                  }
+
+                  if [ -n "$PORTOLAN_STACK" ] && [ "$0" != "$setup" ]; then
+                    start_setup_unit
+                    exit
+                  fi
 
                   token=$(imds_request api/token -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300') ||
                     die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
@@ -530,23 +593,18 @@ Resources:
                   gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
                   [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 
+                  by_name=false
+                  [ "$PORTOLAN_TASK_DNS $PORTOLAN_RUN $PORTOLAN_NETWORK" != 'true user-data host' ] || by_name=true
                   configure_ecs
                   configure_firewall
                   configure_agent
-                  if [ "$PORTOLAN_RUN" = daemon ]; then
-                    log "prepared instance $name for the daemon service"
-                    exit
-                  fi
+                  if [ "$PORTOLAN_RUN" = daemon ]; then log "prepared instance $name for the daemon service"; else start_agent; fi
+                  [ -n "$PORTOLAN_STACK" ] || exit 0
 
-                  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
-                  docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
-                  define_container
-                  start_container
-                  if ! await "$agent_timeout_s" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
-                    docker logs --tail 50 "$container" >&2
-                    die 'the agent did not become ready; its last log lines are above'
-                  fi
-                  log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
+                  systemctl enable --now --no-block ecs.service
+                  await "$PORTOLAN_READY_TIMEOUT" 'the ECS agent to register' is_registered
+                  [ "$PORTOLAN_RUN" != daemon ] || await "$PORTOLAN_READY_TIMEOUT" 'the daemon task' is_ready
+                  systemctl disable "$setup_unit"
 
   Instances:
     Type: AWS::AutoScaling::AutoScalingGroup
@@ -690,10 +748,10 @@ Resources:
         - { Name: data, Host: { SourcePath: /var/lib/portolan } }
         - { Name: config, Host: { SourcePath: /etc/portolan } }
 
+  # The instances signal only after this service's task has joined, so the service must not depend on them.
   Service:
     Type: AWS::ECS::Service
     Condition: IsDaemon
-    DependsOn: Instances
     Properties:
       Cluster: { Ref: Cluster }
       TaskDefinition: { Ref: TaskDefinition }

@@ -13,6 +13,7 @@ set -euo pipefail
 : "${PORTOLAN_TASK_DNS:=true}"
 : "${PORTOLAN_ARGS:=}"
 : "${PORTOLAN_OPEN_FILES:=65536}"
+: "${PORTOLAN_READY_TIMEOUT:=300}"
 : "${PORTOLAN_STACK:=}"
 : "${ECS_CLUSTER:=default}"
 : "${DOCKER_SOCKET:=/var/run/docker.sock}"
@@ -20,7 +21,8 @@ set -euo pipefail
 readonly container=portolan agent_uid=8500
 readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
 readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
-readonly docker_timeout_s=120 agent_timeout_s=300 attempts_max=5
+readonly setup=/etc/ecs/portolan-setup.sh setup_unit=portolan-setup.service
+readonly docker_timeout_s=120 attempts_max=5 setup_retry_s=30
 # ECS does not know the agent's container, so this much memory is withheld from tasks.
 readonly reserved_memory_mib=256
 
@@ -69,11 +71,34 @@ aws_cli() {
   aws --region "$region" "$@"
 }
 
-# Reports the script's result to CloudFormation. After a failure, the ECS agent stays off, so no task is placed here.
+# cloud-init runs only once, and ECS starts after it. A unit therefore repeats this script until it succeeds. An
+# instance never marks itself unhealthy, because its replacement would fail in the same outage.
+start_setup_unit() {
+  systemctl disable --now --no-block ecs.service
+  install -D -m 700 "$0" "$setup"
+  cat >"/etc/systemd/system/$setup_unit" <<END
+[Unit]
+Description=Set up Portolan and ECS
+After=docker.service network-online.target
+[Service]
+ExecStart=/bin/bash $setup
+Restart=on-failure
+RestartSec=$setup_retry_s
+[Install]
+WantedBy=multi-user.target
+END
+  systemctl enable --now --no-block "$setup_unit"
+  log "the setup continues in $setup_unit"
+}
+
+# Only the first failure is signalled, because a later one could fail the update that corrects its cause.
 signal_stack() {
-  local status=SUCCESS action=enable
-  [ "$1" = 0 ] || status=FAILURE action=disable
-  systemctl "$action" --now --no-block ecs.service || true
+  local status=SUCCESS
+  if [ "$1" != 0 ]; then
+    [ ! -e "$setup.failed" ] || return 0
+    touch "$setup.failed"
+    status=FAILURE
+  fi
   aws_cli cloudformation signal-resource --stack-name "$PORTOLAN_STACK" --logical-resource-id Instances \
     --unique-id "$name" --status "$status" ||
     log "CloudFormation did not accept the $status signal, which is expected outside a stack creation or update"
@@ -130,8 +155,8 @@ firewall_commands() {
   local protocol dns_action=add_rule
   echo 'set -e'
   declare -f add_rule remove_rule
-  # Resolvers only use port 53. For an agent on the bridge network, Docker publishes that port.
-  if [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
+  # Resolvers only use port 53, which is redirected unless the agent listens on it or Docker publishes it.
+  if $by_name || [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
     dns_action=remove_rule
   fi
   for protocol in udp tcp; do
@@ -175,6 +200,7 @@ configure_agent() {
   mkdir -p /etc/portolan
   cat >/etc/portolan/00-instance.hcl <<END
 node_name = "$name"
+leave_on_terminate = true
 recursors = [${recursors%,}]
 registrator {
   name_from          = "$PORTOLAN_NAME_FROM"
@@ -225,6 +251,10 @@ define_container() {
   if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
     run+=(-v "$secret_dir:/portolan/secret:ro")
     agent+=(-cluster-secret-file /portolan/secret/cluster.secret)
+  fi
+  if $by_name; then
+    run+=(--user 0 --entrypoint portolan-drop-root --cap-add={NET_ADMIN,NET_BIND_SERVICE,SETUID,SETGID})
+    agent+=(-virtual-addresses -container-dns)
   fi
   if [ "$PORTOLAN_NETWORK" = host ]; then
     run+=(--network host)
@@ -289,6 +319,29 @@ is_ready() {
 }
 is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
 is_ready_or_crashing() { is_ready || is_crashing; }
+is_registered() { curl -sf --noproxy '*' --max-time 5 http://127.0.0.1:51678/v1/metadata | grep '"ContainerInstanceArn":"arn:'; }
+
+start_agent() {
+  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
+  docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
+  if $by_name && ! docker run --rm --network none --entrypoint sh "$PORTOLAN_IMAGE" -c 'command -v portolan-drop-root' >/dev/null; then
+    log 'this image is too old for virtual addresses'
+    by_name=false
+    configure_firewall
+  fi
+  define_container
+  start_container
+  if ! await "$PORTOLAN_READY_TIMEOUT" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
+    docker logs --tail 50 "$container" >&2
+    die 'the agent did not become ready; its last log lines are above'
+  fi
+  log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
+}
+
+if [ -n "$PORTOLAN_STACK" ] && [ "$0" != "$setup" ]; then
+  start_setup_unit
+  exit
+fi
 
 token=$(imds_request api/token -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300') ||
   die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
@@ -303,20 +356,15 @@ gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gatew
 # Docker versions before 25 do not report the gateway until the first container has run.
 [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 
+by_name=false
+[ "$PORTOLAN_TASK_DNS $PORTOLAN_RUN $PORTOLAN_NETWORK" != 'true user-data host' ] || by_name=true
 configure_ecs
 configure_firewall
 configure_agent
-if [ "$PORTOLAN_RUN" = daemon ]; then
-  log "prepared instance $name for the daemon service"
-  exit
-fi
+if [ "$PORTOLAN_RUN" = daemon ]; then log "prepared instance $name for the daemon service"; else start_agent; fi
+[ -n "$PORTOLAN_STACK" ] || exit 0
 
-[ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
-docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
-define_container
-start_container
-if ! await "$agent_timeout_s" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
-  docker logs --tail 50 "$container" >&2
-  die 'the agent did not become ready; its last log lines are above'
-fi
-log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
+systemctl enable --now --no-block ecs.service
+await "$PORTOLAN_READY_TIMEOUT" 'the ECS agent to register' is_registered
+[ "$PORTOLAN_RUN" != daemon ] || await "$PORTOLAN_READY_TIMEOUT" 'the daemon task' is_ready
+systemctl disable "$setup_unit"

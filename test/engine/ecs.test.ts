@@ -129,8 +129,12 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         );
         await waitForJoin(instanceName);
         await expectRegistration();
-        const format = '{{.Config.User}} {{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}';
-        expect(await build.engine.docker('inspect', '--format', format, 'portolan')).toBe('8500:8500 true [ALL]');
+        const format = '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}';
+        expect(await build.engine.docker('inspect', '--format', format, 'portolan')).toBe('true [ALL]');
+        // On the host network, the container starts as root and then switches to the image's user.
+        expect(await build.engine.docker('exec', 'portolan', 'cat', '/proc/1/status')).toMatch(
+          /^Uid:(\s+8500){4}\nGid:(\s+8500){4}$/m,
+        );
         // Containers reach the agent through the gateway of their bridge.
         const gatewayFormat = '{{.NetworkSettings.Networks.bridge.Gateway}}';
         const gateway = await build.engine.docker('inspect', '--format', gatewayFormat, 'web');
@@ -141,6 +145,23 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         await expectDnsAtGateway();
       },
     );
+
+    test('with an image that predates virtual addresses, the script redirects port 53 instead', async () => {
+      await build.engine.docker(
+        'run',
+        '--name=old',
+        '--user=0',
+        '--entrypoint=rm',
+        'portolan',
+        '/usr/local/bin/portolan-drop-root',
+      );
+      const changes = ['USER 8500:8500', 'ENTRYPOINT ["tini", "--", "portolan-entrypoint"]'];
+      await build.engine.docker('commit', ...changes.map((change) => `--change=${change}`), 'old', 'portolan:old');
+      const output = await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_IMAGE: 'portolan:old' });
+      expect(output).toContain('this image is too old for virtual addresses');
+      await expectRegistration();
+      await expectDnsAtGateway();
+    });
 
     test('the agent calls EC2 with the instance role from inside its container', async () => {
       const before = instance.requests.length;

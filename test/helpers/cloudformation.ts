@@ -11,6 +11,7 @@ type Mapping = Readonly<Record<string, unknown>>;
 interface Resource {
   readonly Type: string;
   readonly Condition?: string;
+  readonly DependsOn?: string;
   readonly Properties?: Mapping;
   readonly CreationPolicy?: Mapping;
   readonly UpdatePolicy?: Mapping;
@@ -41,7 +42,7 @@ interface LaunchTemplateData {
 
 interface Statement {
   readonly Effect: 'Allow' | 'Deny';
-  readonly Action: string;
+  readonly Action: string | readonly string[];
   readonly Resource: string;
 }
 
@@ -113,7 +114,9 @@ export class Stack {
     }[];
     const effects = policies
       .flatMap(({ PolicyDocument }) => PolicyDocument.Statement)
-      .filter(({ Action, Resource }) => matches(Action, action) && matches(Resource, resource))
+      .filter(
+        ({ Action, Resource }) => [Action].flat().some((each) => matches(each, action)) && matches(Resource, resource),
+      )
       .map(({ Effect }) => Effect);
     return effects.includes('Deny') ? 'Deny' : effects[0];
   }

@@ -9,8 +9,10 @@ const folder = join(import.meta.dirname, '../../ecs');
 const text = (name: string): string => readFileSync(join(folder, name), 'utf8');
 const json = (name: string): unknown => JSON.parse(text(name));
 
+const network = { Image: 'portolan', Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: '10.0.0.0/16' };
+const required = { ...network, Security: 'enabled', ServiceNames: 'ecs-family' };
 const stack = (parameters: Readonly<Record<string, string>> = {}): Stack =>
-  new Stack('main', { Image: 'portolan', Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: '10.0.0.0/16', ...parameters });
+  new Stack('main', { ...required, ...parameters });
 
 const without = (record: Readonly<Record<string, unknown>>, ...names: readonly string[]): unknown =>
   Object.fromEntries(Object.entries(record).filter(([name]) => !names.includes(name)));
@@ -26,7 +28,8 @@ test("the template's user data ends with user-data.sh without its comments", asy
 
 test("the user data fits EC2's 16 KB limit with room for the settings", () => {
   expect(Buffer.byteLength(stack({ Role: 'server' }).launchTemplate.UserData)).toBeLessThan(14_000);
-  expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(14_000);
+  // The settings that the README puts before the script take about 250 bytes.
+  expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(16_384 - 750);
 });
 
 test('the template can be deployed without an S3 bucket', () => {
@@ -93,13 +96,49 @@ test('a rolling update keeps the full number of servers in service and waits for
 });
 
 test('the capacity provider has a valid name even if the stack name starts with a prefix that ECS reserves', () => {
-  const { resources } = new Stack('ecs-main', { Image: 'portolan', Vpc: 'v', Subnets: 's', Cidr: '10.0.0.0/16' });
+  const { resources } = new Stack('ecs-main', required);
   expect(resources['CapacityProvider']?.Properties?.['Name']).toBe('portolan-ecs-main');
 });
 
-test('a stack uses a cluster secret by default and requires the address range of its members', () => {
+test('a secured stack uses a cluster secret, and every stack requires the address range of its members', () => {
   expect(stack().launchTemplate.UserData).toContain('export PORTOLAN_SECRET_PARAMETER');
-  expect(() => new Stack('main', { Image: 'portolan', Vpc: 'v', Subnets: 's' })).toThrow('Cidr must have a value');
+  const { Cidr: _, ...others } = required;
+  expect(() => new Stack('main', others)).toThrow('Cidr must have a value');
+});
+
+// An update keeps the values of existing parameters, and gives new parameters their defaults.
+test('an update of a stack that predates Security and ServiceNames fails until both are given', () => {
+  const previous = { ...network, Role: 'client', Run: 'user-data', Size: '2', TagKey: 'tag', Network: 'host' };
+  expect(() => new Stack('main', previous)).toThrow('Security must have a value');
+  expect(() => new Stack('main', { ...previous, Security: 'disabled' })).toThrow('ServiceNames must have a value');
+});
+
+test('an update accepts every released parameter and keeps its value', () => {
+  const { launchTemplate } = new Stack('main', {
+    ...required,
+    ...{ SecretPath: '/prod', Role: 'server', Run: 'user-data', Size: '3', TagKey: 'tag', Network: 'host' },
+    ...{ Updates: 'rolling', ExtraSecurityGroups: '', InstanceType: 't3.large', Ami: 'ami-1' },
+  });
+  expect(launchTemplate).toMatchObject({ InstanceType: 't3.large', ImageId: 'ami-1' });
+  for (const setting of ["PARAMETER='/prod/server.secret'", "NAME_FROM='ecs-family'", 'tag_key=tag '])
+    expect(launchTemplate.UserData).toContain(setting);
+});
+
+test.each(['server', 'client'])('the role of a %s allows Session Manager but no other parameters', (Role) => {
+  const channels = ['CreateControl', 'CreateData', 'OpenControl', 'OpenData'].map(
+    (name) => `ssmmessages:${name}Channel`,
+  );
+  for (const action of ['ssm:UpdateInstanceInformation', ...channels])
+    expect(stack({ Role }).decide('InstanceRole', action, '*')).toBe('Allow');
+  expect(stack({ Role }).decide('InstanceRole', 'ssm:GetParameter', parameterArn('/other'))).toBeUndefined();
+});
+
+test('the daemon service does not wait for the instances, which wait for its tasks', () => {
+  expect(stack({ Run: 'daemon' }).resources['Service']!.DependsOn).toBeUndefined();
+});
+
+test('the Fargate sidecar has a writable root file system, which ECS Exec requires', () => {
+  expect(text('task-definition-fargate.json')).not.toContain('readonlyRootFilesystem');
 });
 
 test('extra security groups are attached in addition to the group of the stack', () => {

@@ -92,8 +92,10 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     PORTOLAN_RUN:
       'With `user-data` (default), the script starts the agent. With `daemon`, it only prepares the instance for a daemon service.',
     PORTOLAN_NAME_FROM: 'The value of `registrator.name_from`, such as `ecs-family`. The default is `image`.',
+    PORTOLAN_READY_TIMEOUT:
+      'The time in seconds that the script waits for the agent, and in a stack also for ECS. The default is 300.',
     PORTOLAN_TASK_DNS:
-      "With `true` (default), tasks can use port 53 of the bridge gateway, and the agent forwards other names to the instance's resolvers. Set `false` if you configure DNS yourself.",
+      "With `true` (default), tasks can use port 53 of the bridge gateway, and the agent forwards other names to the instance's resolvers. An agent that the script starts on the host network also serves virtual addresses. Set `false` if you configure DNS yourself.",
     PORTOLAN_STACK:
       'The CloudFormation stack whose resource `Instances` receives the result of the script. The template sets it.',
     PORTOLAN_JOIN:

@@ -26,7 +26,15 @@ const waitTimeoutMs = 120_000;
 
 const image = `${registryHost}/portolan:latest`;
 const stackOf = (name: string, parameters: Readonly<Record<string, string>>): Stack =>
-  new Stack(name, { Image: image, Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: vpcCidr, ...parameters });
+  new Stack(name, {
+    Image: image,
+    Vpc: 'vpc-1',
+    Subnets: 'subnet-1',
+    Cidr: vpcCidr,
+    Security: 'enabled',
+    ServiceNames: 'ecs-family',
+    ...parameters,
+  });
 const serverStack = stackOf('servers', { Role: 'server', Size: '1' });
 const clientStack = stackOf('clients', { Size: '2' });
 
@@ -62,6 +70,8 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   let second: ContainerInstance;
   let broken: ContainerInstance;
   let brokenOutput: Promise<string>;
+  let replacement: ContainerInstance;
+  let replacementOutput: Promise<string>;
   let shop: TaskDefinition;
   let shopTasks: readonly (readonly [ContainerInstance, Task])[];
 
@@ -73,7 +83,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
 
   async function boot(stack: Stack): Promise<ContainerInstance> {
     const instance = await launch(stack);
-    userDataOutput.set(instance, await instance.runUserData());
+    userDataOutput.set(instance, await instance.boot());
     return instance;
   }
 
@@ -87,17 +97,20 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     for (const name of ['server.secret', 'host.secret']) vpc.aws.parameters.set(`/portolan/${name}`, await read(name));
     adminToken = await read('admin.token');
     shop = await taskDefinition('example');
-    // This instance's image does not exist, so it spends half a minute retrying the pull. It therefore boots in the
-    // background.
+    // These two instances spend half a minute retrying the pull, so they boot in the background.
     broken = await launch(stackOf('broken', { Image: `${registryHost}/portolan:missing` }));
-    brokenOutput = broken.runUserData().catch(String);
+    brokenOutput = broken.boot().catch(String);
+    replacement = await launch(clientStack);
+    vpc.aws.replacements.add(replacement.id);
+    vpc.aws.withoutRegistry.add(replacement.id);
+    replacementOutput = replacement.boot().catch(String);
     server = await boot(serverStack);
     first = await boot(clientStack);
     second = await boot(clientStack);
   }, testTimeoutMs);
 
   afterAll(async () => {
-    await brokenOutput;
+    await Promise.all([brokenOutput, replacementOutput]);
     await Promise.all(launched.map((instance) => instance.terminate()));
     await vpc.close();
     // Docker leaves the tasks' empty parent cgroup behind, in one hierarchy or in several.
@@ -139,6 +152,30 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
       async () => (output = await inTask(instance, `nslookup -type=a ${name}`)).includes(`Address: ${address}`),
       waitTimeoutMs,
     );
+  }
+
+  /** Runs a task of the second example service on the first instance. */
+  async function startCaller(): Promise<Task> {
+    const definition = await taskDefinition('caller');
+    const [web, ...others] = definition.containerDefinitions;
+    const program = await readFile(join(import.meta.dirname, 'support/storefront.mjs'), 'utf8');
+    const application = { ...web!, image, entryPoint: ['node', '--input-type=module', '-e', program] };
+    return first.ecs.runTask({ ...definition, containerDefinitions: [application, ...others] });
+  }
+
+  /** Waits for further calls of such a task, and verifies that none of its calls has failed. */
+  async function expectMoreCalls(task: Task): Promise<void> {
+    const calls = async (): Promise<string[]> =>
+      (await first.engine.api.logs(task.containers.get('web')!)).trim().split('\n');
+    const before = (await calls()).length;
+    await waitUntil('more calls', async () => (await calls()).length > before + 10, waitTimeoutMs);
+    expect(new Set(await calls())).toEqual(new Set(['well']));
+  }
+
+  async function expectCallByName(): Promise<void> {
+    const task = await startCaller();
+    await expectMoreCalls(task);
+    await first.engine.docker('kill', ...task.containers.values());
   }
 
   async function expectInstanceRoleBlocked(instance: ContainerInstance): Promise<void> {
@@ -218,6 +255,46 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await waitForRequests(replacements, (await results()).length);
     await first.engine.docker('kill', client);
     expect((await results()).filter((line) => !line.startsWith('ok '))).toEqual([]);
+    shopTasks = replacements;
+  });
+
+  test('a task calls a service on another instance by name, and no call fails while the tasks of both are replaced', async () => {
+    const caller = await startCaller();
+    await expectMoreCalls(caller);
+    // Afterwards, the only task of the service is on the other instance.
+    const moved = [second, await second.ecs.runTask(shop)] as const;
+    const port = `"Port":${(await endpointOf(moved)).split(':')[1]}`;
+    const isListed = async (): Promise<boolean> => (await first.api('health/service/shop?passing')).includes(port);
+    await pollCommand(() => 'the new task', isListed, waitTimeoutMs);
+    await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
+    await expectMoreCalls(caller);
+    const [nextCaller] = await Promise.all([startCaller(), first.ecs.stopTask(caller)]);
+    await expectMoreCalls(nextCaller);
+    await waitForAddress(second, 'storefront.service.consul', first.address);
+    await first.engine.docker('kill', ...nextCaller.containers.values());
+    expect(await first.exec('iptables', '-w', '-t', 'nat', '-S')).not.toContain('--dport 53 ');
+  });
+
+  test('an agent that restarts while the EC2 API is down still serves DNS and virtual addresses, and joins afterwards', async () => {
+    vpc.aws.isEc2Available = false;
+    try {
+      await first.engine.docker('restart', 'portolan');
+      await waitForAddress(first, 'www.example.test', externalAddress);
+      await expectCallByName();
+    } finally {
+      vpc.aws.isEc2Available = true;
+    }
+    await waitForAddress(first, `${second.id}.node.consul`, second.address);
+  });
+
+  test('a replacement instance whose pull fails accepts no tasks, and works after a later attempt', async () => {
+    expect(await replacementOutput).toMatch(/cannot pull \S+ \(attempt 5 of 5\)/);
+    expect([replacement.isEcsStarted, await replacement.willRepeatSetup()]).toEqual([false, true]);
+    vpc.aws.withoutRegistry.clear();
+    await replacement.attemptSetup();
+    expect([replacement.isEcsStarted, await replacement.willRepeatSetup()]).toEqual([true, false]);
+    await waitForAddress(replacement, 'shop.service.consul', second.address);
+    await replacement.terminate();
   });
 
   test('after a reboot, DNS works and tasks still cannot reach the instance role', async () => {
@@ -228,27 +305,39 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
 
   test('a replacement server signals success to CloudFormation only once it is a voter, so a rolling update keeps the data', async () => {
     expect(await server.api('kv/kept', ...asAdmin(), '-X', 'PUT', '-d', 'value')).toBe('true');
-    const replacement = await boot(serverStack);
-    expect(vpc.aws.signals.get(replacement.id)).toBe('SUCCESS');
+    const successor = await boot(serverStack);
+    expect(vpc.aws.signals.get(successor.id)).toBe('SUCCESS');
     expect(JSON.parse(await server.api('operator/raft/configuration', ...asAdmin()))).toMatchObject({
-      Servers: [server, replacement].map(({ id }) => ({ Node: id, Voter: true })),
+      Servers: [server, successor].map(({ id }) => ({ Node: id, Voter: true })),
     });
     await server.terminate();
     const readKey = (): Promise<string> => second.api('kv/kept?raw&consistent', ...asAdmin()).catch(String);
     await waitUntil('the key on the new server', async () => (await readKey()) === 'value', waitTimeoutMs);
-    expect(JSON.parse(await replacement.api('status/peers'))).toEqual([`${replacement.address}:8300`]);
+    expect(JSON.parse(await successor.api('status/peers'))).toEqual([`${successor.address}:8300`]);
+    server = successor;
   });
 
-  test('with Run=daemon, the agent gets its secret from ECS and serves DNS to tasks', async () => {
-    const instance = await boot(stackOf('daemon', { Run: 'daemon' }));
-    expect(vpc.aws.signals.get(instance.id)).toBe('SUCCESS');
+  test('with Run=daemon, an instance signals success only after ECS has registered it and its agent has joined', async () => {
+    const instance = await launch(stackOf('daemon', { Run: 'daemon' }));
+    const shortly = { PORTOLAN_READY_TIMEOUT: '2' };
+    instance.ecs.isRegistered = false;
+    await expect(instance.boot(shortly)).rejects.toThrow('waiting for the ECS agent to register');
+    expect(vpc.aws.signals.get(instance.id)).toBe('FAILURE');
+    vpc.aws.signals.delete(instance.id);
+    instance.ecs.isRegistered = true;
+    await expect(instance.attemptSetup(shortly)).rejects.toThrow('waiting for the daemon task');
+    // A second failure is not signalled.
+    expect(vpc.aws.signals.get(instance.id)).toBeUndefined();
     // The data directory is moved to the instance's private /run, because Docker would otherwise create it on the test
     // machine.
     const definition = JSON.stringify(await taskDefinition('host')).replace('/var/lib/portolan', '/run/portolan');
     await instance.exec('sh', '-c', `echo ${registryPassword} | docker login -u AWS --password-stdin ${registryHost}`);
     await instance.exec('docker', 'pull', image);
     await instance.ecs.runTask(JSON.parse(definition) as TaskDefinition);
+    await instance.attemptSetup();
+    expect(vpc.aws.signals.get(instance.id)).toBe('SUCCESS');
     await waitForAddress(instance, `${instance.id}.node.consul`, instance.address);
+    await instance.terminate();
   });
 
   test('a failed image pull is retried and then signalled to CloudFormation, and the instance accepts no tasks', async () => {
@@ -256,5 +345,18 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     expect(output.match(/cannot pull \S+:missing \(attempt \d of 5\)/g)).toHaveLength(5);
     expect(vpc.aws.signals.get(broken.id)).toBe('FAILURE');
     expect(await broken.exec('cat', '/run/systemctl.log')).toContain('disable --now --no-block ecs.service');
+    expect(broken.isEcsStarted).toBe(false);
+  });
+
+  test('after the only server is lost, its replacement starts a new cluster in which the clients register again', async () => {
+    await server.engine.docker('kill', 'portolan');
+    await server.terminate();
+    server = await launch(serverStack);
+    vpc.aws.replacements.add(server.id);
+    await server.boot();
+    const isListed = async (): Promise<boolean> =>
+      (await server.api('health/service/shop?passing')).includes(second.address);
+    await pollCommand(() => 'the service in the new catalog', isListed, waitTimeoutMs);
+    await expectCallByName();
   });
 });

@@ -25,6 +25,11 @@ export class AwsMock {
   readonly parameters = new Map<string, string>();
   /** The signals that CloudFormation has received, by instance ID. */
   readonly signals = new Map<string, string>();
+  /** The instances that were launched outside a stack operation, whose signals CloudFormation rejects. */
+  readonly replacements = new Set<string>();
+  /** The instances for which ECR is unavailable. */
+  readonly withoutRegistry = new Set<string>();
+  isEc2Available = true;
 
   handle(request: IncomingMessage, body: string): MockResponse {
     const caller = [...this.instances].find(({ address }) => address === request.socket.remoteAddress);
@@ -47,6 +52,7 @@ export class AwsMock {
   }
 
   #ec2({ stack }: InstanceRecord, body: string): MockResponse {
+    if (!this.isEc2Available) return [503, ''];
     const form = new URLSearchParams(body);
     if (stack.decide('InstanceRole', `ec2:${form.get('Action')}`, '*') !== 'Allow') return [403, ''];
     const [key = ''] = [...form].find(([, value]) => value.startsWith('tag:')) ?? [];
@@ -57,7 +63,7 @@ export class AwsMock {
     return [200, `<DescribeInstancesResponse>${reservations}</DescribeInstancesResponse>`];
   }
 
-  #cli({ stack }: InstanceRecord, args: readonly string[]): MockResponse {
+  #cli({ id: caller, stack }: InstanceRecord, args: readonly string[]): MockResponse {
     const option = (name: string): string => (args.includes(name) ? (args[args.indexOf(name) + 1] ?? '') : '');
     const authorized = (action: string, resource: string, call: () => MockResponse): MockResponse =>
       stack.decide('InstanceRole', action, resource) === 'Allow' ? call() : [403, `AccessDenied: ${action}`];
@@ -65,7 +71,7 @@ export class AwsMock {
     switch (args.slice(2, 4).join(' ')) {
       // This call needs no authorization here, because a managed policy of the role grants it.
       case 'ecr get-login-password':
-        return [200, registryPassword];
+        return this.withoutRegistry.has(caller) ? [503, 'ServiceUnavailable'] : [200, registryPassword];
       case 'ssm get-parameter':
         return authorized('ssm:GetParameter', parameterArn(option('--name')), () => {
           const value = this.parameters.get(option('--name'));
@@ -82,6 +88,7 @@ export class AwsMock {
         return authorized('cloudformation:SignalResource', stack.arn, () => {
           const policy = stack.resources[option('--logical-resource-id')]?.CreationPolicy;
           if (option('--stack-name') !== stack.name || policy === undefined) return [400, 'ValidationError'];
+          if (this.replacements.has(caller)) return [400, 'ValidationError: the stack cannot be signaled'];
           this.signals.set(option('--unique-id'), option('--status'));
           return [200, ''];
         });

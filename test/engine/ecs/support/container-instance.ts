@@ -1,5 +1,6 @@
 /** A simulated EC2 instance of a stack, with a real Docker engine at its default socket and bridge address. */
-import { appendFile, readdir, readFile } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { appendFile, readdir } from 'node:fs/promises';
 import type { Stack } from '../../../helpers/cloudformation.ts';
 import { startEngine, type TestEngine } from '../../support/dockerd.ts';
 import type { InstanceRecord } from './aws-mock.ts';
@@ -11,6 +12,7 @@ import { servicesAddress, type Vpc } from './vpc.ts';
 
 const taskEndpointAddress = '169.254.170.2';
 const introspectionPort = 51_678;
+const setupUnit = 'portolan-setup.service';
 
 export class ContainerInstance {
   readonly id: string;
@@ -57,15 +59,35 @@ export class ContainerInstance {
   }
 
   async #serveEcsAgent(): Promise<void> {
-    const listener = buffered(({ url = '' }) => this.ecs.handle(url));
+    const listener = buffered(({ url = '' }) => (this.isEcsStarted ? this.ecs.handle(url) : [503, '']));
     await this.exec('ip', 'address', 'add', taskEndpointAddress, 'dev', 'lo');
     this.#sockets.push(await serveHttp(this.engine.netns, '0.0.0.0', introspectionPort, listener));
     this.#sockets.push(await serveHttp(this.engine.netns, taskEndpointAddress, 80, listener));
   }
 
-  /** Runs the user data of the stack's launch template, and returns its output. Rejects if the script fails. */
-  runUserData(): Promise<string> {
-    return this.#system.runUserData(this.engine, this.#record.stack.launchTemplate.UserData);
+  /** Whether the latest command for `ecs.service` has started it. */
+  get isEcsStarted(): boolean {
+    const log = this.#system.path('/run/systemctl.log');
+    const calls = existsSync(log) ? readFileSync(log, 'utf8').split('\n') : [];
+    return calls.findLast((call) => call.endsWith(' ecs.service'))?.startsWith('enable --now') ?? false;
+  }
+
+  /** Whether systemd would run the setup again after a failure or a reboot. */
+  async willRepeatSetup(): Promise<boolean> {
+    const enabled = await readdir(this.#system.path('/etc/systemd/system/multi-user.target.wants')).catch(() => ['']);
+    const unit = await this.exec('cat', `/etc/systemd/system/${setupUnit}`);
+    return enabled.includes(setupUnit) && unit.includes('Restart=on-failure');
+  }
+
+  /** Runs the user data of the stack's launch template and the first attempt of the setup. */
+  async boot(variables: Readonly<Record<string, string>> = {}): Promise<string> {
+    const output = await this.#system.runUserData(this.engine, this.#record.stack.launchTemplate.UserData);
+    return `${output}\n${await this.attemptSetup(variables)}`;
+  }
+
+  /** Runs the unit that the user data has installed, and returns its output. Rejects if it fails. */
+  attemptSetup(variables: Readonly<Record<string, string>> = {}): Promise<string> {
+    return this.#system.runUnit(this.engine, setupUnit, variables);
   }
 
   exec(...command: readonly string[]): Promise<string> {
@@ -83,10 +105,7 @@ export class ContainerInstance {
     for (const table of ['filter', 'nat']) await this.exec('iptables', '-w', '-t', table, '-F');
     await this.engine.startDaemon();
     const required = '/etc/systemd/system/ecs.service.requires';
-    for (const unit of await readdir(this.#system.path(required))) {
-      const text = await readFile(this.#system.path(`/etc/systemd/system/${unit}`), 'utf8');
-      await this.exec(.../^ExecStart=(.+)$/m.exec(text)![1]!.split(' '));
-    }
+    for (const unit of await readdir(this.#system.path(required))) await this.#system.runUnit(this.engine, unit);
   }
 
   /** Shuts the instance down. Docker stops the containers gracefully, as it does when EC2 terminates an instance. */

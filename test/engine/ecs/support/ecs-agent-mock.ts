@@ -59,6 +59,8 @@ const defaultStopTimeoutS = 30;
 const credentialsPath = '/v2/credentials/task';
 
 export class EcsAgentMock {
+  /** Whether ECS has accepted the instance. */
+  isRegistered = true;
   readonly #engine: TestEngine;
   readonly #cluster: string;
   readonly #parameters: ReadonlyMap<string, string>;
@@ -112,7 +114,10 @@ export class EcsAgentMock {
   handle(url: string): MockResponse {
     const { pathname, searchParams } = new URL(url, 'http://localhost');
     if (pathname === credentialsPath) return [200, roleCredentials];
-    if (pathname === '/v1/metadata') return [200, JSON.stringify({ Cluster: this.#cluster })];
+    if (pathname === '/v1/metadata') {
+      const arn = `arn:aws:ecs:${region}:${accountId}:container-instance/${this.#cluster}/1`;
+      return [200, JSON.stringify({ Cluster: this.#cluster, ContainerInstanceArn: this.isRegistered ? arn : null })];
+    }
     if (pathname !== '/v1/tasks') return [404, ''];
     const tasks = this.#tasks.map(({ arn, definition, containers, desiredStatus, knownStatus }) => ({
       Arn: arn,

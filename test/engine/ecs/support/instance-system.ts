@@ -87,8 +87,21 @@ export class InstanceSystem {
     variables: Readonly<Record<string, string>> = {},
   ): Promise<string> {
     await writeFile(this.path('/run/user-data'), script);
-    const limit = { PORTOLAN_OPEN_FILES: String(await openFilesMax()) };
-    return this.exec(engine, ['bash', '/run/user-data'], { ...limit, ...variables });
+    return this.#runScript(engine, ['bash', '/run/user-data'], variables);
+  }
+
+  /** Runs the command of a systemd unit once, and returns its output. Rejects if the command fails. */
+  async runUnit(engine: TestEngine, unit: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
+    const text = await readFile(this.path(`/etc/systemd/system/${unit}`), 'utf8');
+    return this.#runScript(engine, /^ExecStart=(.+)$/m.exec(text)![1]!.split(' '), variables);
+  }
+
+  async #runScript(
+    engine: TestEngine,
+    command: readonly string[],
+    variables: Readonly<Record<string, string>>,
+  ): Promise<string> {
+    return this.exec(engine, command, { PORTOLAN_OPEN_FILES: String(await openFilesMax()), ...variables });
   }
 
   close(): void {
