@@ -14,6 +14,6 @@ const call = () =>
 
 createServer((_, response) => response.end()).listen(80);
 for (;;) {
-  console.log(await call().catch((error) => `failed ${error.message}`));
+  console.log((await call().catch((error) => `failed ${error.message}`)).trim());
   await sleep(intervalMs);
 }
