@@ -11,9 +11,9 @@ Parameters:
   Image:
     Type: String
     Description: The Portolan image, in ECR or in a registry that needs no login
-  # Security and ServiceNames have no default, which an update would apply to a stack that was created without them.
   Security:
     Type: String
+    Default: enabled
     AllowedValues: [enabled, disabled]
     Description: Enables gossip encryption, TLS and ACLs, and blocks the instance role for tasks. Use disabled to update a stack that was created without them.
   SecretPath:
@@ -48,6 +48,7 @@ Parameters:
     Description: The network mode of the agent's container with Run=user-data. Servers and Security=enabled require host.
   ServiceNames:
     Type: String
+    Default: ecs-family
     AllowedValues: [ecs-family, ecs, image]
     Description: The source of default service names, which is the task definition's family, the container's name or the image's name. Use image to update a stack that was created without this parameter.
   Updates:

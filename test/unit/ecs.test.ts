@@ -9,8 +9,7 @@ const folder = join(import.meta.dirname, '../../ecs');
 const text = (name: string): string => readFileSync(join(folder, name), 'utf8');
 const json = (name: string): unknown => JSON.parse(text(name));
 
-const network = { Image: 'portolan', Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: '10.0.0.0/16' };
-const required = { ...network, Security: 'enabled', ServiceNames: 'ecs-family' };
+const required = { Image: 'portolan', Vpc: 'vpc-1', Subnets: 'subnet-1', Cidr: '10.0.0.0/16' };
 const stack = (parameters: Readonly<Record<string, string>> = {}): Stack =>
   new Stack('main', { ...required, ...parameters });
 
@@ -100,17 +99,10 @@ test('the capacity provider has a valid name even if the stack name starts with 
   expect(resources['CapacityProvider']?.Properties?.['Name']).toBe('portolan-ecs-main');
 });
 
-test('a secured stack uses a cluster secret, and every stack requires the address range of its members', () => {
+test('a stack uses a cluster secret by default and requires the address range of its members', () => {
   expect(stack().launchTemplate.UserData).toContain('export PORTOLAN_SECRET_PARAMETER');
   const { Cidr: _, ...others } = required;
   expect(() => new Stack('main', others)).toThrow('Cidr must have a value');
-});
-
-// An update keeps the values of existing parameters, and gives new parameters their defaults.
-test('an update of a stack that predates Security and ServiceNames fails until both are given', () => {
-  const previous = { ...network, Role: 'client', Run: 'user-data', Size: '2', TagKey: 'tag', Network: 'host' };
-  expect(() => new Stack('main', previous)).toThrow('Security must have a value');
-  expect(() => new Stack('main', { ...previous, Security: 'disabled' })).toThrow('ServiceNames must have a value');
 });
 
 test('an update accepts every released parameter and keeps its value', () => {
