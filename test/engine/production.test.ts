@@ -74,7 +74,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('the cluster recovers from a power cut of its leader', async () => {
     const order = await deployment.leaderFirst();
     const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
-    expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0]!.name)).toEqual([]);
+    expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
   });
 
   test('after a shutdown of all hosts, any two elect a leader and serve calls', async () => {

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Machine, Switch } from './machine.ts';
+import { Machine, type Switch } from './machine.ts';
 import { Workstation } from './workstation.ts';
 import { pollCommand } from '../support/poll-command.ts';
 

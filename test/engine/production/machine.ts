@@ -184,6 +184,7 @@ export class Machine {
     const namespaces = this.#namespaces;
     this.#namespaces = undefined;
     if (namespaces === undefined) return;
-    await this.#lan.disconnect(this.name).finally(() => namespaces.destroy());
+    await this.#lan.disconnect(this.name);
+    await namespaces.destroy();
   }
 }
