@@ -100,6 +100,11 @@ export class Autopilot {
     };
   }
 
+  /** The number of voters that must remain when a server is removed that has not left by itself. */
+  get minQuorum(): number {
+    return this.#settings.MinQuorum || this.#deps.minQuorumDefault;
+  }
+
   get #settings(): AutopilotSettings {
     return this.#deps.store.autopilot.config ?? autopilotDefaults;
   }
@@ -237,7 +242,7 @@ export class Autopilot {
     }
     const dead = stale.length + failed.length;
     if (dead === 0) return;
-    const minQuorum = this.#settings.MinQuorum || this.#deps.minQuorumDefault;
+    const { minQuorum } = this;
     if (voters.length - dead < minQuorum || dead > (voters.length - 1) / 2) {
       logger.debug('not removing failed servers, because too few voters would remain', {
         dead,

@@ -68,6 +68,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
       lan,
       statusOf: deps.statusOf,
       mayAdd: (server) => deps.foreignServers.mayAdd(server),
+      minQuorum: () => this.autopilot.minQuorum,
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
   }

@@ -5,7 +5,7 @@
 import { type ConsulServer, clientRole } from '../../gossip/index.ts';
 import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../interfaces/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
-import type { Server as RaftServer } from '../../raft/index.ts';
+import { type Server as RaftServer, votersOf } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { deregister } from '../endpoints/node-removal.ts';
 import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
@@ -31,6 +31,7 @@ export class MemberReconciler {
   readonly #logger: Logger;
   readonly #statusOf: ServerStatusOf;
   readonly #mayAdd: (server: ConsulServer) => Promise<boolean>;
+  readonly #minQuorum: () => number;
   readonly #onServerAdded: () => void;
 
   constructor(deps: {
@@ -45,6 +46,8 @@ export class MemberReconciler {
     readonly statusOf: ServerStatusOf;
     /** Returns false for a server that may belong to another cluster. */
     readonly mayAdd: (server: ConsulServer) => Promise<boolean>;
+    /** Returns the number of voters that autopilot keeps. */
+    readonly minQuorum: () => number;
     /** Called when a server is added, because it may replace a dead server. */
     readonly onServerAdded: () => void;
   }) {
@@ -58,6 +61,7 @@ export class MemberReconciler {
     this.#lan = deps.lan;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
+    this.#minQuorum = deps.minQuorum;
     this.#onServerAdded = deps.onServerAdded;
   }
 
@@ -150,7 +154,8 @@ export class MemberReconciler {
   /** Removes a catalog node that is no longer in the gossip pool. */
   async #removeFormerMember(name: string, address: string): Promise<void> {
     const service = this.#store.nodeService(name, consulServiceId);
-    if (service !== undefined) {
+    // After a restart of all servers, one that is still switched off is not in the pool either.
+    if (service !== undefined && votersOf(this.#log.configuration).length > this.#minQuorum()) {
       const at = raftAddress({ address, port: service.Port });
       const configured = this.#log.configuration.Servers.find(({ Address }) => Address === at);
       if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);

@@ -18,6 +18,7 @@ let actions: string[];
 let clock: BusyClock;
 let reconciler: MemberReconciler;
 let added = 0;
+let minQuorum = 0;
 
 beforeEach(() => {
   store = new StateStore();
@@ -25,6 +26,7 @@ beforeEach(() => {
   servers = [1, 2, 3].map((number) => configured(number));
   actions = [];
   added = 0;
+  minQuorum = 0;
   clock = new BusyClock();
   const metrics = { count() {}, gauge() {}, sample() {} };
   const memory = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics });
@@ -48,6 +50,7 @@ beforeEach(() => {
     lan,
     clock,
     logger: silentLogger,
+    minQuorum: () => minQuorum,
     onServerAdded: () => added++,
   });
 });
@@ -234,6 +237,15 @@ describe('the Raft configuration', () => {
   ])('the Raft configuration %s', async (_, member, isReaped, expected) => {
     await reconcile(member, isReaped);
     expect(actions).toEqual(expected);
+  });
+
+  test('a server that is no longer in the gossip pool keeps its vote if too few voters would remain', async () => {
+    minQuorum = 3;
+    await reconcile(serverMember(2));
+    lan.remove('s2');
+    await reconciler.reconcileAll(() => [serverMember(1)], never);
+    expect(actions).toEqual([]);
+    expect(store.node('s2')).toBeUndefined();
   });
 
   test('a server that is in the catalog but no longer in the gossip pool is removed from the catalog and from Raft', async () => {
