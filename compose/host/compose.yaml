@@ -9,6 +9,7 @@
 #   PORTOLAN_ADVERTISE_ADDR   the address at which other hosts reach this one, if the agent detects another one
 #   PORTOLAN_LOCAL_CONFIG     more settings in JSON or HCL, which override those below
 #   DOCKER_SOCKET_DIR         the directory of docker.sock, if it is not /var/run
+#   DOCKER_SOCKET             a socket with another name, such as Podman's
 name: portolan
 
 services:
@@ -36,7 +37,7 @@ services:
     volumes:
       # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts. Access to the
       # socket is equivalent to root access on the host.
-      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
+      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - data:/portolan/data
     labels:
       SERVICE_IGNORE: "true"
