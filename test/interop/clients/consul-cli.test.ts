@@ -353,7 +353,8 @@ const scenarios: Readonly<Record<string, readonly Step[]>> = {
   ],
   members: [
     step('members'),
-    step('members -detailed', { varies: /build=1\.8\.7:\w*/g }),
+    // Portolan adds one tag with its own version.
+    step('members -detailed', { varies: /build=1\.8\.7:\w*|(,portolan_version=[\d.]+)?,raft_vsn/g }),
     step('members -wan'),
     step('members -status=left'),
     step('members -status=('),
