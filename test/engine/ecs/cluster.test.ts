@@ -159,7 +159,9 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     const definition = await taskDefinition('caller');
     const [web, ...others] = definition.containerDefinitions;
     const program = await readFile(join(import.meta.dirname, 'support/storefront.mjs'), 'utf8');
-    const application = { ...web!, image, entryPoint: ['node', '--input-type=module', '-e', program] };
+    // The application borrows Node.js from the agent's image, whose own health check would fail here.
+    const healthCheck = { command: ['NONE'] };
+    const application = { ...web!, image, healthCheck, entryPoint: ['node', '--input-type=module', '-e', program] };
     return first.ecs.runTask({ ...definition, containerDefinitions: [application, ...others] });
   }
 

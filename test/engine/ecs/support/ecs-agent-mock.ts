@@ -19,6 +19,8 @@ interface ContainerDefinition {
     readonly initProcessEnabled?: boolean;
     readonly capabilities?: { readonly drop: readonly string[] };
   };
+  /** The mock supports only `NONE`, which turns off the image's health check. */
+  readonly healthCheck?: { readonly command: readonly string[] };
   readonly memory?: number;
   readonly stopTimeout?: number;
   readonly dependsOn?: readonly { readonly containerName: string }[];
@@ -158,6 +160,7 @@ export class EcsAgentMock {
       `--read-only=${container.readonlyRootFilesystem ?? false}`,
       `--init=${container.linuxParameters?.initProcessEnabled ?? false}`,
       ...(container.linuxParameters?.capabilities?.drop ?? []).map((name) => `--cap-drop=${name}`),
+      ...(container.healthCheck?.command[0] === 'NONE' ? ['--no-healthcheck'] : []),
       ...(container.dnsServers ?? []).map((address) => `--dns=${address}`),
       ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
       ...variables.map(({ name, value }) => `--env=${name}=${value}`),
