@@ -95,5 +95,12 @@ export const restoreIntoNewCluster: Event = async (deployment, [host]) => {
   await assert.rejects(deployment.portolan(host, 'admin', 'kv', 'get', 'saved'), /No key exists/);
   await deployment.workstation.follow(6, 1);
   assert.equal(await deployment.portolan(host, 'admin', 'kv', 'get', 'saved'), value);
+  // The backup has the IDs of the former nodes, and the new agents must be able to replace them.
+  for (const each of deployment.hosts) {
+    const id = await each.docker('exec', '-u', '8500', 'portolan', 'cat', '/portolan/data/node-id');
+    const isRegistered = async (): Promise<boolean> =>
+      (await deployment.read<{ Node: { ID: string } } | null>(host, `catalog/node/${each.name}`))?.Node.ID === id;
+    await deployment.until(`the new ID of ${each.name} in the catalog`, isRegistered);
+  }
   await untilRecovered(deployment);
 };
