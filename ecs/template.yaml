@@ -63,6 +63,7 @@ Parameters:
     Description: The subnets of the instances, in three Availability Zones for servers. They need outbound access to the AWS APIs and the image registry, through a NAT gateway or VPC endpoints.
   Cidr:
     Type: String
+    Default: 10.0.0.0/8
     AllowedPattern: (\d{1,3}\.){3}\d{1,3}/\d{1,2}
     Description: The CIDR range of the cluster members, usually that of the VPC. The security group allows gossip and server RPC from this range.
   ExtraSecurityGroups:
@@ -479,8 +480,15 @@ Resources:
                   )
 
                   list_stack_instances() {
-                    aws_cli ec2 describe-instances --query 'Reservations[].Instances[].InstanceId' --output text --filters \
+                    retry "list the stack's instances" aws_cli ec2 describe-instances --output text \
+                      --query "Reservations[].Instances[${1:-}][].InstanceId" --filters \
                       "Name=tag:aws:cloudformation:stack-name,Values=$PORTOLAN_STACK" Name=instance-state-name,Values=running
+                  }
+
+                  validate_update() {
+                    [ -n "$PORTOLAN_STACK" ] && [ "$PORTOLAN_SECRET_PARAMETER$PORTOLAN_NAME_FROM" != image ] || return 0
+                    older=$(list_stack_instances "?!contains(Tags[].Key, 'PortolanUpdates')")
+                    [ -z "$older" ] || die "update this stack with Security=disabled ServiceNames=image to match $older"
                   }
 
                   define_container() {
@@ -517,7 +525,7 @@ Resources:
                     read -r -a more <<<"$PORTOLAN_ARGS"
                     agent+=(${more[@]+"${more[@]}"})
                     if [ -n "$PORTOLAN_STACK" ] && has_flag -bootstrap-expect=1; then
-                      instances=$(retry "list the stack's instances" list_stack_instances)
+                      instances=$(list_stack_instances)
                       [[ ${instances/$name/} != *i-* ]] || agent+=(-bootstrap-expect=0)
                     fi
                   }
@@ -589,6 +597,7 @@ Resources:
                   name=$(instance_metadata instance-id)
                   [ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
                   validate_settings
+                  validate_update
 
                   await "$docker_timeout_s" 'the Docker daemon' docker info
                   gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')

@@ -1,7 +1,6 @@
 #!/bin/bash
-# Installs a Portolan agent on an ECS container instance (ECS-optimized Amazon Linux 2023). cloud-init runs the script
-# as root at the first boot, before the ECS agent starts, and writes its output to /var/log/cloud-init-output.log. The
-# script is idempotent. Export its settings before it; docs/reference/environment.md describes them.
+# Installs a Portolan agent on an ECS container instance, before the ECS agent starts. The script is idempotent. Export
+# its settings before it; docs/reference/environment.md describes them.
 set -euo pipefail
 
 : "${PORTOLAN_IMAGE:=portolan}"
@@ -32,7 +31,7 @@ die() {
   exit 1
 }
 
-# Waits until a command succeeds. The arguments are the timeout in seconds, a description and the command.
+# Usage: await SECONDS DESCRIPTION COMMAND...
 await() {
   local timeout=$1 what=$2 deadline=$((SECONDS + $1))
   shift 2
@@ -45,7 +44,7 @@ await() {
   done
 }
 
-# Runs a command with exponential backoff. The arguments are a description and the command.
+# Usage: retry DESCRIPTION COMMAND...
 retry() {
   local what=$1 attempt
   shift
@@ -104,7 +103,6 @@ signal_stack() {
     log "CloudFormation did not accept the $status signal, which is expected outside a stack creation or update"
 }
 
-# Sets KEY=VALUE in the ECS agent's configuration and replaces any earlier value.
 ecs_setting() {
   grep -qxF "$1=$2" "$ecs_config" && return
   sed -i "/^$1=/d" "$ecs_config"
@@ -146,11 +144,10 @@ configure_ecs() {
   [ -z "$PORTOLAN_SECRET_PARAMETER" ] || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
 }
 
-# These functions are idempotent. Their arguments are the table, the chain and the rule.
+# Usage: add_rule TABLE CHAIN RULE...
 add_rule() { iptables -w -t "$1" -C "${@:2}" 2>/dev/null || iptables -w -t "$1" -I "${@:2}"; }
 remove_rule() { iptables -w -t "$1" -D "${@:2}" 2>/dev/null || true; }
 
-# Prints the commands that set the firewall rules.
 firewall_commands() {
   local protocol dns_action=add_rule
   echo 'set -e'
@@ -232,8 +229,16 @@ pull_image() (
 )
 
 list_stack_instances() {
-  aws_cli ec2 describe-instances --query 'Reservations[].Instances[].InstanceId' --output text --filters \
+  retry "list the stack's instances" aws_cli ec2 describe-instances --output text \
+    --query "Reservations[].Instances[${1:-}][].InstanceId" --filters \
     "Name=tag:aws:cloudformation:stack-name,Values=$PORTOLAN_STACK" Name=instance-state-name,Values=running
+}
+
+# Instances without this tag predate both parameters, whose defaults must not change a running stack.
+validate_update() {
+  [ -n "$PORTOLAN_STACK" ] && [ "$PORTOLAN_SECRET_PARAMETER$PORTOLAN_NAME_FROM" != image ] || return 0
+  older=$(list_stack_instances "?!contains(Tags[].Key, 'PortolanUpdates')")
+  [ -z "$older" ] || die "update this stack with Security=disabled ServiceNames=image to match $older"
 }
 
 # Sets `run` to Docker's options and `agent` to the agent's flags.
@@ -274,12 +279,12 @@ define_container() {
   agent+=(${more[@]+"${more[@]}"})
   # The replacement for a single server must join it. Otherwise it would bootstrap an empty cluster.
   if [ -n "$PORTOLAN_STACK" ] && has_flag -bootstrap-expect=1; then
-    instances=$(retry "list the stack's instances" list_stack_instances)
+    instances=$(list_stack_instances)
     [[ ${instances/$name/} != *i-* ]] || agent+=(-bootstrap-expect=0)
   fi
 }
 
-# Starts the container. An existing container is recreated only if its settings have changed.
+# An existing container is recreated only if its settings have changed.
 start_container() {
   local settings current
   settings=$({
@@ -350,6 +355,7 @@ region=$(instance_metadata placement/region)
 name=$(instance_metadata instance-id)
 [ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
 validate_settings
+validate_update
 
 await "$docker_timeout_s" 'the Docker daemon' docker info
 gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')

@@ -99,10 +99,13 @@ test('the capacity provider has a valid name even if the stack name starts with 
   expect(resources['CapacityProvider']?.Properties?.['Name']).toBe('portolan-ecs-main');
 });
 
-test('a stack uses a cluster secret by default and requires the address range of its members', () => {
+test('a stack uses a cluster secret by default', () => {
   expect(stack().launchTemplate.UserData).toContain('export PORTOLAN_SECRET_PARAMETER');
+});
+
+test('the address range of the members keeps its released default', () => {
   const { Cidr: _, ...others } = required;
-  expect(() => new Stack('main', others)).toThrow('Cidr must have a value');
+  expect(new Stack('main', others).ingressRules).toContainEqual(expect.objectContaining({ CidrIp: '10.0.0.0/8' }));
 });
 
 test('an update accepts every released parameter and keeps its value', () => {

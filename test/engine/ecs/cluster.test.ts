@@ -342,6 +342,26 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await instance.terminate();
   });
 
+  test.each([
+    ['enabled', 'image', 'update this stack with Security=disabled ServiceNames=image to match i-older'],
+    ['disabled', 'ecs-family', 'update this stack with Security=disabled ServiceNames=image to match i-older'],
+    ['disabled', 'image', 'prepared instance'],
+  ])(
+    'with Security=%s and ServiceNames=%s, a new instance of a stack that predates both parameters logs "%s"',
+    async (Security, ServiceNames, expected) => {
+      const stack = stackOf('older', { Run: 'daemon', Security, ServiceNames });
+      const older = { id: 'i-older', address: '10.0.250.10', stack, missingTag: 'PortolanUpdates' };
+      vpc.aws.instances.add(older);
+      const instance = await launch(stack);
+      // No daemon task is started, so an accepted instance fails later, after it has started ECS.
+      await expect(instance.boot({ PORTOLAN_READY_TIMEOUT: '0' })).rejects.toThrow(expected);
+      expect(instance.isEcsStarted).toBe(expected === 'prepared instance');
+      expect(vpc.aws.signals.get(instance.id)).toBe('FAILURE');
+      vpc.aws.instances.delete(older);
+      await instance.terminate();
+    },
+  );
+
   test('a failed image pull is retried and then signalled to CloudFormation, and the instance accepts no tasks', async () => {
     const output = await brokenOutput;
     expect(output.match(/cannot pull \S+:missing \(attempt \d of 5\)/g)).toHaveLength(5);

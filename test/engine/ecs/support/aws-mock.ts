@@ -11,6 +11,8 @@ export interface InstanceRecord {
   readonly id: string;
   readonly address: string;
   readonly stack: Stack;
+  /** A tag of the stack's launch template that did not exist when the instance was launched. */
+  readonly missingTag?: string;
 }
 
 const metadataToken = 'simulated-metadata-token';
@@ -81,8 +83,9 @@ export class AwsMock {
       case 'ec2 describe-instances':
         return authorized('ec2:DescribeInstances', '*', () => {
           const [, key, value] = /^Name=tag:(.+),Values=(.+)$/.exec(option('--filters')) ?? [];
-          const ids = this.#tagged(key, value).map(({ id }) => id);
-          return [200, ids.join('\t')];
+          const [, lacking] = /\?!contains\(Tags\[]\.Key, '(\w+)'\)/.exec(option('--query')) ?? [];
+          const found = this.#tagged(key, value).filter((each) => lacking === undefined || each.missingTag === lacking);
+          return [200, found.map(({ id }) => id).join('\t')];
         });
       case 'cloudformation signal-resource':
         return authorized('cloudformation:SignalResource', stack.arn, () => {
