@@ -103,7 +103,7 @@ export class MemberReconciler {
     return await runSliced(this.#clock, filterSliced(this.#store.nodes().result, wasMember));
   }
 
-  /** @throws CallError if a command fails, for example because another live node has the same name. */
+  /** @throws CallError if a command fails. */
   async reconcileOne({ member, isReaped }: MemberChange): Promise<void> {
     const server = this.#lan.serverOf(member);
     const isClient = member.Tags['role'] === clientRole && member.Tags['dc'] === this.#datacenter;
@@ -124,7 +124,20 @@ export class MemberReconciler {
       if (this.#entryOf(raftId(server))?.Address !== raftAddress(server) && !this.#isRunning(server)) return;
       await this.#joinRaft(server);
     }
-    if (!this.#impersonatesServer(member, server)) await this.#write(reconciledMember(member, server));
+    if (this.#impersonatesServer(member, server)) return;
+    const reconciled = reconciledMember(member, server);
+    // The catalog gives a name to a new ID only after the former node has failed.
+    if (this.#replacesNode(reconciled)) await this.#write({ ...reconciled, status: 'failed' });
+    await this.#write(reconciled);
+  }
+
+  /**
+   * Returns whether the catalog has the member's name under another ID. Gossip has one member per name, so that ID
+   * belongs to a former agent, as after the loss of a data directory or a restore into a new cluster.
+   */
+  #replacesNode({ name, id }: ReconciledMember): boolean {
+    const storedId = this.#store.node(name)?.ID ?? '';
+    return id !== '' && storedId !== '' && storedId.toLowerCase() !== id.toLowerCase();
   }
 
   /** Returns whether a member has the name or the ID of a running server, but is not that server. */

@@ -80,6 +80,20 @@ describe('the catalog', () => {
     expect(store.node('c1')).toBeUndefined();
   });
 
+  test.each(['10.0.1.1', '10.0.1.9'])(
+    'a live member at %s with a new ID takes over its name, as after a restore into a new cluster',
+    async (Addr) => {
+      const client = clientMember(1);
+      await reconcile({ ...client, Tags: { ...client.Tags, id: idOf(8) } });
+      const member = { ...client, Addr, Tags: { ...client.Tags, id: idOf(9) } };
+      await reconcile(member);
+      expect([store.node('c1'), statusOf('c1')]).toMatchObject([{ ID: idOf(9), Address: Addr }, 'passing']);
+      const { lastIndex } = store;
+      await reconcile(member);
+      expect(store.lastIndex).toBe(lastIndex);
+    },
+  );
+
   test('the catalog updates a node’s datacenter after the datacenter is renamed', async () => {
     const request = { Datacenter: 'dc0', Node: 'c1', Address: '10.0.1.1' };
     store.apply(1, { type: 'Register', request });
