@@ -1,6 +1,6 @@
 /** The DNS server, which manages the listeners and the responder for the current options. */
 import { isIPv4 } from 'node:net';
-import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
+import { type Clock, type Logger, type Metrics, type Random, rateLimitedLogger } from '../interfaces/index.ts';
 import { messageOf } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor-client.ts';
@@ -49,16 +49,18 @@ export interface DnsServer {
 }
 
 export function createDnsServer(dependencies: DnsServerDependencies): DnsServer {
-  const { clock, logger, metrics } = dependencies;
+  const { clock, metrics } = dependencies;
+  // During an outage of the servers or the recursors, every query fails with the same message.
+  const logger = rateLimitedLogger(dependencies.logger, clock);
   const recursorClient = new RecursorClient(clock, logger);
   let { options } = dependencies;
-  let responder = new Responder({ ...dependencies, recursorClient }, options, []);
+  let responder = new Responder({ ...dependencies, logger, recursorClient }, options, []);
   let recursing: boolean | null = null;
   let listeners: Listener[] = [];
 
   const apply = (next: DnsOptions, recursors: readonly Recursor[]): void => {
     options = next;
-    responder = new Responder({ ...dependencies, recursorClient }, next, recursors);
+    responder = new Responder({ ...dependencies, logger, recursorClient }, next, recursors);
     if (recursing !== recursors.length > 0) {
       recursing = recursors.length > 0;
       logger.debug(recursing ? 'recursor enabled' : 'recursor disabled');

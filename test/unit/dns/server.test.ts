@@ -162,6 +162,13 @@ test('the server still responds after a megabyte of garbage on TCP and UDP', asy
   expect(codeAt(await queryTcp(port, query('n1.node.consul'), timeoutMs))).toBe(0);
 });
 
+test('failing queries do not flood the log', async () => {
+  const { port, catalog, lines } = await serve({}, new VirtualClock());
+  catalog.fail = new Error('No cluster leader');
+  for (let id = 0; id < 50; id++) expect(codeAt(await queryUdp(port, query('n1.node.consul', id), timeoutMs))).toBe(2);
+  expect(lines.filter((line) => line.startsWith('ERROR'))).toHaveLength(20);
+});
+
 describe('start', () => {
   test('start fails if an address is in use, and leaves nothing open', async () => {
     const { port } = await serve();
