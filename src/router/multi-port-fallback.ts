@@ -5,34 +5,27 @@
  */
 import {
   bothPortFieldsError,
-  CallError,
   type CallReply,
   type CallRequest,
+  failedWith,
   type NodeService,
   type TxnOp,
 } from '../model/index.ts';
 import type { AnyCallReply, AnyCallRequest, ServersCaller, ServersCallName } from '../rpc/index.ts';
 
 export function withMultiPortFallback(caller: ServersCaller): ServersCaller {
-  const register = async (request: CallRequest<'Catalog.Register'>, signal: AbortSignal | undefined): Promise<null> => {
+  const register = async (request: CallRequest<'Catalog.Register'>, signal?: AbortSignal): Promise<null> => {
     try {
       return await caller.call('Catalog.Register', request, signal);
     } catch (error) {
-      if (!request.Service || !(error instanceof CallError) || !error.message.includes(bothPortFieldsError))
-        throw error;
-      return await caller.call(
-        'Catalog.Register',
-        { ...request, Service: withoutDefaultPort(request.Service) },
-        signal,
-      );
+      const { Service } = request;
+      if (!Service || !failedWith(error, bothPortFieldsError)) throw error;
+      return await caller.call('Catalog.Register', { ...request, Service: withoutDefaultPort(Service) }, signal);
     }
   };
-  const transact = async (
-    request: CallRequest<'Txn.Apply'>,
-    signal: AbortSignal | undefined,
-  ): Promise<CallReply<'Txn.Apply'>> => {
+  const transact = async (request: CallRequest<'Txn.Apply'>, signal?: AbortSignal): Promise<CallReply<'Txn.Apply'>> => {
     const reply = await caller.call('Txn.Apply', request, signal);
-    if (reply.Errors?.some(({ What }) => What.includes(bothPortFieldsError)) !== true) return reply;
+    if (reply.Errors?.some(({ What }) => failedWith(What, bothPortFieldsError)) !== true) return reply;
     const Ops = (request.Ops ?? []).map((op): TxnOp =>
       op.Service ? { Service: { ...op.Service, Service: withoutDefaultPort(op.Service.Service) } } : op,
     );
