@@ -171,6 +171,8 @@ class LeaderLoop<Item> {
     // Stop the running duties first, so that none is started twice.
     if (this.#isEstablished) this.#deps.duties.revoke();
     this.#isEstablished = false;
+    // Agents respond with a full sync, which replaces the outdated registrations of the snapshot.
+    this.#deps.duties.announce();
     this.#wake();
   }
 

@@ -166,14 +166,14 @@ describe('the leader loop', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test("the leader loop restarts the leader's duties after a snapshot restore", async () => {
+  test("the leader loop restarts the leader's duties after a snapshot restore, and makes the agents sync", async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
     takeEvents();
     leadership.reestablish();
     await clock.advance(10);
-    expect(takeEvents()).toBe('revoke establish all');
+    expect(takeEvents()).toBe('revoke announce establish all');
   });
 });
 
