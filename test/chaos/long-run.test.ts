@@ -11,6 +11,8 @@ import { HeapGauge } from './support/fuzz.ts';
 const perRound = { containers: 120, dnsLookups: 1600, httpLookups: 400, keys: 200, logins: 250 };
 /** The rounds that fill every cache of the workload. The largest one remembers the indexes of 32,768 services. */
 const warmUpRounds = 18;
+/** The number of names for which a server caches DNS responses. The rounds alone would not fill this cache. */
+const serverCacheNames = 16_384;
 const measuredRounds = 12;
 /** About 23,000 operations lie between the compared samples, so a leak of 100 bytes in each exceeds this growth. */
 const growthBytesMax = 2_000_000;
@@ -65,11 +67,13 @@ async function runContainers(): Promise<void> {
     const name = uniqueName();
     const labels = { SERVICE_ID: name, SERVICE_NAME: name, SERVICE_CHECK_TTL: '1h' };
     await host.register(name, { name, ports: { 80: 9 }, labels });
-    await waitUntil(`${name} in the catalog`, async () => {
-      return (await host.agent.get(`/v1/health/service/${name}`)).text.includes(name);
-    });
+    const isListed = async (): Promise<boolean> =>
+      (await host.agent.get(`/v1/health/service/${name}`)).text.includes(name);
+    await waitUntil(`${name} in the catalog`, isListed);
     await host.agent.dns(`${name}.service.consul`, 'SRV');
     host.engine.remove(name);
+    // Without this lookup, the client would keep the instance for an outage, in a table that takes 137 rounds to fill.
+    await waitUntil(`${name} to leave the catalog`, async () => !(await isListed()));
   });
 }
 
@@ -114,9 +118,8 @@ async function runRound(): Promise<void> {
   await host.settle();
 }
 
-test.runIf(isSoak)(
-  'memory levels off during containers, lookups, key reads, logins, reloads and reconnects with unique names',
-  async () => {
+if (isSoak)
+  test('memory levels off during containers, lookups, key reads, logins, reloads and reconnects with unique names', async () => {
     const JWTValidationPubKeys = [createPublicKey(privateKey).export({ type: 'spki', format: 'pem' })];
     const Config = { JWTValidationPubKeys, ClaimMappings: { sub: 'name' } };
     await manage(server, 'PUT', '/v1/acl/auth-method', { Name: 'jwt', Type: 'jwt', Config });
@@ -125,6 +128,8 @@ test.runIf(isSoak)(
     const acl = { ...primaryAcl, tokens: { agent: managementToken, default: managementToken } };
     const config = { acl, log_level: 'warn', retry_join: [`127.0.0.1:${server.ports.serf_lan}`] };
     host = await ContainerHost.start({ mode: 'client', env: gauge.env, config });
+
+    await repeat(serverCacheNames, async () => void (await server.dns(`${uniqueName()}.service.consul`, 'A')));
 
     const samples = { server: [] as number[], client: [] as number[] };
     for (let round = 0; round < warmUpRounds + measuredRounds; round++) {
@@ -141,6 +146,4 @@ test.runIf(isSoak)(
       const growth = Math.min(...bytes.slice(-3)) - Math.min(...bytes.slice(warmUpRounds, warmUpRounds + 3));
       expect.soft(growth, report).toBeLessThan(growthBytesMax);
     }
-  },
-  3_600_000,
-);
+  }, 3_600_000);
