@@ -85,10 +85,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();
   });
 
-  test.runIf(isSoak)(
-    `the cluster recovers from random events (seed ${runSeed})`,
-    { timeout: soakMs + timeout },
-    async () => {
+  if (isSoak)
+    test(`the cluster recovers from random events (seed ${runSeed})`, { timeout: soakMs + timeout }, async () => {
       const random = new SeededRandom(runSeed);
       const all = Object.entries(events);
       for (const endMs = Date.now() + soakMs; Date.now() < endMs;) {
@@ -96,6 +94,5 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
         const order = deployment.startingWith(Math.floor(random.next() * deployment.hosts.length));
         await expect(event(deployment, order), `${name} from ${order[0].name}`).resolves.toBeUndefined();
       }
-    },
-  );
+    });
 });

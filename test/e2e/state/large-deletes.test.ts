@@ -30,9 +30,8 @@ test('a server whose heap is almost full replays a log that ends with the deleti
   expect((await agent.get('/v1/kv/?keys')).json).toEqual(['kept']);
 }, 120_000);
 
-test.runIf(isSoak)(
-  'neither the deletion of a million keys nor a pause of the leader causes an election on three servers',
-  async () => {
+if (isSoak)
+  test('neither the deletion of a million keys nor a pause of the leader causes an election on three servers', async () => {
     const performance = { raft_multiplier: 5 };
     const first = await TestAgent.start({ config: { performance } });
     const servers = [first];
@@ -78,6 +77,4 @@ test.runIf(isSoak)(
     leader.signal('SIGCONT');
     expect((await leader.put('/v1/kv/after', 'yes')).json).toBe(true);
     expect(await roles()).toEqual(before);
-  },
-  1_500_000,
-);
+  }, 1_500_000);
