@@ -33,6 +33,10 @@ export interface AgentFindings {
   readonly virtualAddresses: readonly VirtualAddress[];
 }
 
+interface RaftServers {
+  readonly Servers: readonly { readonly Address: string; readonly Voter: boolean }[];
+}
+
 /** The body of a response, or the reason why there is none. */
 interface Reading<T> {
   readonly value?: T;
@@ -53,11 +57,12 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     }
   };
   const hasProblems = (body: ProblemsView): boolean => Array.isArray(body?.problems);
-  const [listed, connectivity, leader, peers, members, virtual] = await Promise.all([
+  const [listed, connectivity, leader, peers, raft, members, virtual] = await Promise.all([
     read('/v1/agent/problems', hasProblems),
     read('/v1/agent/connectivity', hasProblems),
     read<string>('/v1/status/leader', (body) => typeof body === 'string'),
     read<readonly string[]>('/v1/status/peers', Array.isArray),
+    read<RaftServers>('/v1/operator/raft/configuration?stale', (body) => Array.isArray(body?.Servers)),
     read<readonly Member[]>('/v1/agent/members', Array.isArray),
     read<VirtualAddressesView>('/v1/agent/virtual-addresses', (body) => Array.isArray(body?.addresses)),
   ]);
@@ -74,7 +79,9 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
   };
   if (leader.value) {
     const hasAllMembers = members.value !== undefined && members.value.length > 0 && !members.isFiltered;
-    const missing = hasAllMembers ? missingVotersProblem(members.value, peers.value ?? []) : undefined;
+    // The peers include servers that do not vote yet, but they need no permission.
+    const voters = raft.value?.Servers.filter(({ Voter }) => Voter).map(({ Address }) => Address) ?? peers.value ?? [];
+    const missing = hasAllMembers ? missingVotersProblem(members.value, voters) : undefined;
     if (missing !== undefined && peers.value !== undefined) addUnlisted([missing]);
   } else {
     // The list omits a problem during its grace period, and an agent without servers cannot check the token for it.

@@ -21,15 +21,16 @@ const healthy = {
   'virtual-addresses': { json: { enabled: false, addresses: [] } },
   leader: { json: voters[0] },
   peers: { json: voters },
+  configuration: { status: 403, text: 'Permission denied' },
 };
+const folders: Readonly<Record<string, string>> = { leader: 'status', peers: 'status', configuration: 'operator/raft' };
 
 async function doctor(
   changes: Partial<Record<keyof typeof healthy, FakeResponse>>,
   ...flags: string[]
 ): Promise<Outcome> {
   const routes = Object.entries({ ...healthy, ...changes }).map(
-    ([name, response]) =>
-      [`GET /v1/${['leader', 'peers'].includes(name) ? 'status' : 'agent'}/${name}`, response] as const,
+    ([name, response]) => [`GET /v1/${folders[name] ?? 'agent'}/${name}`, response] as const,
   );
   const agent = await fakeAgent(Object.fromEntries(routes));
   try {
@@ -81,6 +82,11 @@ test.each([
     'No server responds at 10.0.0.3:8300',
   ],
   ['a voter that is not a member', { members: { json: [server(1), server(2)] } }, '2 of the 3 expected voters'],
+  [
+    'a replacement server that does not vote yet',
+    { configuration: { json: { Servers: voters.map((Address, at) => ({ Address, Voter: at < 2 })) } } },
+    '2 of the 3 expected voters',
+  ],
   [
     'fewer voters than bootstrap_expect',
     { members: { json: [server(1)] }, peers: { json: voters.slice(0, 1) } },
