@@ -47,7 +47,8 @@ function step(what, script, { cwd = emptyFolder('step'), expected = /^/, prints 
     timeout: stepMsMax,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const isGood = status === 0 && expected.test(stdout) && prints.every((text) => stdout.includes(text));
+  // A command that writes a file to standard output prints its messages to standard error.
+  const isGood = status === 0 && expected.test(stdout) && prints.every((text) => (stdout + stderr).includes(text));
   console.log(`${isGood ? 'ok    ' : 'FAILED'} ${what} (${((Date.now() - started) / 1000).toFixed(0)} s)`);
   if (isGood) return;
   console.log(`$ ${script}\n${stdout}${stderr}exit code ${status}, expected ${[expected, ...prints].join(', ')}`);
@@ -106,8 +107,9 @@ async function withAgent(command, cwd, work) {
 async function firstScreen() {
   const readme = readFileSync(join(clone, 'README.md'), 'utf8');
   const [{ code: start }, { code: then }] = commandBlocks(readme).filter(({ mark }) => mark === 'run by');
-  // There is no Docker engine here, so the commands that depend on a container are skipped.
+  // There is no Docker engine here, so the commands that depend on a container are skipped, and `ps` exits with 2.
   const commands = then
+    .replace('portolan ps', 'portolan ps || [ $? = 2 ]')
     .split('\n')
     .filter((line) => !/^(docker|dig) /.test(line))
     .join('\n');
