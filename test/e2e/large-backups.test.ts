@@ -55,7 +55,7 @@ test('a state is saved, restored through a follower and installed on it', { time
 
 test('a restore that cannot fit is refused, and succeeds with the amount that it names', async () => {
   const source = await start();
-  await writeKeys(targetOf(source), 'app', 90_000);
+  await writeKeys(targetOf(source), 'app', 130_000);
   const file = join(source.directory, 'backup.snap');
   await saveSnapshot(targetOf(source), file);
   await source.stop();
