@@ -46,9 +46,9 @@ interface Reading<T> {
 }
 
 export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
-  const read = async <T>(path: string, isValid: (body: T) => boolean): Promise<Reading<T>> => {
+  const read = async <T>(path: string, isValid: (body: T) => boolean, query = {}): Promise<Reading<T>> => {
     try {
-      const { body, headers } = await agent.ok('GET', path, { timeoutMs });
+      const { body, headers } = await agent.ok('GET', path, { query, timeoutMs });
       const value = parseGoJson(body) as T;
       const isFiltered = headers['x-consul-results-filtered-by-acls'] === 'true';
       return isValid(value) ? { value, isFiltered } : { error: new Error(`${path} has returned an unexpected body`) };
@@ -62,7 +62,7 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     read('/v1/agent/connectivity', hasProblems),
     read<string>('/v1/status/leader', (body) => typeof body === 'string'),
     read<readonly string[]>('/v1/status/peers', Array.isArray),
-    read<RaftServers>('/v1/operator/raft/configuration?stale', (body) => Array.isArray(body?.Servers)),
+    read<RaftServers>('/v1/operator/raft/configuration', (body) => Array.isArray(body?.Servers), { stale: true }),
     read<readonly Member[]>('/v1/agent/members', Array.isArray),
     read<VirtualAddressesView>('/v1/agent/virtual-addresses', (body) => Array.isArray(body?.addresses)),
   ]);
