@@ -49,6 +49,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     }
   });
 
+  test('the read-only container writes a debug archive to standard output', async () => {
+    const args = ['debug', '-duration=10s', '-interval=10s', '-capture=agent', '-output=-'];
+    const archive = await deployment.portolan(deployment.hosts[0], 'admin', ...args);
+    // This is the first byte of a gzip stream.
+    expect(archive[0]).toBe('\u001f');
+  });
+
   test('a rollout fails no call', async () => {
     const calls = await deployment.callsDuring(() => events.rollOut(deployment, deployment.hosts));
     expect(calls.filter((call) => call.lookupError ?? call.connectionError)).toEqual([]);

@@ -1,4 +1,6 @@
 import {
+  accessSync,
+  constants,
   createWriteStream,
   existsSync,
   mkdirSync,
@@ -109,7 +111,7 @@ export const debug = command({
     let temporaryFolder: string | undefined;
     try {
       if (isStreamed) {
-        temporaryFolder = mkdtempSync(join(tmpdir(), 'portolan-debug-'));
+        temporaryFolder = mkdtempSync(join(temporaryRoot(), 'portolan-debug-'));
         folder = join(temporaryFolder, folder);
       }
       const save = (name: string, content: unknown): void =>
@@ -160,6 +162,16 @@ export const debug = command({
 });
 
 const fileOptions = { mode: fileMode } as const;
+
+/** In a container with a read-only root file system, only the shared memory directory is writable. */
+function temporaryRoot(): string {
+  try {
+    accessSync(tmpdir(), constants.W_OK);
+    return tmpdir();
+  } catch {
+    return '/dev/shm';
+  }
+}
 
 async function validate(
   agent: AgentClient,
