@@ -1,6 +1,7 @@
 // Runs two instances of the real Traefik, one with its Docker provider and one with Portolan, for generated containers.
 // Each route must reach the same container and port through both, unless the container has a warning about the router.
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { getServers } from 'node:dns';
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -43,6 +44,10 @@ describeWith('Traefik labels', { traefik: otherClient('traefik') }, ({ traefik }
     // Both instances run in the network namespace of this container, so they reach only the proxy's network.
     const published = [ports.docker, ports.portolan].flatMap((port) => ['-p', `${port}:${port}`]);
     await fixture.run('edge', `--network=${proxyNetwork}`, ...published, '-l', 'SERVICE_IGNORE=yes', 'acme/plain');
+    // The Docker provider looks up two names for each container on the host network. Those lookups must fail at once.
+    const pid = await docker('inspect', '-f', '{{.State.Pid}}', 'edge');
+    for (const resolver of getServers())
+      execFileSync('nsenter', ['-t', pid, '-n', 'ip', 'route', 'replace', 'unreachable', resolver]);
   });
 
   /** The instances start after the containers, because the Docker provider inspects all containers for every event. */
