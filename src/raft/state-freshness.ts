@@ -30,6 +30,8 @@ export class StateFreshness {
   #reached: LeaderCommit | undefined;
   /** The time of the leader's first request since the state was last complete, in monotonic ms. */
   #lagSinceMs: number | undefined;
+  /** The time of the first update, in monotonic ms. The first silence is measured from it. */
+  #startMs: number | undefined;
   #leaderSeenMs = Number.NEGATIVE_INFINITY;
   /** Requests that arrived before this time may be old, in monotonic ms. */
   #backlogEndMs = Number.NEGATIVE_INFINITY;
@@ -61,6 +63,7 @@ export class StateFreshness {
   /** Call this before and after each step of the core, and after entries have been applied. */
   update(nowMs: number): void {
     const core = this.#core;
+    this.#startMs ??= nowMs;
     if (this.#leadsWithCompleteState()) {
       this.#markComplete(Math.min(nowMs, core.safeUntilMs), nowMs);
       return;
@@ -68,7 +71,7 @@ export class StateFreshness {
     // The time without a leader is not lag, so an election alone does not make the followers forward their reads.
     if (core.leader === '') this.#lagSinceMs = undefined;
     if (core.leaderSeenMs > this.#leaderSeenMs) {
-      const endsSilence = this.wasComplete && core.leaderSeenMs - this.#leaderSeenMs > silenceMs;
+      const endsSilence = core.leaderSeenMs - Math.max(this.#leaderSeenMs, this.#startMs) > silenceMs;
       if (endsSilence) this.#backlogEndMs = core.leaderSeenMs + backlogMs;
       this.#leaderSeenMs = core.leaderSeenMs;
       this.#lagSinceMs ??= core.leaderSeenMs;

@@ -7,21 +7,17 @@ import type { ServersCallName } from '../rpc/index.ts';
 
 const validators: { readonly [M in CallName]?: (request: CallRequest<M>) => string | false } = {
   'Catalog.Register': ({ Checks }) => hasNull(Checks) && 'Checks must not contain null',
-  'Coordinate.Update': ({ Coord }) => isNull(Coord) && 'Coord is required',
-  'PreparedQuery.Apply': ({ Query }) => isNull(Query) && 'Query is required',
-  'Intention.Match': ({ Match }) => isNull(Match) && 'Match is required',
+  'Coordinate.Update': ({ Coord }) => Coord == null && 'Coord is required',
+  'PreparedQuery.Apply': ({ Query }) => Query == null && 'Query is required',
+  'Intention.Match': ({ Match }) => Match == null && 'Match is required',
   'Txn.Apply': ({ Ops }) => hasNull(Ops) && 'Ops must not contain null',
-  'ConnectCA.ConfigurationSet': ({ Config }) => isNull(Config) && 'Config is required',
+  'ConnectCA.ConfigurationSet': ({ Config }) => Config == null && 'Config is required',
   // This router runs only on client agents, and keyring operations are accepted only on server agents.
   'Internal.KeyringOperation': () => 'keyring operations must run against a server node',
 };
 
-function isNull(value: unknown): boolean {
-  return value === null || value === undefined;
-}
-
 function hasNull(values: readonly unknown[] | null | undefined): boolean {
-  return values?.some(isNull) === true;
+  return values?.some((value) => value == null) === true;
 }
 
 /** @throws CallError if the request would crash a Consul server. */

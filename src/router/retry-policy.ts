@@ -26,9 +26,7 @@ const notExecutedErrors = [
   'Not ready to serve consistent reads',
 ];
 
-/**
- * Errors from a server that lost its leader, or the connection to it, during the call. The call may have had an effect.
- */
+/** Errors from a server that lost contact with its leader during the call. The call may have had an effect. */
 const unknownOutcomeErrors = [
   'leadership lost',
   'raft is already shutdown',
@@ -45,9 +43,7 @@ const unknownOutcomeErrors = [
   ].map((connectionError) => `rpc error making call: ${connectionError}`),
 ];
 
-/**
- * Returns whether a server rejected the call because of overload. The call had no effect, and retries must back off.
- */
+/** Returns whether an overloaded server rejected the call. The call had no effect, and retries must back off. */
 export function isTooBusy(error: unknown): boolean {
   return error instanceof RpcError && error.kind === 'server' && failedWith(error, ...overloadErrors);
 }
@@ -87,9 +83,7 @@ const serverFaultErrors = [
   ...unknownOutcomeErrors,
 ];
 
-/**
- * Returns whether the server rather than the request caused the error, so that the next call should use another server.
- */
+/** Returns whether the server rather than the request caused the error, so that another server should be used next. */
 export function isServerFault(error: unknown): boolean {
   const cause = error instanceof CallError ? error.cause : error;
   if (!(cause instanceof RpcError)) return error instanceof CallError && failedWith(error, ...serverFaultErrors);

@@ -51,6 +51,8 @@ export interface OpenQuery<R> {
   isHealthy(): boolean;
   /** The latest time since the query was sent at which its server was current (monotonic ms), or -Infinity. */
   currentMs(): number;
+  /** Whether the server has recovered from being unresponsive since the query was sent. */
+  wasInterrupted?(): boolean;
   /** Probes the server. Resolves when the probe has ended or is slow. */
   confirm(): Promise<void>;
 }
@@ -117,6 +119,7 @@ export class Router {
       reply: status.runMovable(signal, (either) => this.#attempt(status, method, request, either)),
       isHealthy: () => status.rank === rank.current,
       currentMs: () => status.currentMs(sentMs),
+      wasInterrupted: () => status.recoveredMs > sentMs,
       confirm: () => waitAtMost(clock, slowCallMs, status.check()),
     };
   }

@@ -50,6 +50,8 @@ export class ServerStatus {
   probedMs = -Infinity;
   /** The time at which the probe was sent that showed the server's current rank. */
   rankedMs = -Infinity;
+  /** The last time at which the server responded again after it had been unresponsive. */
+  recoveredMs = -Infinity;
   readonly #options: ServerStatusOptions;
   #isResponding = true;
   /** The rank that the server last reported, or undefined before the first probe. */
@@ -180,6 +182,7 @@ export class ServerStatus {
 
   #update(isResponding: boolean, reported = this.#reported): void {
     const previous = this.rank;
+    if (isResponding && !this.#isResponding) this.recoveredMs = this.respondedMs;
     this.#isResponding = isResponding;
     this.#reported = reported;
     if (this.rank !== previous) this.rankedMs = this.#sentMs;

@@ -9,6 +9,14 @@ const seeds = seedsOf({ quick: faultKinds.length, soak: 500 });
 /** The test timeout, in ms. Each seed takes about 0.4 s, and a slow machine may take many times that. */
 const timeoutMs = 120_000 + seeds.length * 5000;
 
+test.each([
+  [2553, 'a restore lowers the index between two requests of a watcher'],
+  [3388, 'the reply to a blocking query is delayed by a partition'],
+  [4814, 'a server is frozen before the first request from the leader'],
+])('lookups follow the rules with seed %i, where %s', { timeout: timeoutMs }, async (seed) => {
+  await expect(new LookupSimulation(seed).run()).resolves.toHaveProperty('result');
+});
+
 test(`lookups follow the rules under random faults (${seeds.length} seeds)`, { timeout: timeoutMs }, async () => {
   const reports: LookupReport[] = [];
   for (const seed of seeds) reports.push(await new LookupSimulation(seed).run());

@@ -13,6 +13,8 @@ export class ReadHistory<E> {
   index = 0;
   /** The highest index that this agent has given to a result with local corrections, or 0. */
   localIndex = 0;
+  /** The highest index before the latest restore or rebuild that lowered it, or 0. */
+  replacedIndex = 0;
   /** The entries that were stored last. They must not stay superseded, because an outage would then expose them. */
   copies: readonly { readonly entry: E; readonly refresh: () => Promise<unknown> }[] = [];
   #isRefreshing = false;

@@ -78,6 +78,7 @@ export class ReadStore implements NamedCaller {
         const consistent = { ...request, AllowStale: false, RequireConsistent: true, MinQueryIndex: undefined };
         return await this.call(method, consistent, signal, history);
       }
+      history.replacedIndex = Math.max(history.index, history.localIndex);
       history.index = history.localIndex = 0;
     }
     history.advance(Index, clock);
@@ -104,7 +105,8 @@ export class ReadStore implements NamedCaller {
         const changed = new Promise<void>((resolve) => (onChange = resolve));
         const result = await read(previous !== undefined);
         const remainingMs = deadlineMs - clock.monotonicMs();
-        const isReplaced = result.Index < (previous?.Index ?? 0) || entry.dropReason !== undefined;
+        const seenIndex = previous?.Index ?? (MinQueryIndex <= entry.history.replacedIndex ? MinQueryIndex : 0);
+        const isReplaced = result.Index < seenIndex || entry.dropReason !== undefined;
         if (result.Index > MinQueryIndex || isReplaced || remainingMs <= 0) return result;
         previous = result;
         await waitAtMost(clock, remainingMs, changed, signal);

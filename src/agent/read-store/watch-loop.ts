@@ -144,7 +144,8 @@ class WatchLoop<E extends StoredRead> implements Watch {
     const { Index } = reply as QueryMeta;
     if (Index > wait.MinQueryIndex) {
       entry.history.advance(Index, clock);
-      this.#table.update(entry, reply, clock.monotonicMs());
+      // After an interruption, the reply may have been delayed by any time, so it does not reset the age.
+      this.#table.update(entry, reply, this.#query.wasInterrupted?.() ? entry.fetchedMs : clock.monotonicMs());
       return 'changed';
     }
     // The reply may be obsolete. After a timeout or a restore, Consul returns the result from the start of the query.

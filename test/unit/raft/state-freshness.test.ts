@@ -52,3 +52,16 @@ test('the requests that arrive right after a long silence do not reset the age',
   expect(receive(1, { LeaderCommitIndex: 1 }).ageMs).toBe(60_001);
   expect(receive(100, { LeaderCommitIndex: 1 }).ageMs).toBe(0);
 });
+
+test('the first requests after a start prove nothing if they end a long silence', () => {
+  const server = new DrivenCore();
+  const freshness = new StateFreshness(server.core, { appliedIndex: 1 });
+  freshness.update(server.nowMs);
+  const ageAfter = (ms: number): number | undefined => {
+    server.nowMs += ms;
+    server.receiveAppend({ LeaderCommitIndex: 1 });
+    freshness.update(server.nowMs);
+    return freshness.ageMs(server.nowMs);
+  };
+  expect([ageAfter(5000), ageAfter(100)]).toEqual([undefined, 0]);
+});

@@ -22,6 +22,8 @@ export interface Agent {
   readonly apis: LookupApis;
   /** Returns whether the agent has had a healthy instance of `app` at any time since `ms`. */
   wasHealthySince(ms: number): boolean;
+  /** Returns false for a server that has not received the cluster's state yet, and so can only forward lookups. */
+  keepsResults(): boolean;
 }
 
 export interface ClientAgent extends Agent {
@@ -55,7 +57,8 @@ export function serverAgent(cluster: ServerCluster, { name, address, process }: 
   const cache = { read: () => Promise.reject(new Error('the agent cache of a server is not simulated')) };
   const random = cluster.random.fork();
   const apis = new LookupApis({ config, clock, random, http: { caller, cache }, dns: { caller, cacheGeneration } });
-  return { name, address, isServer: true, config, clock, apis, wasHealthySince: () => false };
+  const keepsResults = (): boolean => store.hasService('app');
+  return { name, address, isServer: true, config, clock, apis, wasHealthySince: () => false, keepsResults };
 }
 
 /** @param host.settings additional configuration in HCL. */
@@ -139,6 +142,7 @@ export function startClient(
       healthyUntilMs = isHealthy ? Infinity : Math.min(healthyUntilMs, clock.monotonicMs());
       state.updateCheck('app', statusOf(isHealthy), '');
     },
+    keepsResults: () => true,
     wasHealthySince: (ms) => healthyUntilMs >= ms,
   };
 }

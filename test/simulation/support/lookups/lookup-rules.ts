@@ -109,6 +109,7 @@ export class LookupRules {
 
   /** Returns whether DNS has returned the name before, and no `max_stale` keeps it from doing so again. */
   #hasLastKnownResult({ service, mode, startMs }: Lookup): boolean {
+    if (!this.#agent.keepsResults()) return false;
     return (
       mode === 'dns' && (this.#knownNames.get(service) ?? Infinity) < startMs && this.#ageLimitMs(mode) === Infinity
     );
