@@ -345,7 +345,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   test.each([
     ['enabled', 'image', 'update this stack with Security=disabled ServiceNames=image to match i-older'],
     ['disabled', 'ecs-family', 'update this stack with Security=disabled ServiceNames=image to match i-older'],
-    ['disabled', 'image', 'prepared instance'],
+    ['disabled', 'image', 'timed out after 0 s'],
   ])(
     'with Security=%s and ServiceNames=%s, a new instance of a stack that predates both parameters logs "%s"',
     async (Security, ServiceNames, expected) => {
@@ -355,7 +355,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
       const instance = await launch(stack);
       // No daemon task is started, so an accepted instance fails later, after it has started ECS.
       await expect(instance.boot({ PORTOLAN_READY_TIMEOUT: '0' })).rejects.toThrow(expected);
-      expect(instance.isEcsStarted).toBe(expected === 'prepared instance');
+      expect(instance.isEcsStarted).toBe(expected.startsWith('timed out'));
       expect(vpc.aws.signals.get(instance.id)).toBe('FAILURE');
       vpc.aws.instances.delete(older);
       await instance.terminate();
