@@ -6,7 +6,6 @@ import { get } from 'node:http';
 const intervalMs = 100;
 /** A call to a host that is switched off gets no response, and counts as failed after this time, in ms. */
 const timeoutMs = 5000;
-const resolver = new Resolver({ timeout: timeoutMs, tries: 1 });
 let address;
 
 function request() {
@@ -20,7 +19,8 @@ function request() {
 async function call() {
   const result = { atMs: Date.now() };
   try {
-    [address] = await resolver.resolve4('shop.virtual.consul');
+    // A resolver that is reused shortens its timeout to 250 ms after some fast responses, which a busy host exceeds.
+    [address] = await new Resolver({ timeout: timeoutMs, tries: 1 }).resolve4('shop.virtual.consul');
   } catch (error) {
     result.lookupError = error.code;
   }
