@@ -114,7 +114,9 @@ export class BlockingQueries {
     if (options.AllowStale !== true && !this.#log.isLeader) return Promise.reject(new QueryInterrupted());
     const watch: string[] = [];
     const reply = evaluate(watch);
-    if (reply.Index > minIndex) return Promise.resolve(reply);
+    // A restore between two requests of a watcher lowers the index without waking it.
+    const isRestored = reply.Index < minIndex && minIndex <= this.#store.replacedIndex;
+    if (reply.Index > minIndex || isRestored) return Promise.resolve(reply);
     if (signal?.aborted) return Promise.reject(signal.reason as Error);
     if (this.#waiting.size >= blockingQueriesMax) {
       return Promise.reject(

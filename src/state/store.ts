@@ -107,6 +107,7 @@ export class StateStore {
   #tables: Tables = newTables();
   #lastIndex = 0;
   #replacements = 0;
+  #replacedIndex = 0;
   readonly #onChange: () => void;
   readonly #runDeferred: (work: Iterator<void, void>) => void;
   #isRunningDeferred = false;
@@ -225,6 +226,11 @@ export class StateStore {
     return this.#replacements;
   }
 
+  /** The highest index of the states that restores have replaced, or 0. */
+  get replacedIndex(): number {
+    return this.#replacedIndex;
+  }
+
   /**
    * Replaces the state with one restored from a snapshot, and notifies all watchers. Session listeners receive an end
    * event for each old session and a start event for each restored session. The end events list no held keys, so they
@@ -235,6 +241,7 @@ export class StateStore {
     const before = this.#sessions.list;
     this.#onChange();
     this.#tables = tables;
+    this.#replacedIndex = Math.max(this.#replacedIndex, this.#lastIndex);
     this.#lastIndex = lastIndex;
     this.#replacements++;
     this.#watches.fireAll();

@@ -103,6 +103,21 @@ describe('a standalone server', () => {
     expect((await waiting).Index).toBeLessThan(MinQueryIndex);
   });
 
+  test('a watcher that is between two requests during a restore gets the restored value, and then blocks again', async () => {
+    await put('before');
+    const archive = await saved();
+    await put('after');
+    const Key = byteStringFromUtf8('k');
+    const seen = await single.call('KVS.Get', { Key });
+    await restore(archive);
+    const indexes: number[] = [];
+    const watch = async (MinQueryIndex: number) =>
+      indexes.push((await single.call('KVS.Get', { Key, MinQueryIndex })).Index);
+    void watch(seen.Index).then(() => watch(indexes[0]!));
+    await single.clock.advance(1000);
+    expect(indexes).toEqual([seen.Index - 1]);
+  });
+
   test.each([
     ['uncompressed data', () => Buffer.from('{}'), 'failed to decompress snapshot: gzip: invalid header'],
     ['empty input', () => Buffer.alloc(0), 'failed to decompress snapshot: EOF'],
