@@ -17,6 +17,7 @@ export { rateLimitedLogger } from './rate-limited-logger.ts';
 export type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';
 export type { Disk, DiskFile } from './disk.ts';
 export type { TerminalSession, Terminal, TerminalEvents } from './terminal.ts';
+export { withChildAbort } from './child-abort.ts';
 export { waitAtMost, withTimeout } from './timeout.ts';
 export type { TlsClient, TlsServer, TlsStream } from './tls.ts';
 export {

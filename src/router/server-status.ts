@@ -3,7 +3,7 @@
  * read, because only its metadata shows the age of the server's state.
  */
 import { afterWithStallGrace, type ConsulServer } from '../gossip/index.ts';
-import { type Clock, type Logger, sleep } from '../interfaces/index.ts';
+import { type Clock, type Logger, sleep, withChildAbort } from '../interfaces/index.ts';
 import { messageOf, nsPerMs } from '../lib/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
 import { type CallServer, pingTimeoutMs, RpcError, type RpcPool } from '../rpc/index.ts';
@@ -92,15 +92,12 @@ export class ServerStatus {
   }
 
   /** Runs a blocking query. It fails like a lost connection when its reads are moved to another server. */
-  async runMovable<R>(signal: AbortSignal | undefined, send: (signal: AbortSignal) => Promise<R>): Promise<R> {
-    const moved = new AbortController();
-    const move = (): void => moved.abort(movedError);
-    this.waitingReads.add(move);
-    try {
-      return await send(signal === undefined ? moved.signal : AbortSignal.any([signal, moved.signal]));
-    } finally {
-      this.waitingReads.delete(move);
-    }
+  runMovable<R>(signal: AbortSignal | undefined, send: (signal: AbortSignal) => Promise<R>): Promise<R> {
+    return withChildAbort(signal, (moved) => {
+      const move = (): void => moved.abort(movedError);
+      this.waitingReads.add(move);
+      return send(moved.signal).finally(() => this.waitingReads.delete(move));
+    });
   }
 
   recordResponse(): void {

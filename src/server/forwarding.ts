@@ -2,7 +2,15 @@
  * Routes an RPC call to this server, the leader or a server in another datacenter. While there is no leader, calls are
  * held and retried. An election takes seconds, so most clients do not notice it.
  */
-import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import {
+  type Clock,
+  type Logger,
+  type Metrics,
+  type Random,
+  sleep,
+  type Timer,
+  withChildAbort,
+} from '../interfaces/index.ts';
 import { nsPerMs, splitServerAddress } from '../lib/index.ts';
 import { CallError, noClusterLeader, noPathToDatacenter, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import {
@@ -362,7 +370,7 @@ export class Forwarding {
    * Makes one attempt to call a remote server. While the call is slow, the server is pinged, and a failed ping aborts
    * the call. This detects a partition that drops packets, which causes no socket error.
    */
-  async #callRemote<M extends RoutedName>(
+  #callRemote<M extends RoutedName>(
     server: RpcServerAddress,
     method: M,
     request: AnyCallRequest<M>,
@@ -370,19 +378,19 @@ export class Forwarding {
   ): Promise<AnyCallReply<M>> {
     const { signal } = callOptions;
     const { callServer } = this.#cluster!;
-    const pingFailed = new AbortController();
-    const ping = (): void => {
-      callServer(server, 'Status.Ping', {}, { timeoutMs: pingTimeoutMs }).catch(() => pingFailed.abort());
-    };
-    const either = signal === undefined ? pingFailed.signal : AbortSignal.any([signal, pingFailed.signal]);
-    const call = (): Promise<AnyCallReply<M>> =>
-      callServer(server, method, request, { ...callOptions, signal: either });
-    try {
-      return await withSlowCallProbe(this.#clock, request, call, ping);
-    } catch (error) {
-      if (!pingFailed.signal.aborted || signal?.aborted === true) throw error;
-      throw new RpcError('lost', 'the server is not responding');
-    }
+    return withChildAbort(signal, async (attempt) => {
+      const ping = (): void => {
+        callServer(server, 'Status.Ping', {}, { timeoutMs: pingTimeoutMs }).catch(() => attempt.abort());
+      };
+      const call = (): Promise<AnyCallReply<M>> =>
+        callServer(server, method, request, { ...callOptions, signal: attempt.signal });
+      try {
+        return await withSlowCallProbe(this.#clock, request, call, ping);
+      } catch (error) {
+        if (!attempt.signal.aborted || signal?.aborted === true) throw error;
+        throw new RpcError('lost', 'the server is not responding');
+      }
+    });
   }
 }
 
