@@ -234,10 +234,15 @@ describeWith('a follower of a Consul 1.8.7 leader', needs, ({ prerequisites }) =
     const file = join(cluster.network.directory, 'state.snap');
     await cluster.cli(leader, 'portolan', ['snapshot', 'save', file]);
     await untilWritten(leader, '/v1/kv/later', 'value');
+    await expect.poll(async () => (await follower.request('GET', '/v1/kv/later?stale')).status).toBe(200);
+    const seenIndex = String((await follower.request('GET', '/v1/kv/later?stale')).headers['x-consul-index']);
     expect(await cluster.cli(leader, 'portolan', ['snapshot', 'restore', file])).toMatchObject({ code: 0 });
     await expect.poll(async () => (await follower.request('GET', '/v1/kv/later?stale')).status).toBe(404);
     // A follower that had stopped receiving updates would exceed the age limit in this time.
     await sleep(1500);
     await expect.poll(servesRecentState).toBe(true);
+    // This watcher had no open request during the restore.
+    const query = `/v1/kv/later?stale&index=${seenIndex}&wait=5m`;
+    expect(await follower.request('GET', query, { timeoutMs: wakeLimitMs })).toMatchObject({ status: 404 });
   });
 });
