@@ -124,7 +124,7 @@ export class RaftNode {
       onProgress: () => this.#updateFreshness(),
       onFailure: (error) => this.#fail(error),
     });
-    this.#freshness = new StateFreshness(core, this.#applier);
+    this.#freshness = new StateFreshness(core, this.#applier, options.clock.monotonicMs());
     const emit = (event: RaftEvent): void => this.#step(event);
     this.#sender = new Sender({ ...options, emit });
     this.#snapshotter = new Snapshotter({ ...options, core, applier: this.#applier, futures: this.#futures, emit });

@@ -22,6 +22,8 @@ type CoreView = Pick<RaftCore, 'role' | 'term' | 'leader' | 'leaderSeenMs' | 'le
 export class StateFreshness {
   readonly #core: CoreView;
   readonly #applier: { readonly appliedIndex: number };
+  /** The first silence is measured from this time, in monotonic ms. */
+  readonly #startMs: number;
   /** The last time at which the state contained every committed entry, in monotonic ms. */
   #completeAtMs: number | undefined;
   /** The oldest commit index from the leader that has not been applied yet. */
@@ -30,16 +32,15 @@ export class StateFreshness {
   #reached: LeaderCommit | undefined;
   /** The time of the leader's first request since the state was last complete, in monotonic ms. */
   #lagSinceMs: number | undefined;
-  /** The time of the first update, in monotonic ms. The first silence is measured from it. */
-  #startMs: number | undefined;
   #leaderSeenMs = Number.NEGATIVE_INFINITY;
   /** Requests that arrived before this time may be old, in monotonic ms. */
   #backlogEndMs = Number.NEGATIVE_INFINITY;
   #isBehind = true;
 
-  constructor(core: CoreView, applier: { readonly appliedIndex: number }) {
+  constructor(core: CoreView, applier: { readonly appliedIndex: number }, nowMs: number) {
     this.#core = core;
     this.#applier = applier;
+    this.#startMs = nowMs;
   }
 
   /** Whether the state has contained every committed entry at any time since the start of the process. */
@@ -63,7 +64,6 @@ export class StateFreshness {
   /** Call this before and after each step of the core, and after entries have been applied. */
   update(nowMs: number): void {
     const core = this.#core;
-    this.#startMs ??= nowMs;
     if (this.#leadsWithCompleteState()) {
       this.#markComplete(Math.min(nowMs, core.safeUntilMs), nowMs);
       return;

@@ -10,6 +10,7 @@ const seeds = seedsOf({ quick: faultKinds.length, soak: 500 });
 const timeoutMs = 120_000 + seeds.length * 5000;
 
 test.each([
+  [2201, 'a server is frozen before its first Raft event'],
   [2553, 'a restore lowers the index between two requests of a watcher'],
   [3388, 'the reply to a blocking query is delayed by a partition'],
   [4814, 'a server is frozen before the first request from the leader'],

@@ -6,7 +6,7 @@ import { DrivenCore, entry } from './core/driven-core.ts';
 function follower() {
   const server = new DrivenCore();
   const applier = { appliedIndex: 1 };
-  const freshness = new StateFreshness(server.core, applier);
+  const freshness = new StateFreshness(server.core, applier, server.nowMs);
   const receive = (afterMs: number, fields?: Parameters<DrivenCore['receiveAppend']>[0]) => {
     server.nowMs += afterMs;
     if (fields === undefined) server.receiveHeartbeat();
@@ -55,8 +55,7 @@ test('the requests that arrive right after a long silence do not reset the age',
 
 test('the first requests after a start prove nothing if they end a long silence', () => {
   const server = new DrivenCore();
-  const freshness = new StateFreshness(server.core, { appliedIndex: 1 });
-  freshness.update(server.nowMs);
+  const freshness = new StateFreshness(server.core, { appliedIndex: 1 }, server.nowMs);
   const ageAfter = (ms: number): number | undefined => {
     server.nowMs += ms;
     server.receiveAppend({ LeaderCommitIndex: 1 });
