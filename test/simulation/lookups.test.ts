@@ -14,6 +14,7 @@ test.each([
   [2553, 'a restore lowers the index between two requests of a watcher'],
   [3388, 'the reply to a blocking query is delayed by a partition'],
   [4814, 'a server is frozen before the first request from the leader'],
+  [9140, 'a delayed reply arrives during a fetch from a restarted server'],
 ])('lookups follow the rules with seed %i, where %s', { timeout: timeoutMs }, async (seed) => {
   await expect(new LookupSimulation(seed).run()).resolves.toHaveProperty('result');
 });

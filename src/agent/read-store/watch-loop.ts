@@ -142,13 +142,13 @@ class WatchLoop<E extends StoredRead> implements Watch {
     }
     await this.#table.policy.authorize?.(entry);
     const { Index } = reply as QueryMeta;
-    if (Index > wait.MinQueryIndex) {
+    if (Index > wait.MinQueryIndex && this.#query.wasInterrupted?.() !== true) {
       entry.history.advance(Index, clock);
-      // After an interruption, the reply may have been delayed by any time, so it does not reset the age.
-      this.#table.update(entry, reply, this.#query.wasInterrupted?.() ? entry.fetchedMs : clock.monotonicMs());
+      this.#table.update(entry, reply, clock.monotonicMs());
       return 'changed';
     }
     // The reply may be obsolete. After a timeout or a restore, Consul returns the result from the start of the query.
+    // An interruption may have delayed the reply by any time.
     entry.markOutdated();
     entry.notify();
     return 'unchanged';

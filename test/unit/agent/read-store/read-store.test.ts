@@ -20,7 +20,7 @@ interface PendingCall {
 
 let clock: VirtualClock;
 let calls: PendingCall[];
-let servers: { isCurrent: boolean; currentMs: number };
+let servers: { isCurrent: boolean; currentMs: number; wasInterrupted?: boolean };
 let store: ReadStore;
 let table: ReadTable<StoredRead<typeof method>>;
 let entry: StoredRead<typeof method>;
@@ -49,6 +49,7 @@ beforeEach(() => {
     reply: call(...args),
     isHealthy: () => servers.isCurrent,
     currentMs: () => servers.currentMs,
+    wasInterrupted: () => servers.wasInterrupted,
     confirm: () => Promise.resolve(),
   });
   const source = { caller: { call }, watch, isCurrent: () => servers.isCurrent } as ReadSource;
@@ -100,6 +101,16 @@ describe('a watch does not survive a lower index', () => {
     await latest().respond(7);
     expect([entry.index, latest().request.MinQueryIndex]).toEqual([7, 7]);
   });
+});
+
+test('the reply to a query is not stored if its server was unresponsive meanwhile', async () => {
+  const query = await watchFrom(50);
+  servers.wasInterrupted = true;
+  await query.respond(51);
+  expect([entry.index, entry.isOutdated]).toEqual([50, true]);
+  await clock.advance(1000);
+  await latest().respond(52);
+  expect([entry.index, entry.isOutdated]).toEqual([52, false]);
 });
 
 test('a query that a fetch has overtaken is replaced', async () => {
