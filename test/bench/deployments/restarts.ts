@@ -27,7 +27,9 @@ import { Traffic } from './traffic.ts';
 const { values: options } = parseArgs({ options: { baseline: { type: 'string' } } });
 const bundle = process.env['PORTOLAN_BUNDLE']!;
 
-const rounds = 4;
+const rounds = 10;
+/** The default interval of a check, in ms. The rounds act at evenly spread points of it, so that none is favoured. */
+const checkIntervalMs = 10_000;
 const requestsPerSecond = 20;
 /** The time between the stop signal and SIGKILL, in seconds. */
 const stopTimeoutSeconds = 5;
@@ -144,7 +146,6 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
     );
     return name;
   };
-  const names = await Promise.all(Array.from({ length: scenario.replicas }, startNew));
   const traffic = agentPorts.map(
     (port) =>
       new Traffic(
@@ -153,14 +154,13 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
         requestsPerSecond,
       ),
   );
-  const settle = async (): Promise<void> => {
+  const settle = async (names: readonly string[]): Promise<void> => {
     const sinceMs = performance.now();
-    const isServing = (name: string): boolean =>
-      traffic.every(({ responders }) => (responders.get(name) ?? 0) > sinceMs);
-    const seen = (): string => JSON.stringify(traffic.map(({ responders }) => [...responders.keys()]));
+    const missing = ({ responders }: Traffic): readonly string[] =>
+      names.filter((name) => (responders.get(name) ?? 0) <= sinceMs);
     await waitUntil(
-      () => `responses of ${names.join(', ')} through both proxies, not only ${seen()}`,
-      () => names.every(isServing),
+      () => `responses of ${JSON.stringify(traffic.map(missing))}, through this build and the control`,
+      () => traffic.flatMap(missing).length === 0,
       readyLimitMs,
     );
     await pause(settleMs);
@@ -169,11 +169,15 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
     (await Promise.all(traffic.map((each) => each.takeTally()))).map(({ failures }) => sum([...failures.values()]));
   const results: number[][] = [];
   try {
-    await settle();
-    await takeFailures();
+    // Each round has new containers, because earlier releases take five starts of a container for a restart loop.
     for (let round = 0; round < rounds; round++) {
+      await engine.api.removeContainers();
+      const names = await Promise.all(Array.from({ length: scenario.replicas }, startNew));
+      await settle(names);
+      await pause((checkIntervalMs * round) / rounds);
+      await takeFailures();
       await scenario.act(names, startNew);
-      await settle();
+      await settle(names);
       results.push(await takeFailures());
     }
   } finally {
@@ -222,7 +226,7 @@ try {
       `The control is ${options.baseline === undefined ? 'this build with `drain_on_stop = false`' : 'the build that `--baseline` names'}.`,
       `Each Traefik receives ${requestsPerSecond} requests per second and does not retry. A request fails unless it gets status 200.`,
       `The containers have an HTTP check. Unless they exit at the signal, they serve until Docker kills them ${stopTimeoutSeconds} s later.`,
-      `Each action is repeated ${rounds} times, and the parentheses show the rounds.`,
+      `Each action is repeated ${rounds} times with new containers, each time at another point of the check interval. The parentheses show the rounds.`,
     ].join(' '),
     columns: ['Action', 'This build', 'Control'],
     rows,
