@@ -1,7 +1,7 @@
 // Runs a Portolan and a Consul client against the same servers, with the same services, checks, requests and tokens.
 // Both must make about the same number of RPC calls per method. PORTOLAN_SIDE_BY_SIDE_S sets the duration. The
-// configurable timers are short, so that a 15-minute run has as many check runs, delayed output updates and token cache
-// expirations as a normal day. See test/interop/support/client-agents.ts for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT
+// configurable timers are short, so that a 15-minute run has hundreds of check runs, delayed output updates and token
+// cache expirations. See test/interop/support/client-agents.ts for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT
 // and PORTOLAN_PEERS.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterPrerequisites } from '../chaos/support/cluster-kind.ts';
@@ -65,9 +65,9 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           // This interval delays the sync of a changed check output. It is shorter than the interval of the checks, so
           // every changed output is sent in its own call.
           check_update_interval: '1s',
-          // With this TTL, a cached token expires between two rounds of requests and never during one, so both clients
-          // resolve it equally often.
-          acl: { ...aclSettings(false), token_ttl: '1750ms', policy_ttl: '1750ms', role_ttl: '1750ms' },
+          // A client resolves an expired token at its next request. Both clients do so equally often only if the TTL
+          // is several times as long as a round, which can take over a second on a busy machine.
+          acl: { ...aclSettings(false), token_ttl: '3750ms', policy_ttl: '3750ms', role_ttl: '3750ms' },
         },
         serverConfig: { bootstrap_expect: serverCount, acl: aclSettings(true) },
       });
