@@ -159,7 +159,7 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
     const missing = ({ responders }: Traffic): readonly string[] =>
       names.filter((name) => (responders.get(name) ?? 0) <= sinceMs);
     await waitUntil(
-      () => `responses of ${JSON.stringify(traffic.map(missing))}, through this build and the control`,
+      () => `responses through this build and the control; missing: ${JSON.stringify(traffic.map(missing))}`,
       () => traffic.flatMap(missing).length === 0,
       readyLimitMs,
     );
@@ -169,7 +169,7 @@ async function measure(engine: TestEngine, service: string, scenario: Scenario):
     (await Promise.all(traffic.map((each) => each.takeTally()))).map(({ failures }) => sum([...failures.values()]));
   const results: number[][] = [];
   try {
-    // Each round has new containers, because earlier releases take five starts of a container for a restart loop.
+    // Each round has new containers, because a baseline may take five starts of a container for a restart loop.
     for (let round = 0; round < rounds; round++) {
       await engine.api.removeContainers();
       const names = await Promise.all(Array.from({ length: scenario.replicas }, startNew));

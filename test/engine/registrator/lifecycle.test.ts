@@ -122,6 +122,20 @@ describe.skipIf(skip).concurrent('container lifecycle', { timeout: 4 * limitMs }
     expect([code, stderr]).toEqual([1, expect.stringMatching(/^Timed out after 1s: .* is critical: /)]);
   });
 
+  test('ps warns about a Traefik route whose service has no check', async ({ expect }) => {
+    const route = (name: string): string[] => [
+      '-l',
+      `SERVICE_TAGS=traefik.enable=true,traefik.http.routers.${name}.rule=Host(\`${name}\`)`,
+    ];
+    const unchecked = ['-p', '80', '-l', 'SERVICE_NAME=bare', '-l', 'SERVICE_CHECK_TCP=false'];
+    await fixture.run('bare', ...unchecked, ...route('bare'), 'acme/one');
+    await runServer('probed', 'probed', ...route('probed'));
+    await Promise.all([untilInDns('bare', 1), untilInDns('probed', 1)]);
+    const details = async (name: string): Promise<string> => (await cli(`ps ${name}`)).stdout.replaceAll(/\s+/g, ' ');
+    expect(await details('bare')).toContain('has no check');
+    expect(await details('probed')).toMatch(/^(?!.*has no check).*probed/);
+  });
+
   test('wait and drain -min-healthy make a deployment script', async ({ expect }) => {
     await runServer('api-1', 'api');
     expect(await cli('wait api')).toMatchObject({ code: 0 });
