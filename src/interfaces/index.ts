@@ -31,3 +31,4 @@ export {
   forEachSliced,
 } from './time-slice.ts';
 export { type EcsAgent, ecsTaskEndpoint, type EcsTaskIdentity, type TaskAddress } from './ecs-agent.ts';
+export type * from './container-ports.ts';
