@@ -8,6 +8,7 @@ import { messageOf } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { HostResolvers, type HostResolversOptions } from './recursion/host-resolvers.ts';
 import { createDnsServer, type DnsServer, type DnsServerDependencies } from './server.ts';
+import type { ShortNames } from './zones/short-names.ts';
 
 const port = 53;
 /** The interval at which the gateway, the options and the host's resolvers are checked, in ms. */
@@ -21,8 +22,15 @@ export interface ContainerDnsOptions extends Omit<DnsServerDependencies, 'option
   readonly options: () => DnsOptions;
   /** Returns the host's address on the default bridge, or undefined if there is no such bridge. */
   readonly gateway: () => string | undefined;
-  /** Returns whether the address belongs to this host or to a container that may use this server. */
-  readonly isLocalClient: (address: string) => boolean;
+  /**
+   * Returns whether the address belongs to this host or to a container that may use this server. A promise delays the
+   * query, and must not reject.
+   */
+  readonly isLocalClient: (address: string) => boolean | Promise<boolean>;
+  /** Is awaited before the socket at `address` is closed. It must not reject. */
+  readonly beforeClose?: ((address: string) => Promise<void>) | undefined;
+  /** Undefined unless virtual addresses are enabled. */
+  readonly shortNames?: ShortNames | undefined;
   readonly problems: ProblemReporter;
 }
 
@@ -53,7 +61,9 @@ export class ContainerDns {
   async stop(): Promise<void> {
     this.#stop.abort();
     await this.#running;
-    await this.#listening?.server.stop();
+    if (this.#listening === undefined) return;
+    await this.#deps.beforeClose?.(this.#listening.address);
+    await this.#listening.server.stop();
   }
 
   async #run(): Promise<void> {
@@ -117,7 +127,7 @@ export class ContainerDns {
   }
 
   async #listen(address: string, options: DnsOptions): Promise<void> {
-    const admits = (client: string, packet?: Buffer): boolean =>
+    const admits = (client: string, packet?: Buffer): boolean | Promise<boolean> =>
       (packet === undefined || !this.#resolvers.isProbe(packet)) && this.#deps.isLocalClient(client);
     const server = createDnsServer({ ...this.#deps, options, admits });
     await server.start([{ host: address, port }]);

@@ -2,3 +2,4 @@ export { createDnsServer, type DnsAddress, type DnsServer, type DnsServerDepende
 export { defaultDnsOptions, type DnsOptions } from './options.ts';
 export { ContainerDns } from './container-dns.ts';
 export { endpointsOf, type InstanceEndpoint, type VirtualName, type VirtualZone } from './zones/virtual-zone.ts';
+export type { ShortNames } from './zones/short-names.ts';

@@ -26,7 +26,8 @@ export function listenTcp(host: string, port: number, dependencies: ListenerDepe
   const limit = new ConnectionLimit(connectionsMax);
   // A client may half-close after its last query and still expect the responses.
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-    if (dependencies.admits?.(socket.remoteAddress ?? '') === false) {
+    const admission = dependencies.admits?.(socket.remoteAddress ?? '') ?? true;
+    if (admission === false) {
       socket.destroy();
       return;
     }
@@ -38,7 +39,9 @@ export function listenTcp(host: string, port: number, dependencies: ListenerDepe
     socket.on('close', () => sockets.delete(socket));
     // A socket error only needs to be logged here, because it also ends the read loop in `serve`.
     socket.on('error', (error) => dependencies.logger.debug('DNS connection failed', { error: error.message }));
-    void serve(socket, dependencies).catch(() => socket.destroy());
+    void Promise.resolve(admission)
+      .then((isAdmitted) => (isAdmitted ? serve(socket, dependencies) : void socket.destroy()))
+      .catch(() => socket.destroy());
   });
   return new Promise((resolve, reject) => {
     server.once('error', reject);

@@ -23,8 +23,11 @@ interface CachedResponses {
 export interface ListenerDependencies {
   readonly respond: Respond;
   readonly cache: () => CachedResponses;
-  /** If it is set, other clients get no response. It is called for each datagram, and for each TCP connection. */
-  readonly admits?: ((client: string, packet?: Buffer) => boolean) | undefined;
+  /**
+   * If it is set, other clients get no response. It is called for each datagram, and for each TCP connection. A promise
+   * delays the query, and must not reject.
+   */
+  readonly admits?: ((client: string, packet?: Buffer) => boolean | Promise<boolean>) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -49,8 +52,7 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
     for (const { reply, to, via } of sending) via.send(reply, to);
     cache().countCached(sending.length, (clock.monotonicMs() - readySinceMs) / sending.length);
   };
-  const onPacket: OnPacket = (packet, from, via) => {
-    if (admits?.(from.address, packet) === false) return;
+  const serve: OnPacket = (packet, from, via) => {
     const reply = cache().cached(packet);
     if (reply !== undefined) {
       if (ready.push({ reply, to: from, via }) === 1) {
@@ -68,6 +70,17 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
       waiting--;
       if (reply !== null) via.send(reply, from);
     });
+  };
+  const onPacket: OnPacket = (packet, from, via) => {
+    const admission = admits?.(from.address, packet) ?? true;
+    if (admission === true) serve(packet, from, via);
+    else if (admission !== false && waiting < queriesMax) {
+      waiting++;
+      void admission.then((isAdmitted) => {
+        waiting--;
+        if (isAdmitted) serve(packet, from, via);
+      });
+    }
   };
   const socket = isUnspecified(host)
     ? await openHostSockets(host, port, { clock, logger, onPacket })
