@@ -1,8 +1,9 @@
-/** The keys of virtual addresses and container DNS. */
+/** The keys of virtual addresses, cluster ports and container DNS. */
+import { portMax } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
-import { cidrContains, parseCidr } from '../ip-arithmetic.ts';
+import { cidrContains, formatIp, parseCidr } from '../ip-arithmetic.ts';
 import { ConfigError } from '../schema/types-and-merging.ts';
-import { bool, int, list, text } from './key-types.ts';
+import { bool, int, type Key, list, text } from './key-types.ts';
 
 /** The prefix lengths that a range may have. The smallest range has 16 addresses. */
 const prefixLengths = { min: 8, max: 28 } as const;
@@ -26,6 +27,35 @@ function requireInterfaceNames(names: readonly string[], key: string): readonly 
   throw new ConfigError(`${key} cannot contain ${JSON.stringify(invalid)}. Use the name of an interface`, key);
 }
 
+/** The lowest cluster port. Lower ports are reserved for well-known services. */
+const clusterPortMin = 1024;
+
+function toPortRange(value: string, key: string): { readonly min: number; readonly max: number } {
+  const [min = 0, max = 0] = /^\s*(\d{1,5})\s*-\s*(\d{1,5})\s*$/.exec(value)?.slice(1).map(Number) ?? [];
+  if (min >= clusterPortMin && min <= max && max <= portMax) return { min, max };
+  const expected = `a range of ports from ${clusterPortMin} to ${portMax}, such as 56000-60999`;
+  throw new ConfigError(`${key} cannot be ${JSON.stringify(value)}. Use ${expected}`, key);
+}
+
+/** Returns each network by its first address. */
+function toIpv4Networks(values: readonly string[], key: string): readonly string[] {
+  return values.map((value) => {
+    const cidr = parseCidr(value);
+    if (cidr?.network.family === 4) return `${formatIp(cidr.network)}/${cidr.prefixLength}`;
+    const expected = 'an IPv4 network such as 10.1.0.0/16, or 10.1.0.7/32 for one address';
+    throw new ConfigError(`${key} cannot contain ${JSON.stringify(value)}. Use ${expected}`, key);
+  });
+}
+
+const clusterPortRange: Key<string, ReturnType<typeof toPortRange>, 'clusterPorts.range'> = {
+  spec: 'string',
+  field: 'clusterPorts.range',
+  default: '56000-60999',
+  empty: 'unset',
+  convert: toPortRange,
+  help: 'The host ports from which the agent assigns cluster ports to containers. Firewalls between the hosts must allow them.',
+};
+
 export const connectByNameKeys = {
   'virtual_addresses.enabled': bool('virtualAddresses.enabled', {
     help: 'Resolves `NAME.virtual.consul` to a stable address, from which the kernel [forwards TCP connections](../guides/connect-by-name.md) to healthy instances.',
@@ -42,6 +72,11 @@ export const connectByNameKeys = {
     negative: 'error',
     max: 65_536,
     help: 'The maximum number of names that have a virtual address on this host.',
+  }),
+  'cluster_ports.range': clusterPortRange,
+  'cluster_ports.allowed_networks': list('clusterPorts.allowedNetworks', {
+    convert: toIpv4Networks,
+    help: "The IPv4 networks that may connect to this host's unpublished cluster ports, in addition to the members of the datacenter.",
   }),
   container_dns: bool('containerDns', {
     help: "Serves DNS to the host and its containers on port 53 of the default bridge's gateway. Other names go to `recursors`, or else to the host's resolvers.",
