@@ -122,6 +122,7 @@ export function registratorOptionsOf(
     ...optionsOfSettings(config.registrator),
     ...host,
     hostname: config.registrator.hostname || host.hostname,
+    wanAddresses: configuredWanAddresses(config),
     scriptChecks: config.enableRemoteScriptChecks,
     tokens: config.acl.tokens.containers,
   });
@@ -151,17 +152,25 @@ export function isSecondaryServer(config: Config): boolean {
  * and replace configured entries with the same names.
  */
 export function taggedAddresses(config: Config, address: string): Readonly<Record<string, string>> {
-  const { tagged, advertiseIpv4, advertiseIpv6, advertiseWan, advertiseWanIpv4 } = config.addresses;
-  const wan = advertiseWan ?? address;
-  const family = (ip: string): string => (ip.includes(':') ? 'ipv6' : 'ipv4');
+  const { tagged, advertiseIpv4, advertiseIpv6, advertiseWan } = config.addresses;
   return {
     ...tagged,
-    lan: address,
-    [`lan_${family(address)}`]: address,
-    wan,
-    [`wan_${family(wan)}`]: wan,
+    ...tagsOf('lan', address),
+    ...tagsOf('wan', advertiseWan ?? address),
     ...(advertiseIpv4 === null ? {} : { lan_ipv4: advertiseIpv4 }),
     ...(advertiseIpv6 === null ? {} : { lan_ipv6: advertiseIpv6 }),
+    ...configuredWanAddresses(config),
+  };
+}
+
+function configuredWanAddresses({ addresses }: Config): Readonly<Record<string, string>> {
+  const { advertiseWan, advertiseWanIpv4 } = addresses;
+  return {
+    ...(advertiseWan === null ? {} : tagsOf('wan', advertiseWan)),
     ...(advertiseWanIpv4 === null ? {} : { wan_ipv4: advertiseWanIpv4 }),
   };
+}
+
+function tagsOf(network: 'lan' | 'wan', address: string): Readonly<Record<string, string>> {
+  return { [network]: address, [`${network}_${address.includes(':') ? 'ipv6' : 'ipv4'}`]: address };
 }

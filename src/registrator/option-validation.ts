@@ -73,7 +73,7 @@ export function withQualifiedIds(settings: Settings, endpoint: string): Settings
 
 /**
  * Returns the address options that depend on the engine. In an ECS task, services use the task's address. For an engine
- * on another host, they use that host's address, because the agent's own address and loopback interface do not apply
+ * on another host, they use that host's address, because the agent's own addresses and loopback interface do not apply
  * there.
  */
 function engineHostOptions(
@@ -86,7 +86,7 @@ function engineHostOptions(
   const address = { [family]: remoteAddress, source: 'endpoint of the Docker daemon' };
   // The `ip` option is the address of the first engine's host, so additional engines ignore it.
   const ip = options.isAdditionalEngine ? '' : options.ip;
-  return { hostAddress: () => address, ip, loopback: ip !== '' && options.loopback };
+  return { hostAddress: () => address, wanAddresses: {}, ip, loopback: ip !== '' && options.loopback };
 }
 
 /**

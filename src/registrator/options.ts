@@ -63,6 +63,8 @@ export interface RegistratorOptions extends ConfiguredOptions {
    * address to the services.
    */
   readonly hostAddress: () => HostAddress;
+  /** The node's configured WAN addresses by tag, such as `wan` and `wan_ipv4`. */
+  readonly wanAddresses: Readonly<Record<string, string>>;
   /** Glob patterns for the images to exclude, without tags. */
   readonly excludeImages: readonly string[];
   /**
@@ -127,6 +129,7 @@ export function registratorOptions(
 ): RegistratorOptions {
   return {
     ...optionsOfSettings(registratorDefaults),
+    wanAddresses: {},
     excludeImages: excludedImages,
     ownContainerIds: [],
     ownEnvironment: {},

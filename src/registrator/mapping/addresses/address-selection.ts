@@ -14,6 +14,7 @@ import type { HostBinding } from '../ports/host-bindings.ts';
 import { flagSetting, labelSetting, publishSetting, type Decision, type Setting, type Skipped } from '../decisions.ts';
 import { isLoopbackHost, isUnusableAddress } from './unusable-ips.ts';
 import { chooseNetwork, lanNetworksOf } from './network-selection.ts';
+import { taggedWanAddresses } from './wan-addresses.ts';
 import type { Candidate } from '../ports/service-candidate.ts';
 
 export interface ServiceLocation {
@@ -115,17 +116,25 @@ function findLocation(
 ): ServiceLocation | SkipReason | MissingAddress {
   const internal = internalOf(applied, settings);
   const ip = internal.value ? '' : settings.ip;
+  // Only for ports that the host itself listens on. A cluster port is not reachable at the host's WAN address.
+  const onHostWithWan = (published: HostBinding | undefined, port: number, because: string) => {
+    const found = locateOnHost(published, port, because, ip, settings.hostAddress());
+    const wan = taggedWanAddresses(settings.wanAddresses, published, port);
+    return 'reason' in found || Object.keys(wan).length === 0
+      ? found
+      : { ...found, tagged: { ...found.tagged, ...wan } };
+  };
   if (candidate === undefined) {
     const onHostNetwork = networkModeOf(facts.owner ?? facts.inspect) === 'host';
     if (internal.value && !onHostNetwork)
       return locateInNetwork(facts, 0, 'no port', applied, settings, internal.source);
-    return locateOnHost(undefined, 0, 'no port', ip, settings.hostAddress());
+    return onHostWithWan(undefined, 0, 'no port');
   }
   const { port, reach, declaredBy } = candidate;
   const portBecause = declaredBy === undefined ? 'container port' : declaredBy.source;
   if (reach.kind === 'host') {
     const because = declaredBy === undefined ? 'the container uses the host network' : declaredBy.source;
-    return locateOnHost(undefined, port, because, ip, settings.hostAddress());
+    return onHostWithWan(undefined, port, because);
   }
   if (reach.kind === 'elsewhere') {
     const { kind: _, ...refusal } = reach;
@@ -168,7 +177,7 @@ function findLocation(
       meant: false,
     };
   }
-  return locateOnHost(binding, bound.port, reach.because, ip, settings.hostAddress());
+  return onHostWithWan(binding, bound.port, reach.because);
 }
 
 /** Chooses a host address in this order: `-ip`, the binding's specific address, the host's address. */
