@@ -70,6 +70,8 @@ if [ "${1:-}" = agent ]; then
   case " $* " in
     *' -dev '* | *' --dev '* | *' -dev=true '*) set -- -config-file /portolan/defaults/dev.json "$@" ;;
   esac
+  # A server does not leave the cluster on `docker stop`, but the stop is still a success.
+  export PORTOLAN_EXIT_ZERO_ON_STOP="${PORTOLAN_EXIT_ZERO_ON_STOP:-unless-configured}"
   set -- agent -config-file /portolan/defaults/image.json "$@"
 fi
 exec portolan "$@"

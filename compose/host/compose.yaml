@@ -31,6 +31,7 @@ services:
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_CLUSTER_SECRET_FILE: /run/secrets/cluster.secret
+      PORTOLAN_EXIT_ZERO_ON_STOP: always
       PORTOLAN_ADVERTISE_ADDR:
       PORTOLAN_LOCAL_CONFIG:
     secrets: [cluster.secret]

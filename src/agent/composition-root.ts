@@ -26,7 +26,7 @@ import { logCrashes } from './crash-log.ts';
 import { requireLogLevel, CurrentConfig } from './current-config.ts';
 import { AgentLifecycle, type Components } from './lifecycle.ts';
 import { setHealthGauges } from './problems/health-metrics.ts';
-import { SignalHandler, installSignalHandlers } from './signals.ts';
+import { SignalHandler, installSignalHandlers, signalPolicyOf } from './signals.ts';
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
 import { findEcsTaskNode } from './startup/ecs-task-node.ts';
@@ -223,7 +223,7 @@ class RunningAgent {
     const signals = new SignalHandler({
       logger,
       clock,
-      policy: { skipLeaveOnInterrupt: config.skipLeaveOnInterrupt, leaveOnTerminate: config.leaveOnTerminate },
+      policy: signalPolicyOf(config, this.#io.env, logger),
       actions: {
         reload: async () => void (await this.#lifecycle.reload(components)),
         leave: () => this.#lifecycle.shutDown(components, 'leave'),

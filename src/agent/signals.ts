@@ -5,6 +5,7 @@
  *   shutdown, either one exits the process at once.
  * - SIGPIPE, SIGUSR1 and SIGUSR2 are ignored. Unlike in Consul, they never abort a leave.
  */
+import type { Config } from '../config/index.ts';
 import type { Clock, Logger } from '../interfaces/index.ts';
 
 /** The timeout of a leave that a signal started, in ms. */
@@ -24,6 +25,24 @@ export interface SignalPolicy {
   readonly skipLeaveOnInterrupt: boolean;
   /** Whether SIGTERM makes the agent leave the cluster. */
   readonly leaveOnTerminate: boolean;
+  /** The signals after which a stop without a leave exits with code 0. After the others, the code is 1, as in Consul. */
+  readonly exitZeroOn: readonly EndSignal[];
+}
+
+/** Derives the policy from the configuration and from `PORTOLAN_EXIT_ZERO_ON_STOP`, which the supervisor sets. */
+export function signalPolicyOf(
+  config: Pick<Config, 'skipLeaveOnInterrupt' | 'leaveOnTerminate' | 'isLeaveOnTerminateSet'>,
+  variables: NodeJS.ProcessEnv,
+  logger: Logger,
+): SignalPolicy {
+  const policy = { skipLeaveOnInterrupt: config.skipLeaveOnInterrupt, leaveOnTerminate: config.leaveOnTerminate };
+  const value = variables['PORTOLAN_EXIT_ZERO_ON_STOP'] || 'never';
+  if (value === 'always') return { ...policy, exitZeroOn: ['SIGINT', 'SIGTERM'] };
+  if (value === 'unless-configured') return { ...policy, exitZeroOn: config.isLeaveOnTerminateSet ? [] : ['SIGTERM'] };
+  if (value !== 'never') {
+    logger.warn('ignoring PORTOLAN_EXIT_ZERO_ON_STOP, which must be always, unless-configured or never', { value });
+  }
+  return { ...policy, exitZeroOn: [] };
 }
 
 export interface SignalActions {
@@ -72,7 +91,7 @@ export class SignalHandler {
     const graceful = signal === 'SIGINT' ? !this.#policy.skipLeaveOnInterrupt : this.#policy.leaveOnTerminate;
     if (!graceful) {
       this.#logger.info('Graceful shutdown disabled. Exiting');
-      this.#exit(1);
+      this.#exit(this.#policy.exitZeroOn.includes(signal) ? 0 : 1);
       return;
     }
     this.#leave(leaveLimitMs);

@@ -68,6 +68,7 @@ export function* buildConfigSliced(input: BuildInput): Generator<void, Config> {
     nodeId: settings.node_id ?? null,
     primaryDatacenter: (settings.primary_datacenter || settings.acl_datacenter || fields.datacenter).toLowerCase(),
     leaveOnTerminate: settings.leave_on_terminate ?? !server.enabled,
+    isLeaveOnTerminateSet: settings.leave_on_terminate !== undefined,
     skipLeaveOnInterrupt: settings.skip_leave_on_interrupt ?? server.enabled,
     server: {
       ...server,

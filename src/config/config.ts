@@ -46,6 +46,8 @@ export interface ComputedFields {
     readonly serfWan: string;
   };
   readonly leaveOnTerminate: boolean;
+  /** Whether `leaveOnTerminate` comes from a setting instead of the default. */
+  readonly isLeaveOnTerminateSet: boolean;
   readonly skipLeaveOnInterrupt: boolean;
   readonly server: {
     /** The interval of autopilot's server health check. */

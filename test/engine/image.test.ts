@@ -174,7 +174,7 @@ describe.skipIf(skip)('the image', () => {
     }
   }, 300_000);
 
-  test('two containers cannot use one volume at the same time', async () => {
+  test('two containers cannot use one volume at the same time, and a stopped server exits with code 0', async () => {
     const server = [
       ...hardened,
       ...quickStart,
@@ -199,6 +199,8 @@ describe.skipIf(skip)('the image', () => {
     await waitForHealthy('second');
     await waitForCatalog('second');
     expect(await inside('second', 'portolan', 'kv', 'get', 'key')).toBe('value');
+    await engine.docker('stop', '-t', stopLimitS, 'second');
+    expect(await inspect('second', '{{.State.ExitCode}}')).toBe('0');
     await engine.docker('rm', '-fv', 'second');
   });
 

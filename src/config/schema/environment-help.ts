@@ -24,6 +24,8 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     PORTOLAN_CLUSTER_SECRET: 'A secret from `portolan cluster init`, with which the agent joins a secure cluster.',
     PORTOLAN_CLUSTER_SECRET_FILE:
       'A file that contains such a secret. `-cluster-secret-file` overrides both variables.',
+    PORTOLAN_EXIT_ZERO_ON_STOP:
+      'Whether the exit code is 0 instead of 1 when a signal stops the agent without a leave: `never` (default), `always`, or `unless-configured`, which applies to SIGTERM if `leave_on_terminate` is not set. In the image, the default is `unless-configured`.',
     'HOST_IP, NODE_IP': "The host's address. The agent uses it only when it runs in a container.",
     POD_IP: "The pod's address. An agent in a container advertises it if `HOST_IP` and `NODE_IP` are not set.",
     NODE_OPTIONS: 'Options for Node.js. `--max-old-space-size=MB` replaces the heap limit that the agent would choose.',

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { SignalHandler, type SignalPolicy } from '../../../src/agent/signals.ts';
+import { SignalHandler, type SignalPolicy, signalPolicyOf } from '../../../src/agent/signals.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
-const client: SignalPolicy = { skipLeaveOnInterrupt: false, leaveOnTerminate: true };
-const server: SignalPolicy = { skipLeaveOnInterrupt: true, leaveOnTerminate: false };
+const client: SignalPolicy = { skipLeaveOnInterrupt: false, leaveOnTerminate: true, exitZeroOn: [] };
+const server: SignalPolicy = { skipLeaveOnInterrupt: true, leaveOnTerminate: false, exitZeroOn: [] };
 
 function setUp(policy: SignalPolicy, leaveMs = 0) {
   const clock = new VirtualClock();
@@ -39,6 +39,27 @@ describe('signals', () => {
     await clock.advance(1);
     expect(actionsTaken).toEqual(expected);
   });
+
+  test.each([
+    [undefined, 'SIGTERM', false, 1],
+    ['never', 'SIGTERM', false, 1],
+    ['yes', 'SIGTERM', false, 1],
+    ['always', 'SIGTERM', true, 0],
+    ['always', 'SIGINT', false, 0],
+    ['unless-configured', 'SIGTERM', false, 0],
+    ['unless-configured', 'SIGTERM', true, 1],
+    ['unless-configured', 'SIGINT', false, 1],
+  ] as const)(
+    'PORTOLAN_EXIT_ZERO_ON_STOP=%s and %s, with leave_on_terminate set: %s, give the exit code %i',
+    (value, signal, isLeaveOnTerminateSet, code) => {
+      const variables = { PORTOLAN_EXIT_ZERO_ON_STOP: value };
+      const { actionsTaken, handler } = setUp(
+        signalPolicyOf({ ...server, isLeaveOnTerminateSet }, variables, silentLogger),
+      );
+      handler.end(signal);
+      expect(actionsTaken).toEqual([`exit ${code}`]);
+    },
+  );
 
   test('a second signal during the leave exits at once', () => {
     const { actionsTaken, handler } = setUp(client, 5_000);
