@@ -116,7 +116,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     memberCount: () => membership.memberCount,
     isLimited: () => settings.config.limits.rpcRate > 0,
   });
-  role.serviceView?.setLocalHost({ state, node, tokenOf: (service) => sync.tokenOf(service) });
+  role.setLocalHost({ state, node, tokenOf: (service) => sync.tokenOf(service), dnsToken: () => tokens.dns });
   const registry = new Registry({
     state,
     checks,

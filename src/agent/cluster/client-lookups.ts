@@ -9,7 +9,9 @@ import { type Authorizer, createRemoteResolver } from '../../server/index.ts';
 import { AgentCache } from '../agent-cache.ts';
 import { ReadStore } from '../read-store/read-store.ts';
 import { remoteAclSettings } from '../security/acl-settings.ts';
+import { type LocalHost, LocalInstanceOverlay, type OwnInstances } from '../service-view/local-instance-overlay.ts';
 import { ServiceView } from '../service-view/service-view.ts';
+import { TokenPermissionCache } from '../service-view/token-permission-cache.ts';
 
 export interface ClientLookupsOptions extends Pick<
   RouterOptions,
@@ -27,6 +29,8 @@ export interface ClientLookups {
   /** The caller for all APIs. */
   readonly view: ServiceView;
   readonly cache: AgentCache;
+  readonly ownInstances: OwnInstances;
+  readonly setLocalHost: (host: LocalHost) => void;
   /** @throws CallError `ACL not found`. */
   readonly resolveToken: (secret: string) => Promise<Authorizer | null>;
   readonly accessorOf: (secret: string) => Promise<string>;
@@ -43,7 +47,10 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     datacenter,
     limits: () => options.config().limits,
     rpcHoldTimeoutMs: config.performance.rpcHoldTimeoutMs,
-    onLeader: () => tokens.serversAvailable(),
+    onLeader: () => {
+      tokens.serversAvailable();
+      overlay.loadPermissions();
+    },
   });
   const { health } = router;
   const tokens = createRemoteResolver({
@@ -53,6 +60,12 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     clock,
     logger,
   });
+  const rights = new TokenPermissionCache({
+    resolve: config.acl.enabled ? (secret) => tokens.resolveWithExpiry(secret) : undefined,
+    ttlMs: config.acl.tokenTtlMs,
+    clock,
+  });
+  const overlay = new LocalInstanceOverlay(rights, () => health.hasLeader);
   const store = new ReadStore({
     source: { caller: router.caller, watch: (...args) => router.watch(...args), isCurrent: () => health.isCurrent },
     clock,
@@ -66,7 +79,8 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     store,
     health,
     isJoining: options.isJoining ?? (() => false),
-    resolveToken: (secret) => tokens.resolveWithExpiry(secret),
+    rights,
+    overlay,
   });
   const resolveToken = (secret: string): Promise<Authorizer | null> =>
     tokens.resolveToken(secret).catch((error: unknown) => {
@@ -85,6 +99,11 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     router,
     view,
     cache,
+    ownInstances: overlay,
+    setLocalHost: (host) => {
+      overlay.setLocalHost(host);
+      view.setLocalState(host.state);
+    },
     resolveToken,
     accessorOf: (secret) => tokens.accessorOf(secret),
     start: () => health.start(),

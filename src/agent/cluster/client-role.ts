@@ -70,6 +70,8 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     caller: view,
     agentCache: lookups.cache,
     serviceView: view,
+    ownInstances: lookups.ownInstances,
+    setLocalHost: lookups.setLocalHost,
     serviceGeneration: () => undefined,
     snapshots,
     hasLeader: () => router.health.hasLeader,

@@ -8,6 +8,7 @@ import type { Generation } from '../../lib/index.ts';
 import type { NamedCaller } from '../../model/index.ts';
 import type { Authorizer, Snapshots } from '../../server/index.ts';
 import type { AgentCache } from '../agent-cache.ts';
+import type { LocalHost, OwnInstances } from '../service-view/local-instance-overlay.ts';
 import type { ServiceView } from '../service-view/service-view.ts';
 import type { PoolKind } from './gossip-pool.ts';
 import type { MeshCertificates } from '../security/certificate-validity.ts';
@@ -18,6 +19,9 @@ export interface ClusterRole {
   readonly agentCache?: AgentCache;
   /** A client agent's local copy of the services that it looks up. A server needs none, because it has all state. */
   readonly serviceView: ServiceView | undefined;
+  readonly ownInstances: OwnInstances;
+  /** Gives the role access to this agent's own registrations, which are created after the role. */
+  setLocalHost(host: LocalHost): void;
   /**
    * Returns the counter that invalidates cached responses about one service. The result is undefined if this agent has
    * no copy of the replicated state, or if it cannot track the service.

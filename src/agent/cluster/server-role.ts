@@ -51,6 +51,7 @@ import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
 import { type LogBacking, openRaftBacking } from './open-raft-log.ts';
 import type { ClusterRole } from './role.ts';
+import { createServerLookups } from './server-lookups.ts';
 import { ServiceCacheGenerations } from './service-cache-generations.ts';
 import { WanDatacenters } from './wan-datacenters.ts';
 
@@ -249,11 +250,14 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     connectionsPerClientMax: config.limits.rpcMaxConnsPerClient,
     streamsPerClientMax: config.limits.rpcMaxStreamsPerClient,
   });
+  const lookups = createServerLookups({ server, config, clock });
   let listener: StreamListener | undefined;
 
   return {
     caller: server.caller,
     serviceView: undefined,
+    ownInstances: lookups.ownInstances,
+    setLocalHost: lookups.setLocalHost,
     serviceGeneration: (service, usesIndex) => serviceGenerations.of(service, usesIndex),
     snapshots: server.snapshots,
     hasLeader: () => backing.log.leaderAddress !== '',
@@ -279,6 +283,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     },
     start: async () => {
       await server.start();
+      lookups.start();
       backing.problems?.start();
       const { log } = backing;
       if (log instanceof MemoryLog && config.dataDir !== null)
@@ -294,6 +299,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
         await server.finishLeave(config.performance.leaveDrainTimeMs);
     },
     stop: async () => {
+      lookups.stop();
       server.stop();
       acceptor.close();
       rpc.pool.close();

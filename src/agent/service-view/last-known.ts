@@ -8,7 +8,7 @@ import type { ServerHealth } from '../../router/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
 import { type DnsEntry, type DnsReply, readableReply } from './dns-fallback-cache.ts';
-import { type LocalHost, LocalInstanceOverlay } from './local-instance-overlay.ts';
+import type { LocalInstanceOverlay } from './local-instance-overlay.ts';
 import { type Rows, withTags } from './record-comparison.ts';
 import type { TokenPermissionCache } from './token-permission-cache.ts';
 import { type ServiceReply, type ServiceRequest, tagsOf, type ViewEntry } from './view-entry.ts';
@@ -20,6 +20,7 @@ const localMeta: QueryMeta = { Index: 1, ...agedMeta(0, false) };
 interface LastKnownOptions {
   readonly entries: ViewTable;
   readonly rights: TokenPermissionCache;
+  readonly overlay: LocalInstanceOverlay;
   readonly health: ServerHealth;
   readonly clock: Clock;
   /** Whether the agent's first attempt to join its cluster is still running. */
@@ -30,16 +31,11 @@ interface LastKnownOptions {
 
 export class LastKnown {
   readonly #options: LastKnownOptions;
-  #local: LocalInstanceOverlay | undefined;
   /** Whether a result with local corrections has been served, and the catalog may still lack those changes. */
   #isCorrecting = false;
 
   constructor(options: LastKnownOptions) {
     this.#options = options;
-  }
-
-  setLocalHost(host: LocalHost): void {
-    this.#local = new LocalInstanceOverlay(host, this.#options.rights);
   }
 
   /**
@@ -48,7 +44,7 @@ export class LastKnown {
    * meantime.
    */
   get isCorrecting(): boolean {
-    this.#isCorrecting &&= this.#local?.hasUnsyncedChanges === true;
+    this.#isCorrecting &&= this.#options.overlay.hasUnsyncedChanges;
     return this.#isCorrecting;
   }
 
@@ -96,8 +92,8 @@ export class LastKnown {
 
   /** Returns a node's newest record if it is newer than `stored`. DNS clients look up the targets of SRV records. */
   #findNode(token: string, name: string, stored: DnsEntry | undefined): { node: Node; currentMs: number } | undefined {
-    const own = this.#local?.node;
-    if (own?.Node.toLowerCase() === name && this.#mayServeLocally()) {
+    const own = this.#options.overlay.node;
+    if (own.Node.toLowerCase() === name && this.#mayServeLocally()) {
       return { node: own, currentMs: this.#options.clock.monotonicMs() };
     }
     let newest: { node: Node; currentMs: number } | undefined;
@@ -111,7 +107,7 @@ export class LastKnown {
 
   #correct(rows: Rows, service: string | undefined, authorizer: Authorizer | null): Rows {
     this.#isCorrecting = true;
-    return this.#local?.correct(rows, service, authorizer) ?? rows;
+    return this.#options.overlay.correct(rows, service, authorizer);
   }
 
   /** Local registrations have no age, but `acl.down_policy` limits the age of the permissions that filter them. */

@@ -1,13 +1,14 @@
 /**
- * Corrects a stored lookup result with this agent's own registrations while they cannot be synced to the catalog. The
- * local state is the source of truth for this node. A container that stops or fails its check therefore disappears from
- * lookups, even without a sync.
+ * Gives lookups this agent's own registrations while they cannot be synced to the catalog, on a client and on a server.
+ * The local state is the source of truth for this node. A container that stops or fails its check therefore disappears
+ * from lookups, even without a sync.
  */
 import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { sameService } from '../local/anti-entropy.ts';
 import type { LocalService, LocalState } from '../local/local-state.ts';
 import { reuseRows, type Rows } from './record-comparison.ts';
+import { ServicesByName } from './services-by-name.ts';
 import { mayReadInstance, type TokenPermissionCache } from './token-permission-cache.ts';
 
 /** The node check that the servers maintain. The local state does not contain it. */
@@ -19,18 +20,79 @@ export interface LocalHost {
   readonly node: () => Omit<Node, keyof RaftIndex>;
   /** Returns the token with which anti-entropy registers a service. */
   readonly tokenOf: (service: LocalService) => string;
+  /** Returns the token of DNS lookups. */
+  readonly dnsToken: () => string;
 }
 
-export class LocalInstanceOverlay {
-  readonly #host: LocalHost;
+/** This node's instances, for a component that must follow them even while no server responds. */
+export interface OwnInstances {
+  /**
+   * Returns this node's current instances of the service, from the local state, without `serfHealth` and without
+   * waiting.
+   * @param acceptedIds the service IDs that the caller has seen in the catalog under this name. Any other instance is
+   * returned only if its token is known to be allowed to register it, and `readerToken` to read it.
+   */
+  of(service: string, readerToken: string, acceptedIds: ReadonlySet<string>): readonly CheckServiceNode[];
+  /** Calls `listener` when the local state or the known permissions have changed. A check's output does not count. */
+  onChange(listener: () => void): void;
+}
+
+export class LocalInstanceOverlay implements OwnInstances {
   readonly #rights: TokenPermissionCache;
-  /** Caches the corrected instance lists, keyed by the original list. It is reset when the local state changes. */
+  readonly #canResolveTokens: () => boolean;
+  readonly #listeners = new Set<() => void>();
+  readonly #services = new ServicesByName();
+  #host!: LocalHost;
+  /** Caches the corrected instance lists, keyed by the original list. It is reset when their inputs change. */
   #corrections = new WeakMap<Rows, { service: string | undefined; authorizer: Authorizer | null; rows: Rows }>();
 
-  constructor(host: LocalHost, rights: TokenPermissionCache) {
-    this.#host = host;
+  /** @param canResolveTokens whether an attempt to load permissions can succeed now. */
+  constructor(rights: TokenPermissionCache, canResolveTokens: () => boolean) {
     this.#rights = rights;
-    host.state.onChange(() => void (this.#corrections = new WeakMap()));
+    this.#canResolveTokens = canResolveTokens;
+    rights.onChange(() => this.#changed());
+  }
+
+  /** Connects the overlay to the local state, which is created after the role. Call it before any other method. */
+  setLocalHost(host: LocalHost): void {
+    const { state } = host;
+    this.#host = host;
+    for (const [id, local] of state.services) this.#services.update(id, local);
+    state.onChange((serviceId, needsSync) => {
+      const local = state.services.get(serviceId);
+      const isReplaced = this.#services.update(serviceId, local);
+      if (isReplaced && local !== undefined && this.#canResolveTokens()) this.#loadPermissionsOf(local);
+      if (isReplaced || needsSync) this.#changed();
+      else this.#corrections = new WeakMap();
+    });
+  }
+
+  /**
+   * Loads or renews the permissions that lookups of this node's instances need. The role calls it periodically, because
+   * they cannot be loaded during an outage.
+   */
+  loadPermissions(): void {
+    if (!this.#rights.hasAcls || !this.#canResolveTokens()) return;
+    void this.#rights.check(this.#host.dnsToken());
+    for (const local of this.#host.state.services.values()) this.#loadPermissionsOf(local);
+  }
+
+  of(service: string, readerToken: string, acceptedIds: ReadonlySet<string>): readonly CheckServiceNode[] {
+    const reader = this.#rights.of(readerToken);
+    const rows: CheckServiceNode[] = [];
+    let node: Node | undefined;
+    for (const local of this.#services.named(service.toLowerCase())) {
+      const { ID, Service } = local.service;
+      node ??= this.node;
+      const isReadable = reader !== undefined && mayReadInstance(reader, node.Node, Service);
+      if (!acceptedIds.has(ID) && !(isReadable && this.#isAuthorized(local))) continue;
+      rows.push({ Node: node, Service: local.service, Checks: this.#checksOf(local) });
+    }
+    return rows;
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.add(listener);
   }
 
   get node(): Node {
@@ -61,6 +123,15 @@ export class LocalInstanceOverlay {
     return corrected;
   }
 
+  #changed(): void {
+    this.#corrections = new WeakMap();
+    for (const listener of this.#listeners) listener();
+  }
+
+  #loadPermissionsOf(local: LocalService): void {
+    if (local.origin !== 'api') void this.#rights.check(this.#host.tokenOf(local));
+  }
+
   #withLocalRows(rows: Rows, service: string | undefined): CheckServiceNode[] {
     const { state } = this.#host;
     const { node } = this;
@@ -76,8 +147,8 @@ export class LocalInstanceOverlay {
       listed.add(local);
       result.push(this.#localRow(row, local));
     }
-    for (const local of state.services.values()) {
-      if (local.service.Service.toLowerCase() !== service || listed.has(local) || !this.#isAuthorized(local)) continue;
+    for (const local of service === undefined ? [] : this.#services.named(service)) {
+      if (listed.has(local) || !this.#isAuthorized(local)) continue;
       result.push({ Node: node, Service: local.service, Checks: this.#checksOf(local) });
     }
     return result;

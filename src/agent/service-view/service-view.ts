@@ -17,14 +17,15 @@ import { aclNotFound, CallError, failedWith, isAclDenial } from '../../model/ind
 import type { CallName, CallReply, CallRequest, DCRequest, NamedCaller } from '../../model/index.ts';
 import { type ServerHealth, withRemainingWait } from '../../router/index.ts';
 import { cacheUnusedMs } from '../agent-cache.ts';
+import type { LocalState } from '../local/local-state.ts';
 import type { ReadStore } from '../read-store/read-store.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
 import { DnsFallbackCache, type DnsReply, isDnsMethod } from './dns-fallback-cache.ts';
 import { LastKnown } from './last-known.ts';
-import type { LocalHost } from './local-instance-overlay.ts';
+import type { LocalInstanceOverlay } from './local-instance-overlay.ts';
 import { OutageFallback } from './outage-fallback.ts';
 import { type Changes, changesOf, OwnWrites } from './own-writes.ts';
-import { type ResolvedToken, TokenPermissionCache } from './token-permission-cache.ts';
+import type { TokenPermissionCache } from './token-permission-cache.ts';
 import { type ServiceReply, type ServiceRequest, serviceMethod, tagsOf, type ViewEntry } from './view-entry.ts';
 import { ViewTable } from './view-table.ts';
 import { WatchCredit } from './watch-credit.ts';
@@ -57,7 +58,8 @@ interface ServiceViewOptions {
   readonly store: ReadStore;
   readonly health: ServerHealth;
   readonly isJoining: () => boolean;
-  readonly resolveToken: (token: string) => Promise<ResolvedToken>;
+  readonly rights: TokenPermissionCache;
+  readonly overlay: LocalInstanceOverlay;
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
@@ -79,15 +81,14 @@ export class ServiceView implements NamedCaller {
   readonly #lastKnown: LastKnown;
 
   constructor(options: ServiceViewOptions) {
-    const { store, health, clock, random, metrics } = options;
+    const { store, health, rights, clock, random, metrics } = options;
     const { nodeName, acl } = (this.#config = options.config());
     this.#options = options;
     this.#clock = clock;
     this.#refreshMs = Math.min(refreshMs, acl.tokenTtlMs);
     this.#ownWrites = new OwnWrites(clock, nodeName);
-    const onChange = (token: string): void => this.#entries.invalidate((entry) => entry.token === token);
-    const resolve = acl.enabled ? options.resolveToken : undefined;
-    const rights = (this.#rights = new TokenPermissionCache({ resolve, ttlMs: acl.tokenTtlMs, clock, onChange }));
+    this.#rights = rights;
+    rights.onChange((token, wasKnown) => wasKnown && this.#entries.invalidate((entry) => entry.token === token));
     // The permissions are checked with every reply, because a service that keeps changing is updated only by its watch.
     const authorize = ({ token }: { token: string }): Promise<void> | undefined => rights.check(token);
     const entries: ViewTable = (this.#entries = new ViewTable(store, nodeName, {
@@ -103,7 +104,7 @@ export class ServiceView implements NamedCaller {
     this.#credit = new WatchCredit(entries, clock, random);
     this.#outage = new OutageFallback(options);
     const ageLimitMs = acl.enabled && acl.downPolicy === 'deny' ? acl.tokenTtlMs : Infinity;
-    this.#lastKnown = new LastKnown({ ...options, entries, rights, ageMsMax: ageLimitMs });
+    this.#lastKnown = new LastKnown({ ...options, entries, ageMsMax: ageLimitMs });
     // The local corrections of a result start and end with the health of the servers.
     health.onChange(() => entries.watched.forEach((entry) => entry.notify()));
   }
@@ -155,9 +156,7 @@ export class ServiceView implements NamedCaller {
   }
 
   /** Gives the view access to this agent's own registrations, which are created after the view. */
-  setLocalHost(host: LocalHost): void {
-    const { state } = host;
-    this.#lastKnown.setLocalHost(host);
+  setLocalState(state: LocalState): void {
     // A local change invalidates the affected entries immediately, because an outage may prevent its sync.
     state.onChange((serviceId, needsSync) => {
       if (!needsSync) return;

@@ -12,7 +12,7 @@ const tokensMax = 4096;
 /** The delay before a token is resolved again after a failure other than an ACL denial, in ms. */
 const retryMs = 1000;
 
-export interface ResolvedToken {
+interface ResolvedToken {
   /** The token's permissions, or null if ACLs are disabled. */
   readonly authorizer: Authorizer | null;
   /** The expiry as Unix time in ms, or Infinity. */
@@ -24,9 +24,10 @@ interface TokenPermissionCacheOptions {
   readonly resolve: ((token: string) => Promise<ResolvedToken>) | undefined;
   readonly ttlMs: number;
   readonly clock: Clock;
-  /** Called when a token's permissions differ from those of its previous check. */
-  readonly onChange: (token: string) => void;
 }
+
+/** @param wasKnown whether the token had other permissions before, as opposed to none that were known. */
+type ChangeListener = (token: string, wasKnown: boolean) => void;
 
 export class TokenPermissionCache {
   readonly #options: TokenPermissionCacheOptions;
@@ -34,9 +35,19 @@ export class TokenPermissionCache {
   readonly #tokens = new BoundedMap<{ resolved: ResolvedToken | undefined; nextCheckMs: number }>({
     entriesMax: tokensMax,
   });
+  readonly #listeners = new Set<ChangeListener>();
 
   constructor(options: TokenPermissionCacheOptions) {
     this.#options = options;
+  }
+
+  get hasAcls(): boolean {
+    return this.#options.resolve !== undefined;
+  }
+
+  /** Calls `listener` when a token's permissions become known, change or are withdrawn. */
+  onChange(listener: ChangeListener): void {
+    this.#listeners.add(listener);
   }
 
   /** Returns the token's permissions: null without ACLs, and undefined if the token is unknown, rejected or expired. */
@@ -49,7 +60,7 @@ export class TokenPermissionCache {
   }
 
   /**
-   * Fetches the permissions of a token that a server has just accepted, at most once per token TTL.
+   * Fetches the permissions of a token, at most once per token TTL.
    * @returns For the token's first check, a promise that never rejects. Otherwise it returns undefined, and any fetch
    * runs in the background.
    */
@@ -66,7 +77,7 @@ export class TokenPermissionCache {
       const previous = state.resolved;
       state.resolved = resolved;
       // Comparing by identity is sufficient, because the resolver returns the same object for unchanged permissions.
-      if (previous !== undefined && previous.authorizer !== resolved?.authorizer) this.#options.onChange(token);
+      if (previous?.authorizer !== resolved?.authorizer) this.#changed(token, previous !== undefined);
     };
     const checking = resolve(token).then(update, (error: Error) => {
       if (isAclDenial(error)) update();
@@ -77,7 +88,13 @@ export class TokenPermissionCache {
 
   /** Removes a token that a server has rejected. */
   forget(token: string): void {
+    const wasKnown = this.#tokens.get(token)?.resolved !== undefined;
     this.#tokens.delete(token);
+    if (wasKnown) this.#changed(token, true);
+  }
+
+  #changed(token: string, wasKnown: boolean): void {
+    for (const listener of this.#listeners) listener(token, wasKnown);
   }
 }
 

@@ -6,6 +6,7 @@ import type { AgentCache } from '../../../src/agent/agent-cache.ts';
 import { createClientLookups } from '../../../src/agent/cluster/client-lookups.ts';
 import { ServiceCacheGenerations } from '../../../src/agent/cluster/service-cache-generations.ts';
 import { LocalState } from '../../../src/agent/local/local-state.ts';
+import type { OwnInstances } from '../../../src/agent/service-view/local-instance-overlay.ts';
 import type { ServiceView } from '../../../src/agent/service-view/service-view.ts';
 import { type Config, loadConfig } from '../../../src/config/index.ts';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
@@ -256,7 +257,7 @@ interface ClientOptions {
 const configs = new Map<string, Config>();
 
 /** Loads each configuration once, because a simulation creates many clients. */
-function configOf(hasAcls: boolean, downPolicy: string, hasView: boolean): Config {
+export function configOf(hasAcls: boolean, downPolicy = 'extend-cache', hasView = true): Config {
   const acl = { enabled: hasAcls, default_policy: 'deny', down_policy: downPolicy, token_ttl: `${tokenTtlMs}ms` };
   const text = JSON.stringify({ node_name: 'n0', acl, performance: { service_view: hasView } });
   if (!configs.has(text)) {
@@ -266,9 +267,19 @@ function configOf(hasAcls: boolean, downPolicy: string, hasView: boolean): Confi
   return configs.get(text)!;
 }
 
+export const ownNode = () => ({
+  ID: '',
+  Node: 'n0',
+  Address: '10.0.0.0',
+  Datacenter: 'dc1',
+  TaggedAddresses: null,
+  Meta: null,
+});
+
 /** A client agent on the node `n0`. */
 export class ViewClient {
   readonly view: ServiceView;
+  readonly ownInstances: OwnInstances;
   readonly router: Router;
   readonly cache: AgentCache;
   readonly generations: CacheGeneration;
@@ -312,10 +323,12 @@ export class ViewClient {
     if (isMonitoring) lookups.start();
     const stateOptions = { checkUpdateIntervalMs: 0, discardCheckOutput: false };
     this.state = new LocalState({ clock, random, options: stateOptions, onDirty: () => undefined });
-    this.view.setLocalHost({
+    this.ownInstances = lookups.ownInstances;
+    lookups.setLocalHost({
       state: this.state,
-      node: () => ({ ID: '', Node: 'n0', Address: '10.0.0.0', Datacenter: 'dc1', TaggedAddresses: null, Meta: null }),
+      node: ownNode,
       tokenOf: (service) => service.token || token,
+      dnsToken: () => token,
     });
     this.generations = new CacheGeneration({
       isEnabled: () => true,

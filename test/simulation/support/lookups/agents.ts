@@ -86,7 +86,7 @@ export function startClient(
   const node = () => ({ ID: '', Node: name, Address: address, Datacenter: 'dc1', TaggedAddresses: {}, Meta: {} });
   const acl = { user: () => '', files: () => '', agent: () => '', accessorOf: lookups.accessorOf };
   const sync: AntiEntropy = new AntiEntropy({ ...common, state, caller: view, node, acl, isLimited: () => false });
-  view.setLocalHost({ state, node, tokenOf: () => '' });
+  lookups.setLocalHost({ state, node, tokenOf: () => '', dnsToken: () => '' });
   const registration = { token: '', origin: 'registrator' } as const;
   const indexes = { CreateIndex: 0, ModifyIndex: 0 };
   state.setService({
