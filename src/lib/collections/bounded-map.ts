@@ -1,4 +1,5 @@
 /** A map with limits on its entries and their total size. The entry that was set longest ago is evicted first. */
+import { LRUCache } from 'lru-cache';
 
 /**
  * The number of entries that one call of `sweep` examines. It exceeds 1 so that entries are examined faster than they
@@ -12,12 +13,12 @@ interface Slot<V> {
 }
 
 export class BoundedMap<V> {
-  readonly #entriesMax: number;
   readonly #bytesMax: number;
   readonly #onEvict: ((value: V) => void) | undefined;
-  readonly #slots = new Map<string, Slot<V>>();
+  readonly #slots: LRUCache<string, Slot<V>>;
   #bytes = 0;
-  #sweepCursor: Iterator<[string, Slot<V>]> | undefined;
+  /** The keys that the current pass of `sweep` has not examined, with the oldest last. */
+  #unswept: string[] = [];
 
   /** @param options.onEvict is called for entries that a limit removes, but not for deleted or replaced ones. */
   constructor(options: {
@@ -25,9 +26,17 @@ export class BoundedMap<V> {
     readonly bytesMax?: number;
     readonly onEvict?: (value: V) => void;
   }) {
-    this.#entriesMax = options.entriesMax;
     this.#bytesMax = options.bytesMax ?? Infinity;
     this.#onEvict = options.onEvict;
+    this.#slots = new LRUCache({
+      // Each entry counts as a size of 1, because the option `max` would allocate memory for all entries at once.
+      maxSize: options.entriesMax,
+      sizeCalculation: () => 1,
+      disposeAfter: ({ value, bytes }, _key, reason) => {
+        this.#bytes -= bytes;
+        if (reason === 'evict') this.#onEvict?.(value);
+      },
+    });
   }
 
   get size(): number {
@@ -39,45 +48,42 @@ export class BoundedMap<V> {
   }
 
   get(key: string): V | undefined {
-    return this.#slots.get(key)?.value;
+    return this.#slots.peek(key)?.value;
   }
 
   has(key: string): boolean {
     return this.#slots.has(key);
   }
 
-  *entries(): Generator<[string, V]> {
-    for (const [key, { value }] of this.#slots) yield [key, value];
+  /** Returns the entries with the oldest first. */
+  entries(): [string, V][] {
+    return [...this.#slots.rkeys()].map((key) => [key, this.#slots.peek(key)!.value]);
   }
 
-  *values(): Generator<V> {
-    for (const { value } of this.#slots.values()) yield value;
+  /** Returns the values with the oldest first. */
+  values(): V[] {
+    return this.entries().map(([, value]) => value);
   }
 
   /** Stores the value as the newest entry. A value that alone exceeds the size limit is evicted at once. */
   set(key: string, value: V, bytes = 0): void {
-    this.delete(key);
-    if (bytes > this.#bytesMax) return this.#onEvict?.(value);
-    this.#slots.set(key, { value, bytes });
-    this.#bytes += bytes;
-    while (this.#bytes > this.#bytesMax || this.#slots.size > this.#entriesMax) {
-      const [oldestKey, oldest] = this.#slots.entries().next().value!;
-      this.delete(oldestKey);
-      this.#onEvict?.(oldest.value);
+    if (bytes > this.#bytesMax) {
+      this.delete(key);
+      this.#onEvict?.(value);
+      return;
     }
+    this.#bytes += bytes;
+    this.#slots.set(key, { value, bytes });
+    while (this.#bytes > this.#bytesMax) this.#slots.pop();
   }
 
   delete(key: string): void {
-    const slot = this.#slots.get(key);
-    if (slot === undefined) return;
     this.#slots.delete(key);
-    this.#bytes -= slot.bytes;
   }
 
   clear(): void {
     this.#slots.clear();
-    this.#bytes = 0;
-    this.#sweepCursor = undefined;
+    this.#unswept = [];
   }
 
   /**
@@ -85,10 +91,10 @@ export class BoundedMap<V> {
    * once per insertion.
    */
   sweep(isObsolete: (value: V) => boolean): void {
-    for (let count = 0; count < entriesPerSweep; count++) {
-      const next = (this.#sweepCursor ??= this.#slots.entries()).next();
-      if (next.done === true) this.#sweepCursor = undefined;
-      else if (isObsolete(next.value[1].value)) this.delete(next.value[0]);
+    if (this.#unswept.length === 0) this.#unswept = [...this.#slots.keys()];
+    for (const key of this.#unswept.splice(-entriesPerSweep)) {
+      const slot = this.#slots.peek(key);
+      if (slot !== undefined && isObsolete(slot.value)) this.delete(key);
     }
   }
 }
