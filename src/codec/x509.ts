@@ -11,6 +11,7 @@ import type {
   SubjectKeyIdentifierExtension,
   X509Certificate,
 } from '@peculiar/x509';
+import { formatIpBytes, parseIpBytes } from '../lib/index.ts';
 
 /** The signature hash for all key types, as in Consul. */
 const hash = 'SHA-256';
@@ -252,15 +253,12 @@ function subjectOf(commonName: string): { CN: { utf8String: string }[] }[] {
 }
 
 /**
- * Rewrites an IPv6 address that ends in dotted IPv4 notation, which the library would misread. As in Go, an IPv4-mapped
- * address is encoded as IPv4.
+ * Returns the canonical form, because the library would misread an IPv6 address that ends in IPv4 notation. As in Go,
+ * an IPv4-mapped address is encoded as IPv4.
  */
 function encodableAddress(address: string): string {
-  const [, head, dotted] = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(address) ?? [];
-  if (head === undefined || dotted === undefined) return address;
-  if (head.toLowerCase() === '::ffff:') return dotted;
-  const bytes = Buffer.from(dotted.split('.').map(Number));
-  return `${head}${bytes.toString('hex', 0, 2)}:${bytes.toString('hex', 2)}`;
+  const bytes = parseIpBytes(address);
+  return bytes === undefined ? address : formatIpBytes(bytes);
 }
 
 function alternativeNames({ uri, dnsNames = [], ipAddresses = [] }: AlternativeNames): JsonGeneralNames {

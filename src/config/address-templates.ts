@@ -6,8 +6,8 @@
  * No npm library implements this language.
  */
 import { compileGoRegexp, GoRegexpError } from '../codec/index.ts';
+import { type Cidr, cidrContains, formatIp, ipBits, networkOf, parseCidr, parseIp } from '../lib/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
-import { type Cidr, cidrContains, formatIp, ipBits, networkOf, parseCidr, parseIp } from './ip-arithmetic.ts';
 
 /** The maximum length of a template, in characters. */
 const templateMax = 4096;

@@ -1,6 +1,6 @@
 /** Resolves address settings and templates to the addresses that the agent binds and advertises. */
-import { ipFamily } from '../model/index.ts';
 import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
+import { ipFamily } from '../lib/index.ts';
 import type { ComputedFields } from './config.ts';
 import type { Conversions } from './conversions.ts';
 import type { Settings } from './keys/table.ts';

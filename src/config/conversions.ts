@@ -3,10 +3,8 @@
  * location.
  */
 import { parseGoDurationMs } from '../codec/index.ts';
-import { multiErrorText, portMax } from '../lib/index.ts';
-import { ipFamily } from '../model/index.ts';
+import { ipFamily, multiErrorText, parseCidr, portMax } from '../lib/index.ts';
 import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
-import { parseCidr } from './ip-arithmetic.ts';
 import { ConfigError } from './schema/types-and-merging.ts';
 import type { SourceLocations } from './sources/source-locations.ts';
 

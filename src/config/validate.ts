@@ -1,7 +1,7 @@
 /** Validates the configuration as a whole, and warns about settings that are allowed but risky. */
 import { decodeGoBase64 } from '../codec/index.ts';
-import { hostPort, messageOf, portMax } from '../lib/index.ts';
-import { ipFamily, isAnyAddress, metaProblem, nodeNameDnsProblem } from '../model/index.ts';
+import { hostPort, ipFamily, messageOf, portMax } from '../lib/index.ts';
+import { isAnyAddress, metaProblem, nodeNameDnsProblem } from '../model/index.ts';
 import type { TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
 import type { Conversions } from './conversions.ts';

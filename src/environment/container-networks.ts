@@ -2,8 +2,8 @@
  * Tracks the host's routes and the bridges of its container networks. Virtual addresses and container DNS serve only
  * these networks, so a bridge is recognized by the names that Docker and Podman give it, and not by its type.
  */
-import { type Cidr, cidrContains, parseIp } from '../config/index.ts';
 import type { Clock, DockerEngine } from '../interfaces/index.ts';
+import { type Cidr, cidrContains, parseIp } from '../lib/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 import { withProbeTimeout } from './probe-dependencies.ts';
 

@@ -1,5 +1,5 @@
 /** The public interface of environment detection and address selection. */
-export { isLoopbackLiteral, isLoopbackName, restrictedRangeOf } from './address/ip-classification.ts';
+export { isLoopbackName, restrictedRangeOf } from './address/address-rules.ts';
 export {
   type AdvertiseDecision,
   type AdvertiseSettings,

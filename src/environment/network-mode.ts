@@ -3,8 +3,8 @@
  * inferred from the interfaces: a bridge container has only `lo` and an `eth0` with an address from Docker's pools,
  * while a container on the host network also sees the bridges.
  */
+import { inNetwork } from '../lib/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
-import { inNetwork } from './address/ip-classification.ts';
 import type { EnvironmentFacts, NetworkMode } from './environment-facts.ts';
 
 /** Address pools that Docker and Podman give to bridges by default. */

@@ -10,7 +10,7 @@ export { goQuote } from './go-quote.ts';
 export { Heap } from './collections/heap.ts';
 export { flattenString } from './flatten-string.ts';
 export { invariant, unreachable } from './invariant.ts';
-export { isLoopback, isUnspecified } from './ip-classification.ts';
+export * from './ip.ts';
 export { ConcurrencyLimiter } from './concurrency-limiter.ts';
 export { ConnectionLimit } from './connection-limit.ts';
 export { messageOf, multiErrorText } from './error-text.ts';

@@ -3,7 +3,7 @@
  * returns an error message or null. The messages are Consul's, because clients match on them. Checks that depend on the
  * agent's state (unknown ServiceID, scripts disabled) are done elsewhere.
  */
-import { multiErrorText, hostPort, portMax } from '../lib/index.ts';
+import { hostPort, ipFamily, multiErrorText, portMax } from '../lib/index.ts';
 import {
   type CheckStatus,
   checkStatuses,
@@ -200,31 +200,6 @@ export function taggedAddressesProblem(addresses: Readonly<Record<string, Servic
     }
   }
   return null;
-}
-
-/** 4 or 6 for an IP literal, 0 for anything else. */
-export function ipFamily(address: string): 0 | 4 | 6 {
-  if (/^(?:(?:25[0-5]|2[0-4]\d|1?\d?\d)(?:\.(?!$)|$)){4}$/.test(address)) return 4;
-  if (!address.includes(':') || !/^[\da-fA-F:.]+$/.test(address)) return 0;
-  const halves = address.split('::');
-  if (halves.length > 2) return 0;
-  let groups = 0;
-  for (const [index, half] of halves.entries()) {
-    if (half === '') continue;
-    const parts = half.split(':');
-    for (const [at, part] of parts.entries()) {
-      const last = at === parts.length - 1 && index === halves.length - 1;
-      if (last && part.includes('.')) {
-        if (ipFamily(part) !== 4) return 0;
-        groups += 2;
-      } else if (/^[\da-fA-F]{1,4}$/.test(part)) {
-        groups++;
-      } else {
-        return 0;
-      }
-    }
-  }
-  return (halves.length === 2 ? groups < 8 : groups === 8) ? 6 : 0;
 }
 
 /**

@@ -3,9 +3,9 @@
  * run, so an address is reused only at the limit, and only after it has been unused for a long time.
  */
 import { createHash } from 'node:crypto';
-import { type Cidr, cidrContains, parseIp } from '../config/index.ts';
 import type { VirtualName } from '../dns/index.ts';
 import type { Clock, FileStore, Logger } from '../interfaces/index.ts';
+import { type Cidr, cidrContains, parseIp } from '../lib/index.ts';
 import { addressText } from './ruleset.ts';
 
 const fileName = 'virtual-addresses.json';

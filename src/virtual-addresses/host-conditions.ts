@@ -1,7 +1,7 @@
 /** Derives the rules that depend on the host's networks, and reports the conditions that limit virtual addresses. */
-import { type Cidr, cidrContains } from '../config/index.ts';
 import type { ContainerNetworks } from '../environment/index.ts';
 import type { ProblemReporter } from '../interfaces/index.ts';
+import { type Cidr, cidrContains } from '../lib/index.ts';
 import { cidrText, type HostRules } from './ruleset.ts';
 
 /** A route with a shorter prefix replaces the default route, as those of a VPN do. It names no real network. */

@@ -2,8 +2,8 @@
  * Writes the nftables commands for the agent's table, and reads the table's JSON listing. Each virtual address has a
  * chain and a counter. The commands contain only numbers, addresses and validated interface names.
  */
-import { type Cidr, formatIp, type IpNumber, parseIp } from '../config/index.ts';
 import { invariant } from '../lib/index.ts';
+import { type Cidr, formatIp, type IpNumber, parseIp } from '../lib/index.ts';
 import { isInterfaceName } from '../model/index.ts';
 import type { Target } from './targets.ts';
 

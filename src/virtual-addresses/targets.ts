@@ -1,7 +1,6 @@
 /** Selects the service instances to which the kernel may send connections. Only parsed numbers leave this file. */
-import { type Cidr, cidrContains, formatIp, type IpNumber, parseCidr, parseIp } from '../config/index.ts';
 import type { InstanceEndpoint } from '../dns/index.ts';
-import { crc32, portMax } from '../lib/index.ts';
+import { type Cidr, cidrContains, crc32, formatIp, type IpNumber, parseCidr, parseIp, portMax } from '../lib/index.ts';
 import type { VirtualInstance } from '../model/index.ts';
 import { ownershipOf } from '../registrator/index.ts';
 

@@ -1,7 +1,8 @@
 /** Creates the components with which containers connect to services by name: virtual addresses and container DNS. */
-import { effectiveConfig, parseCidr } from '../../config/index.ts';
+import { effectiveConfig } from '../../config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
 import { ContainerNetworks, defaultBridges } from '../../environment/index.ts';
+import { parseCidr } from '../../lib/index.ts';
 import { interfacesOnRoutes, readRouteTable } from '../../platform/net/no-carrier-interfaces.ts';
 import { VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';

@@ -5,7 +5,6 @@
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
-import { parseIp } from '../../config/index.ts';
 import {
   Backoff,
   type Clock,
@@ -17,7 +16,7 @@ import {
   sleep,
   withTimeout,
 } from '../../interfaces/index.ts';
-import { hostPort, isIssuedInFuture, messageOf } from '../../lib/index.ts';
+import { hostPort, isIssuedInFuture, messageOf, parseIp } from '../../lib/index.ts';
 import {
   type AutoEncryptReply,
   type CARoot,

@@ -2,9 +2,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Config } from '../../config/index.ts';
-import { isLoopbackLiteral } from '../../environment/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+import { hostPort, isLoopback } from '../../lib/index.ts';
 import { keyringPaths } from '../cluster/pool-keyring.ts';
 import { httpListeners } from '../component-options.ts';
 
@@ -23,7 +22,7 @@ function warnOfExposedHttp(config: Config, logger: Logger): void {
   if (deniesByDefault(config)) return;
   const verifiesClients = tls.verifyIncoming || tls.verifyIncomingHttps;
   const addresses = httpListeners(config).flatMap((listener) =>
-    listener.kind !== 'tcp' || isLoopbackLiteral(listener.host) || (listener.tls && verifiesClients)
+    listener.kind !== 'tcp' || isLoopback(listener.host) || (listener.tls && verifiesClients)
       ? []
       : [hostPort(listener.host, listener.port)],
   );
@@ -38,7 +37,7 @@ function warnOfExposedHttp(config: Config, logger: Logger): void {
 /** ACLs alone do not protect this port, because it also carries Raft, which has no tokens. */
 function warnOfExposedRpc(config: Config, logger: Logger): void {
   const { addresses, ports, tls, autoEncrypt } = config;
-  if (!config.server.enabled || isLoopbackLiteral(addresses.bind)) return;
+  if (!config.server.enabled || isLoopback(addresses.bind)) return;
   const verifiesClients = tls.verifyIncoming || tls.verifyIncomingRpc;
   if (verifiesClients && (!autoEncrypt.allowTls || deniesByDefault(config))) return;
   const [weakness, fix] = verifiesClients
@@ -58,7 +57,7 @@ function warnOfExposedGossip({ addresses, ports, gossip, server, dataDir }: Conf
   const listeners = [
     { host: addresses.serfLan, port: ports.serfLan },
     ...(server.enabled && ports.serfWan >= 0 ? [{ host: addresses.serfWan, port: ports.serfWan }] : []),
-  ].filter(({ host }) => !isLoopbackLiteral(host));
+  ].filter(({ host }) => !isLoopback(host));
   if (listeners.length === 0) return;
   logger.warn('gossip listens beyond loopback and requires no key: anyone who can connect can join the cluster', {
     addresses: listeners.map(({ host, port }) => hostPort(host, port)).join(','),

@@ -1,7 +1,7 @@
 /** The `tls` commands create a private certificate authority and agent certificates. They do not need an agent. */
 import { existsSync } from 'node:fs';
-import { parseIp } from '../../config/index.ts';
 import { CliError, command } from '../command.ts';
+import { parseIp } from '../../lib/index.ts';
 import {
   createAuthority,
   issueCertificate,

@@ -1,7 +1,6 @@
 /** The keys of virtual addresses, cluster ports and container DNS. */
-import { portMax } from '../../lib/index.ts';
+import { cidrContains, formatIp, parseCidr, portMax } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
-import { cidrContains, formatIp, parseCidr } from '../ip-arithmetic.ts';
 import { ConfigError } from '../schema/types-and-merging.ts';
 import { bool, int, type Key, list, text } from './key-types.ts';
 

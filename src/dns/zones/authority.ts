@@ -1,11 +1,10 @@
 /** Builds the zone's SOA and NS records and its negative responses. */
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { messageOf, parseIpBytes } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import type { Domains } from '../parse-query-name.ts';
 import { type DnsResponse, emptyResponse } from '../response.ts';
-import { parseAddress } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
 import { type Name, parseName } from '../wire/name.ts';
 import { addressRecord, nsRecord, soaRecord } from '../wire/records.ts';
@@ -88,8 +87,8 @@ export class Authority {
       );
       if (target === null) continue;
       records.push(nsRecord(this.#primaryName, this.#nodeTtl, target));
-      const address = parseAddress(nodeAddress(Node, false, recordType.ANY));
-      if (address !== null) glue.push(addressRecord(target, this.#nodeTtl, address));
+      const address = parseIpBytes(nodeAddress(Node, false, recordType.ANY));
+      if (address !== undefined) glue.push(addressRecord(target, this.#nodeTtl, address));
       if (records.length === nameServersMax) break;
     }
     return { records, glue };

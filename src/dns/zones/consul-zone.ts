@@ -1,13 +1,12 @@
 /** Resolves names in the Consul domain: nodes, services, prepared queries, addresses and their CNAME targets. */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { formatIpBytes, messageOf, parseIpBytes, unmappedAddress } from '../../lib/index.ts';
 import type { CheckServiceNode, Node } from '../../model/index.ts';
 import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
 import { type Domains, isApex, type Lookup, lookupLabels, lookupOf, zoneOf } from '../parse-query-name.ts';
 import type { Forwarder } from '../recursion/forwarder.ts';
 import { type DnsResponse, emptyResponse, type MutableSections } from '../response.ts';
-import { addressToText, parseAddress } from '../wire/address.ts';
 import {
   classIN,
   type ClientSubnet,
@@ -195,8 +194,8 @@ export class ConsulZone {
 
     if (type !== recordType.TXT) {
       const text = nodeAddress(node, this.#usesWanAddresses(node.Datacenter || lookup.datacenter), type);
-      const address = parseAddress(text);
-      if (address === null) {
+      const address = parseIpBytes(text);
+      if (address === undefined) {
         const target = nameOrNull(text, this.#onOmitted);
         if (target !== null) {
           response.isUncacheable = true;
@@ -277,7 +276,7 @@ export class ConsulZone {
     if (text === undefined) return this.#authority.notFound(responseCode.NXDOMAIN);
     if (type !== recordType.A && type !== recordType.ANY) return this.#authority.notFound(responseCode.NOERROR);
     const response = emptyResponse(responseCode.NOERROR);
-    response.answer = [addressRecord(null, virtualTtlSeconds, parseAddress(text)!)];
+    response.answer = [addressRecord(null, virtualTtlSeconds, parseIpBytes(text)!)];
     return response;
   }
 
@@ -477,12 +476,12 @@ export class ConsulZone {
 function subnetAddress({ family, address }: ClientSubnet): string {
   const full = new Uint8Array(family === 1 ? 4 : 16);
   full.set(address.subarray(0, full.length));
-  return addressToText(full);
+  return formatIpBytes(full);
 }
 
 /** Returns the address part of `address:port`. */
 function hostOf(client: string): string {
-  return client.replace(/:\d+$/, '').replace(/^::ffff:(?=\d+\.)/i, '');
+  return unmappedAddress(client.replace(/:\d+$/, ''));
 }
 
 function addressesOf(instances: Iterable<Instance>): Uint8Array[] {

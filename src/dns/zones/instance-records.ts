@@ -4,9 +4,9 @@
  * which returns the same list object until the service changes.
  */
 import type { Random } from '../../interfaces/index.ts';
-import { CacheBudget } from '../../lib/index.ts';
+import { CacheBudget, parseIpBytes } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
-import { addressToHex, parseAddress } from '../wire/address.ts';
+import { addressToHex } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
 import { addressRecord, cnameRecord, familyMatches, metaRecords, srvRecord } from '../wire/records.ts';
@@ -136,16 +136,18 @@ function prepareInstance(
     return { kind: 'hostName', key: name.text, name, first, self };
   };
 
-  const nodeIp = parseAddress(forNode);
+  const nodeIp = parseIpBytes(forNode);
   let answer: Instance['target'];
   if (forService === '') {
     if (forNode === '') return null;
-    if (nodeIp === null) answer = hostName(forNode, null);
+    if (nodeIp === undefined) answer = hostName(forNode, null);
     else answer = forNode === Node.Address ? target(nodeIp, nodeName) : byHex(nodeIp);
   } else {
-    const serviceIp = parseAddress(forService);
+    const serviceIp = parseIpBytes(forService);
     answer =
-      serviceIp === null ? hostName(forService, nodeIp === null ? null : target(nodeIp, nodeName)) : byHex(serviceIp);
+      serviceIp === undefined
+        ? hostName(forService, nodeIp === undefined ? null : target(nodeIp, nodeName))
+        : byHex(serviceIp);
   }
   if (answer.kind === 'address' && answer.answer.length === 0) return null;
   const srv = type === recordType.SRV;

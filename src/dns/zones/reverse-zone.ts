@@ -1,9 +1,9 @@
 /** Resolves reverse (PTR) lookups from an address to a node or service name. */
 import type { Logger } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { formatIpBytes, messageOf, parseIpBytes } from '../../lib/index.ts';
 import type { Node } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
-import { addressOfReverseName, addressToHex, addressToText, parseAddress } from '../wire/address.ts';
+import { addressOfReverseName, addressToHex } from '../wire/address.ts';
 import type { ResourceRecord } from '../wire/message.ts';
 import { ptrRecord } from '../wire/records.ts';
 import type { Catalog } from './catalog.ts';
@@ -47,7 +47,7 @@ export class ReverseZone {
       if (entry !== undefined) {
         return (entry.record ??= this.#pointTo(`${entry.node}.node.${datacenter}.${domain}`));
       }
-      const [instance] = await this.#catalog.instancesAt(datacenter, addressToText(address));
+      const [instance] = await this.#catalog.instancesAt(datacenter, formatIpBytes(address));
       return instance === undefined ? null : this.#pointTo(`${instance.ServiceName}.service.${datacenter}.${domain}`);
     } catch (error) {
       this.#logger.error('rpc error', { error: messageOf(error) });
@@ -65,8 +65,8 @@ export class ReverseZone {
     if (found !== undefined) return found;
     const index = new Map<string, ReverseEntry>();
     for (const node of nodes) {
-      const address = parseAddress(node.Address);
-      const key = address === null ? '' : addressToHex(address);
+      const address = parseIpBytes(node.Address);
+      const key = address === undefined ? '' : addressToHex(address);
       if (key !== '' && !index.has(key)) index.set(key, { node: node.Node, record: null });
     }
     this.#nodesByAddress.set(nodes, index);

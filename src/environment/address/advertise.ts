@@ -8,6 +8,7 @@
  * chosen because the peers are on the same container network.
  */
 import { isIP } from 'node:net';
+import { isLoopback, isUnspecified } from '../../lib/index.ts';
 import { hopLimitFix } from '../aws/ec2-metadata.ts';
 import type { EnvironmentFacts, Finding, NetworkMode, PublishedPort } from '../environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
@@ -19,7 +20,6 @@ import {
   variableFinding,
 } from './candidate-selection.ts';
 import { externalAddresses, interfaceAddress, overlayAddress } from './interface-address.ts';
-import { isLoopbackLiteral, isUnspecifiedInAnyForm } from './ip-classification.ts';
 import {
   type AgentPorts,
   checkPublishedPorts,
@@ -57,7 +57,7 @@ export function isDecidedBySettings(settings: AdvertiseSettings, variables: Read
   return (
     settings.advertiseAddr !== null ||
     variables['PORTOLAN_ADVERTISE_ADDR'] !== undefined ||
-    !isUnspecifiedInAnyForm(settings.bindAddr)
+    !isUnspecified(settings.bindAddr)
   );
 }
 
@@ -83,7 +83,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   selector.consider('variable PORTOLAN_ADVERTISE_ADDR', variableFinding(facts, 'PORTOLAN_ADVERTISE_ADDR'), {
     explicit: true,
   });
-  selector.consider('bind_addr', settingFinding(isUnspecifiedInAnyForm(settings.bindAddr) ? null : settings.bindAddr), {
+  selector.consider('bind_addr', settingFinding(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), {
     explicit: true,
     detail: 'set by flag or configuration',
   });
@@ -126,7 +126,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   selector.consider(
     'published port',
     behindNat(
-      isUnspecifiedInAnyForm(specific)
+      isUnspecified(specific)
         ? { state: 'absent', why: `port ${settings.ports.serfLan} is not published on a specific host address` }
         : { state: 'found', value: specific },
     ),
@@ -287,7 +287,7 @@ const isExplicit = (source: string): boolean =>
 export function remappedPorts(facts: EnvironmentFacts, address: string, ports: AgentPorts): AdvertiseDecision['ports'] {
   if (isOwnAddress(facts.interfaces, address) || !isBehindNat(detectNetworkMode(facts).mode)) return {};
   const published = publishedPorts(facts) ?? [];
-  const isOnAddress = ({ hostIp }: PublishedPort): boolean => hostIp === address || isUnspecifiedInAnyForm(hostIp);
+  const isOnAddress = ({ hostIp }: PublishedPort): boolean => hostIp === address || isUnspecified(hostIp);
   // A port may be published on several host addresses. Bindings on the advertised address are checked first, followed
   // by all bindings. That fallback is needed behind a cloud's NAT, where no binding has the advertised address.
   const checks = [published.filter(isOnAddress), published].flatMap((each) => checkPublishedPorts(each, ports));
@@ -305,5 +305,5 @@ export function remappedPorts(facts: EnvironmentFacts, address: string, ports: A
 
 /** Returns whether the address belongs to this network namespace, so that no NAT is involved in reaching it. */
 export function isOwnAddress(interfaces: EnvironmentFacts['interfaces'], address: string): boolean {
-  return isLoopbackLiteral(address) || interfaces.some((each) => each.address === address);
+  return isLoopback(address) || interfaces.some((each) => each.address === address);
 }

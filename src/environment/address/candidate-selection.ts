@@ -3,8 +3,9 @@
  * so that the log and `portolan doctor` can explain the choice.
  */
 import { isIP } from 'node:net';
+import { isUnspecified } from '../../lib/index.ts';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
-import { isUnspecifiedInAnyForm, whyNotAdvertisable } from './ip-classification.ts';
+import { whyNotAdvertisable } from './address-rules.ts';
 
 export interface AddressCandidate {
   readonly source: string;
@@ -39,7 +40,7 @@ export class AddressSelector {
       return;
     }
     const address = finding.value;
-    const isExplicit = options.explicit === true && isIP(address) !== 0 && !isUnspecifiedInAnyForm(address);
+    const isExplicit = options.explicit === true && isIP(address) !== 0 && !isUnspecified(address);
     const rejectionReason =
       (isExplicit ? undefined : whyNotAdvertisable(address)) ?? options.rejectionReason?.(address);
     const verdict = rejectionReason !== undefined ? 'refused' : this.chosen === undefined ? 'chosen' : 'possible';

@@ -9,6 +9,7 @@
  * (with and without the userland proxy) and Podman 4.3. An unknown address is reported as missing and is never guessed.
  */
 import { isIP } from 'node:net';
+import { isLoopback, isUnspecified } from '../../lib/index.ts';
 import { type ContainerNetwork, type EnvironmentFacts, type Finding, found } from '../environment-facts.ts';
 import { detectNetworkMode, type NetworkModeVerdict } from '../network-mode.ts';
 import {
@@ -20,7 +21,6 @@ import {
 } from './candidate-selection.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { externalAddresses, interfaceAddress, type LocalAddress } from './interface-address.ts';
-import { isLoopbackLiteral, isUnspecifiedInAnyForm } from './ip-classification.ts';
 import { publishedPorts } from './published-port-validation.ts';
 
 export interface HostAddressSettings {
@@ -97,7 +97,7 @@ export function decideHostAddress(
   });
   selector.consider(
     'bind_addr',
-    settingFinding(isUnspecifiedInAnyForm(settings.bindAddr) ? null : settings.bindAddr),
+    settingFinding(isUnspecified(settings.bindAddr) ? null : settings.bindAddr),
     configured,
   );
   for (const name of ['HOST_IP', 'NODE_IP']) {
@@ -221,7 +221,7 @@ export function describeHostAddress({ ipv4, ipv6, source, detail, reach, missing
  */
 function publishedOn(facts: EnvironmentFacts, port: number): Finding<string> {
   const specific = (publishedPorts(facts) ?? []).find(
-    (each) => each.containerPort === port && !isUnspecifiedInAnyForm(each.hostIp) && !isLoopbackLiteral(each.hostIp),
+    (each) => each.containerPort === port && !isUnspecified(each.hostIp) && !isLoopback(each.hostIp),
   );
   return specific === undefined
     ? { state: 'absent', why: `port ${port} is not published on a specific host address` }

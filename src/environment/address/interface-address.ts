@@ -1,8 +1,9 @@
 /** The address of the interface on which this process is reachable. */
+import { inNetwork } from '../../lib/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
 import { isContainerBridge } from './container-bridges.ts';
-import { inNetwork, isPrivateIpv4, isPublicIpv6, whyNotAdvertisable } from './ip-classification.ts';
+import { isPrivateIpv4, isPublicIpv6, whyNotAdvertisable } from './address-rules.ts';
 
 export interface LocalAddress {
   readonly source: string;

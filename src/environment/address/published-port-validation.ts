@@ -3,8 +3,8 @@
  * An unreachable agent behind NAT appears alive for a long time, because it can still send gossip that contradicts
  * reports of its failure.
  */
+import { isLoopback } from '../../lib/index.ts';
 import type { EnvironmentFacts, PublishedPort } from '../environment-facts.ts';
-import { isLoopbackLiteral } from './ip-classification.ts';
 
 /** A problem in the environment and its fix. */
 export interface EnvironmentWarning {
@@ -61,7 +61,7 @@ function checkPort(
 ): PortCheck {
   const bindingFor = (protocol: 'tcp' | 'udp'): PublishedPort | undefined => {
     const bindings = published.filter((each) => each.containerPort === port && each.protocol === protocol);
-    const external = bindings.filter(({ hostIp }) => !isLoopbackLiteral(hostIp));
+    const external = bindings.filter(({ hostIp }) => !isLoopback(hostIp));
     return external.find(({ hostPort }) => hostPort === port) ?? external[0] ?? bindings[0];
   };
   const tcp = bindingFor('tcp');
@@ -94,7 +94,7 @@ function checkPort(
   } else {
     hostPort = tcp.hostPort;
   }
-  const onLoopback = [tcp, udp].find((each) => each !== undefined && isLoopbackLiteral(each.hostIp));
+  const onLoopback = [tcp, udp].find((each) => each !== undefined && isLoopback(each.hostIp));
   if (onLoopback !== undefined) {
     hostPort = null;
     warnings.push({

@@ -2,20 +2,20 @@
  * Checks whether pool members can reach the addresses that this agent advertises. On a single host they always can. An
  * address behind a container bridge becomes a problem when the first member on another host joins.
  */
+import { inNetwork, isLoopback } from '../../lib/index.ts';
 import { hopLimitFix } from '../aws/ec2-metadata.ts';
 import type { EnvironmentFacts } from '../environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
 import type { AdvertiseDecision } from './advertise.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { type HostAddressDecision, hostAddressFix } from './host-address.ts';
-import { inNetwork, isLoopbackLiteral } from './ip-classification.ts';
 import type { EnvironmentWarning } from './published-port-validation.ts';
 
 /** Returns the members that are neither on this machine nor on one of its local container networks. */
 export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts): readonly string[] {
   const isNatted = isBehindNat(detectNetworkMode(facts).mode);
   const isLocalMember = (member: string): boolean =>
-    isLoopbackLiteral(member) ||
+    isLoopback(member) ||
     facts.interfaces.some(
       ({ name, address, prefixLength }) =>
         address === member ||

@@ -4,8 +4,8 @@
  * the error is reported, because falling back would use the permissions of another identity. No message from this
  * module contains a key.
  */
-import { isLoopbackLiteral } from '../address/ip-classification.ts';
 import { withProbeTimeout } from '../probe-dependencies.ts';
+import { isLoopback } from '../../lib/index.ts';
 import type { AwsDeps } from './api.ts';
 import { type Ec2Metadata, hopLimitFix, openEc2Metadata } from './ec2-metadata.ts';
 import { readEcsTask } from './ecs-metadata.ts';
@@ -104,7 +104,7 @@ async function fetchTaskCredentials(deps: AwsDeps, url: string, signal: AbortSig
   try {
     const { protocol, hostname } = new URL(url);
     const host = hostname.replace(/^\[|\]$/g, '');
-    if (protocol !== 'https:' && !taskRoleHosts.includes(host) && !isLoopbackLiteral(host)) {
+    if (protocol !== 'https:' && !taskRoleHosts.includes(host) && !isLoopback(host)) {
       throw new Error('AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, loopback, or an address of ECS or EKS');
     }
     const file = text(variables['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE']);

@@ -3,6 +3,7 @@
  * drive probing, gossip and push/pull.
  */
 import type { DatagramSocket, Endpoint, Stream, StreamListener } from '../../interfaces/index.ts';
+import { formatIpBytes, parseIpBytesAsWritten } from '../../lib/index.ts';
 import { AckTable } from './ack-table.ts';
 import { LocalHealthScore } from './local-health-score.ts';
 import { IncomingMessageQueue } from './incoming-message-queue.ts';
@@ -22,7 +23,7 @@ import {
   type MemberlistOptions,
   metaBytesMax,
 } from './types.ts';
-import { addressBytesOf, addressTextOf, isAddress, networkFilter, parseJoinAddress } from './wire/address.ts';
+import { isAddress, networkFilter, parseJoinAddress } from './wire/address.ts';
 import { compoundPartBytes, crcHeaderBytes, labelBytesMax } from './wire/framing.ts';
 import {
   ack,
@@ -196,7 +197,7 @@ class MemberlistNode implements Memberlist {
     const advertised = this.#advertised();
     this.#transitions.addSelf({
       name: this.name,
-      address: addressTextOf(advertised.bytes),
+      address: formatIpBytes(advertised.bytes),
       addressBytes: advertised.bytes,
       port: advertised.port,
       meta: this.#meta(),
@@ -301,7 +302,7 @@ class MemberlistNode implements Memberlist {
   #advertised(): { readonly bytes: Uint8Array; readonly port: number } {
     const { advertise, bind } = this.#options;
     const address = advertise?.address ?? bind.address;
-    const bytes = addressBytesOf(address);
+    const bytes = parseIpBytesAsWritten(address);
     if (bytes === undefined) throw new Error(`memberlist: ${JSON.stringify(address)} is not an IP address`);
     if (bytes.every((byte) => byte === 0)) {
       throw new Error(`memberlist: ${address} cannot be advertised; set the address at which peers reach this member`);
@@ -368,7 +369,7 @@ class MemberlistNode implements Memberlist {
         const target = request.Target;
         if (target === null || !isAddress(target)) throw new Error('an indirect ping has no target address');
         const port = request.Port === 0 ? this.local.port : request.Port;
-        this.#prober.serveIndirectPing(request, from, { address: addressTextOf(target), port });
+        this.#prober.serveIndirectPing(request, from, { address: formatIpBytes(target), port });
         return;
       }
       case messageType.ack: {
@@ -507,7 +508,7 @@ class MemberlistNode implements Memberlist {
 
   async #resolve(text: string): Promise<readonly Endpoint[]> {
     const { host, port } = parseJoinAddress(text, this.local.port);
-    if (addressBytesOf(host) !== undefined) return [{ address: host, port }];
+    if (parseIpBytesAsWritten(host) !== undefined) return [{ address: host, port }];
     if (this.#options.resolve === undefined)
       throw new Error('only IP addresses can be joined, because no resolver is configured');
     const addresses = await this.#options.resolve(host);

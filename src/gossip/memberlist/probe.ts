@@ -4,13 +4,14 @@
  * different nodes do not probe in the same order.
  */
 import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
+import { formatIpBytes } from '../../lib/index.ts';
 import type { AckTable } from './ack-table.ts';
 import { type LocalHealthScore, failedProbeDelta } from './local-health-score.ts';
 import type { MemberRecord, MemberTable } from './member-table.ts';
 import { afterWithStallGrace, Ticker } from './stall-tolerant-timers.ts';
 import type { MemberlistProfile } from './timing-profiles.ts';
 import type { MemberlistDelegate } from './types.ts';
-import { addressTextOf, isAddress } from './wire/address.ts';
+import { isAddress } from './wire/address.ts';
 import {
   ack,
   encodeMessage,
@@ -263,5 +264,5 @@ function replyTo(
 ): Endpoint {
   const { SourceAddr, SourcePort } = request;
   if (SourceAddr === null || !isAddress(SourceAddr) || SourcePort === 0) return from;
-  return { address: addressTextOf(SourceAddr), port: SourcePort };
+  return { address: formatIpBytes(SourceAddr), port: SourcePort };
 }

@@ -3,6 +3,7 @@
  * node. Only the node itself increments its incarnation, which is how it refutes a suspicion.
  */
 import type { Clock, Logger, Metrics, Random } from '../../interfaces/index.ts';
+import { formatIpBytes } from '../../lib/index.ts';
 import type { LocalHealthScore } from './local-health-score.ts';
 import { BroadcastQueue } from './broadcast-queue.ts';
 import { MemberRecord, MemberTable, versionBytesOf } from './member-table.ts';
@@ -16,7 +17,7 @@ import {
   nameBytesMax,
   recordsMax,
 } from './types.ts';
-import { addressTextOf, isAddress, sameBytes } from './wire/address.ts';
+import { isAddress, sameBytes } from './wire/address.ts';
 import {
   type Alive,
   alive,
@@ -431,7 +432,7 @@ export class StateTransitions {
     const sameAddress = known !== undefined && sameBytes(known.addressBytes, addressBytes);
     return {
       name: message.Node,
-      address: sameAddress ? known.address : addressTextOf(addressBytes),
+      address: sameAddress ? known.address : formatIpBytes(addressBytes),
       addressBytes: sameAddress ? known.addressBytes : addressBytes,
       // If the message has port 0, the member is assumed to use the same port as the local node.
       port: message.Port === 0 ? (this.#self?.member.port ?? 0) : message.Port,

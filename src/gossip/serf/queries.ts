@@ -13,10 +13,10 @@ import {
   MsgpackError,
 } from '../../codec/index.ts';
 import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import { formatIpBytes, nsPerMs } from '../../lib/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
-import { addressTextOf, isAddress } from '../memberlist/wire/address.ts';
+import { isAddress } from '../memberlist/wire/address.ts';
 import { type QueryEvent, SerfError } from './events.ts';
 import { FilterBudget } from './filter-budget.ts';
 import { LamportClock } from './lamport-clock.ts';
@@ -402,5 +402,5 @@ function encodeFilters({ nodes = [], tags = {} }: QueryParameters): readonly Uin
 /** Returns null if the address or port is invalid. */
 function toEndpoint(bytes: Uint8Array | null, port: number): Endpoint | null {
   if (bytes === null || !isAddress(bytes) || port === 0) return null;
-  return { address: addressTextOf(bytes), port };
+  return { address: formatIpBytes(bytes), port };
 }

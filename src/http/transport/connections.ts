@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { ConnectionLimit, hostPort } from '../../lib/index.ts';
+import { ConnectionLimit, hostPort, unmappedAddress } from '../../lib/index.ts';
 
 /** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;
@@ -140,7 +140,7 @@ export class Connections {
  * Returns the client's address, or "" if the socket has none or is closed. IPv4-mapped addresses are returned as IPv4.
  */
 export function addressOf({ remoteAddress = '' }: Socket): string {
-  return remoteAddress.replace(/^::ffff:(?=\d+\.)/i, '');
+  return unmappedAddress(remoteAddress);
 }
 
 /** Returns the client's address and port for the log, or "" if the socket has none or is closed. */

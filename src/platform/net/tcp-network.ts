@@ -2,9 +2,8 @@
 import { lookup } from 'node:dns/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+import { hostPort, unmappedAddress } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
-import { plainAddress } from './udp-network.ts';
 
 /** The listen backlog. */
 const backlog = 1_024;
@@ -182,8 +181,8 @@ export class TcpStream implements Stream {
 
 function endsOf(socket: Socket): Pick<Stream, 'local' | 'remote'> {
   return {
-    local: { address: plainAddress(socket.localAddress ?? ''), port: socket.localPort ?? 0 },
-    remote: { address: plainAddress(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 },
+    local: { address: unmappedAddress(socket.localAddress ?? ''), port: socket.localPort ?? 0 },
+    remote: { address: unmappedAddress(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 },
   };
 }
 

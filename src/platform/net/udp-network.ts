@@ -5,7 +5,7 @@
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
 import type { DatagramNetwork, DatagramSocket, Endpoint } from '../../interfaces/index.ts';
-import { hostPort, portMax } from '../../lib/index.ts';
+import { hostPort, portMax, unmappedAddress } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
 /** The requested receive buffer, in bytes. The kernel caps it at `net.core.rmem_max`. */
@@ -33,7 +33,7 @@ export class UdpNetwork implements DatagramNetwork {
         socket.on('error', () => {});
         growReceiveBuffer(socket);
         socket.on('message', (packet: Buffer, from: RemoteInfo) =>
-          onPacket(packet, { address: plainAddress(from.address), port: from.port }),
+          onPacket(packet, { address: unmappedAddress(from.address), port: from.port }),
         );
         socket.unref();
         let isOpen = true;
@@ -66,11 +66,4 @@ function growReceiveBuffer(socket: ReturnType<typeof createSocket>): void {
       // The kernel rejected this size, so the loop tries half of it.
     }
   }
-}
-
-/** Converts an IPv4-mapped IPv6 address to IPv4. */
-export function plainAddress(address: string): string {
-  return address.startsWith(mappedPrefix) && isIPv4(address.slice(mappedPrefix.length))
-    ? address.slice(mappedPrefix.length)
-    : address;
 }

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { expandTemplate, TemplateError, type TemplateHost } from '../../../src/config/index.ts';
-import { formatIp, parseIp } from '../../../src/config/ip-arithmetic.ts';
 import type { InterfaceAddress } from '../../../src/model/index.ts';
 
 const at = (
@@ -90,10 +89,3 @@ describe('expandTemplate', () => {
     expect(() => expandTemplate(template, host)).toThrow(reason);
   });
 });
-
-test.each(['0.0.0.0', '255.1.2.3', '::', '::1', '2001:db8::1', '1::2:0:0:3', 'fe80::1:0', '1:2:3:4:5:6:7:8'])(
-  'the IP address %s round-trips',
-  (text) => {
-    expect(formatIp(parseIp(text)!)).toBe(text);
-  },
-);

@@ -1,10 +1,7 @@
-import { isIP } from 'node:net';
-import { assert as check, constantFrom, ipV4, ipV6, oneof, property, string } from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
-  ipFamily,
   kindProblems,
   type ServiceDefinition,
   serviceDefinitionProblem,
@@ -145,16 +142,6 @@ describe('addresses', () => {
     );
     expect(taggedAddressesProblem({ lan_ipv6: { Address: '10.0.0.1', Port: 1 } })).toBe(
       'Service tagged address "lan_ipv6" must be a valid ipv6 address',
-    );
-  });
-
-  test('ipFamily agrees with net.isIP', () => {
-    const fragments = string({ unit: constantFrom(...'0123456789abcdef:.'.split('')), maxLength: 20 });
-    check(
-      property(oneof(ipV4(), ipV6(), fragments), (text) => {
-        expect(ipFamily(text)).toBe(isIP(text));
-      }),
-      { numRuns: 2000 },
     );
   });
 });

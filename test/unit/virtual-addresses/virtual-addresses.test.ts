@@ -1,9 +1,9 @@
 // Tests virtual addresses against an in-memory server and a stand-in for `nft` that records its input.
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { parseCidr } from '../../../src/config/index.ts';
 import { defaultDnsOptions } from '../../../src/dns/index.ts';
 import { ContainerNetworks } from '../../../src/environment/index.ts';
 import type { DockerEngine, ProcessRunner } from '../../../src/interfaces/index.ts';
+import { parseCidr } from '../../../src/lib/index.ts';
 import { VirtualAddresses, type VirtualAddressesOptions } from '../../../src/virtual-addresses/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';

@@ -1,33 +1,9 @@
 /**
- * Converts and parses member addresses. On the wire, an address is 4 or 16 bytes and is compared bytewise. The text
+ * Compares and parses member addresses. On the wire, an address is 4 or 16 bytes and is compared bytewise. The text
  * form is used only for sockets and display. It shows IPv4-mapped addresses as IPv4, which every host can dial.
  */
-import { type Cidr, cidrContains, formatIp, parseCidr, parseIp } from '../../../config/index.ts';
+import { type Cidr, cidrContains, parseCidr, parseIp } from '../../../lib/index.ts';
 import { portMax } from '../../../lib/index.ts';
-
-const mappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
-
-/** Returns the 4 or 16 bytes of an IP address, or undefined if the text is invalid. */
-export function addressBytesOf(text: string): Uint8Array | undefined {
-  const ip = parseIp(text);
-  if (ip === undefined) return undefined;
-  const bytes = new Uint8Array(ip.family === 4 ? 4 : 16);
-  let rest = ip.value;
-  for (let at = bytes.length - 1; at >= 0; at--) {
-    bytes[at] = Number(rest & 0xffn);
-    rest >>= 8n;
-  }
-  return bytes;
-}
-
-/** Formats a 4- or 16-byte address. */
-export function addressTextOf(bytes: Uint8Array): string {
-  if (bytes.length === 4) return bytes.join('.');
-  if (mappedPrefix.every((byte, at) => bytes[at] === byte)) return bytes.subarray(12).join('.');
-  let value = 0n;
-  for (const byte of bytes) value = (value << 8n) | BigInt(byte);
-  return formatIp({ family: 6, value });
-}
 
 /** Whether the bytes have the length of an IP address. */
 export function isAddress(bytes: Uint8Array): boolean {

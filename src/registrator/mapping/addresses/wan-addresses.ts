@@ -1,6 +1,6 @@
 /** Gives a port that listens on all addresses of the host the WAN addresses of its node, for `translate_wan_addrs`. */
-import { isUnspecified } from '../../../lib/index.ts';
-import { ipFamily, type ServiceAddress } from '../../../model/index.ts';
+import { ipFamily, isUnspecified } from '../../../lib/index.ts';
+import { type ServiceAddress } from '../../../model/index.ts';
 import type { HostBinding } from '../ports/host-bindings.ts';
 
 /**

@@ -1,7 +1,6 @@
 import packet, { type Answer } from 'dns-packet';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { parseAddress } from '../../../../src/dns/wire/address.ts';
 import { messageSize, writeMessage } from '../../../../src/dns/wire/message-writer.ts';
 import { parseQuery, recordType, type ResourceRecord } from '../../../../src/dns/wire/message.ts';
 import { parseName } from '../../../../src/dns/wire/name.ts';
@@ -13,6 +12,7 @@ import {
   soaRecord,
   srvRecord,
 } from '../../../../src/dns/wire/records.ts';
+import { parseIpBytes } from '../../../../src/lib/index.ts';
 
 const header = (flags: number, counts: readonly [number, number, number, number]): Buffer => {
   const bytes = Buffer.alloc(12);
@@ -140,7 +140,7 @@ describe('encoding', () => {
       .map((labels) => labels.join('.'));
     const record: fc.Arbitrary<readonly [ResourceRecord, Answer]> = fc.oneof(
       fc.tuple(text, fc.ipV4()).map(([name, data]) => {
-        const written = addressRecord(parseName(name), 1, parseAddress(data)!);
+        const written = addressRecord(parseName(name), 1, parseIpBytes(data)!);
         return [written, { name, type: 'A' as const, ttl: 1, data }] as const;
       }),
       fc

@@ -1,7 +1,7 @@
 // Tests the choice of the advertise address, with cases for each source, and the resulting warnings.
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { whyNotAdvertisable } from '../../../../src/environment/address/ip-classification.ts';
+import { whyNotAdvertisable } from '../../../../src/environment/address/address-rules.ts';
 import {
   type AdvertiseSettings,
   decideAdvertise,

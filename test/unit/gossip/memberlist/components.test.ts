@@ -19,7 +19,7 @@ import {
 import { encodedMember, MemberRecord, MemberTable } from '../../../../src/gossip/memberlist/member-table.ts';
 import { Suspicion, suspicionTimes } from '../../../../src/gossip/memberlist/suspicion.ts';
 import { afterWithStallGrace } from '../../../../src/gossip/memberlist/stall-tolerant-timers.ts';
-import { addressBytesOf, addressTextOf, parseJoinAddress } from '../../../../src/gossip/memberlist/wire/address.ts';
+import { parseJoinAddress } from '../../../../src/gossip/memberlist/wire/address.ts';
 import { validateVersions } from '../../../../src/gossip/memberlist/wire/versions.ts';
 import { SimNetwork } from '../../../helpers/sim/network.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -414,19 +414,6 @@ describe('protocol version compatibility', () => {
 });
 
 describe('addresses', () => {
-  test.each([
-    ['10.1.2.3', '0a010203'],
-    ['::1', '00000000000000000000000000000001'],
-    ['2001:db8::5', '20010db8000000000000000000000005'],
-  ])('the address %s is parsed and formatted', (text, hex) => {
-    expect(Buffer.from(addressBytesOf(text)!).toString('hex')).toBe(hex);
-    expect(addressTextOf(Buffer.from(hex, 'hex'))).toBe(text);
-  });
-
-  test('an IPv4-mapped address is formatted as IPv4', () => {
-    expect(addressTextOf(Buffer.from('00000000000000000000ffff0a4d0001', 'hex'))).toBe('10.77.0.1');
-  });
-
   test.each([
     ['a.test', { name: '', host: 'a.test', port: 7946 }],
     ['a.test:80', { name: '', host: 'a.test', port: 80 }],
