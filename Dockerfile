@@ -13,34 +13,36 @@ COPY . .
 # The script reuses dist/portolan.js if it is newer than every source file. Otherwise it installs the packages and
 # builds the bundle.
 RUN node deploy/build/setup.mjs --bundle
+# COPY keeps the modes of the checkout, which depend on its owner's umask. The agent's user must be able to read the files.
+RUN chmod -R u=rwX,go=rX LICENSE dist docker && chmod 0755 docker/*.sh
 
 FROM ${NODE_IMAGE} AS agent
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
-# reap the orphaned processes of script checks. Virtual addresses need nft. The base image's package managers are removed
-# because they are unused and increase the attack surface.
+# reap the orphaned processes of script checks. Virtual addresses need nft, iptables for their rule in Docker's chain
+# DOCKER-USER, and iproute2 for `bridge`. The base image's package managers are removed because they are unused and increase
+# the attack surface.
 RUN set -e; \
-    { command -v tini && command -v nft; } >/dev/null || { \
+    { command -v tini && command -v nft && command -v iptables && command -v bridge; } >/dev/null || { \
       apt-get update; \
-      apt-get install -y --no-install-recommends tini nftables; \
+      apt-get install -y --no-install-recommends tini nftables iptables iproute2; \
       rm -rf /var/lib/apt/lists/*; \
     }; \
     rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack \
       /usr/local/bin/yarn /usr/local/bin/yarnpkg /opt/yarn-*
-COPY docker/passwd docker/group /etc/
+COPY --from=build /build/docker/passwd /build/docker/group /etc/
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.cjs
 # The bundle is also installed under its former name, for entry points that still use it.
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.mjs
 COPY --from=build /build/dist/parts/*.cjs /build/dist/parts/*.map /usr/local/lib/portolan/parts/
 COPY --from=build /build/dist/ui /usr/local/lib/portolan/ui
-COPY LICENSE /usr/local/lib/portolan/LICENSE
+COPY --from=build /build/LICENSE /usr/local/lib/portolan/LICENSE
 COPY --from=build /build/dist/THIRD-PARTY-NOTICES.txt /build/dist/contents.cdx.json /usr/local/lib/portolan/
-COPY docker/config.json /portolan/defaults/image.json
-COPY docker/dev.json /portolan/defaults/dev.json
-COPY docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
-COPY docker/drop-root.sh /usr/local/bin/portolan-drop-root
-COPY docker/portolan.sh /usr/local/bin/portolan
-RUN chmod 0755 /usr/local/bin/portolan* \
- && mkdir -p /portolan/data /portolan/config && chown 8500:8500 /portolan/data /portolan/config
+COPY --from=build /build/docker/config.json /portolan/defaults/image.json
+COPY --from=build /build/docker/dev.json /portolan/defaults/dev.json
+COPY --from=build /build/docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
+COPY --from=build /build/docker/drop-root.sh /usr/local/bin/portolan-drop-root
+COPY --from=build /build/docker/portolan.sh /usr/local/bin/portolan
+RUN mkdir -p /portolan/data /portolan/config && chown 8500:8500 /portolan/data /portolan/config
 # These short runs populate V8's code cache (src/platform/runtime/code-cache.ts), which halves the start-up time.
 # Failures are ignored because the program also works without the cache.
 RUN { portolan keygen; \

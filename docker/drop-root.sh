@@ -1,6 +1,7 @@
 #!/bin/sh
 # An alternative entry point for an agent that needs capabilities, which Docker grants only to root. It switches to the
-# image's user, keeps NET_ADMIN and NET_BIND_SERVICE if the container has them, and joins the group of the Docker socket.
+# image's user, keeps NET_ADMIN, NET_RAW and NET_BIND_SERVICE if the container has them, and joins the group of the
+# Docker socket.
 set -eu
 
 effective=$(sed -n 's/^CapEff:[[:space:]]*//p' /proc/self/status)
@@ -13,6 +14,7 @@ if ! has 6 || ! has 7; then
 fi
 kept=-all
 ! has 12 || kept=$kept,+net_admin
+! has 13 || kept=$kept,+net_raw
 ! has 10 || kept=$kept,+net_bind_service
 
 groups=8500
@@ -31,4 +33,5 @@ if has 1 && [ -f "${PORTOLAN_CLUSTER_SECRET_FILE:-}" ]; then
   PORTOLAN_CLUSTER_SECRET_FILE=$copy
 fi
 
-exec $as_user --inh-caps="$kept" --ambient-caps="$kept" tini -- portolan-entrypoint "$@"
+# Docker's option no-new-privileges has the same effect, but no container starts with it if Docker is installed as a snap.
+exec $as_user --no-new-privs --inh-caps="$kept" --ambient-caps="$kept" tini -- portolan-entrypoint "$@"

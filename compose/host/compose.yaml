@@ -39,6 +39,8 @@ services:
       # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts. Access to the
       # socket is equivalent to root access on the host.
       - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
+      # Container DNS forwards to the host's resolvers. Docker's copy of this file does not follow changes.
+      - /etc/resolv.conf:/host/etc/resolv.conf:ro
       - data:/portolan/data
     labels:
       SERVICE_IGNORE: "true"
@@ -46,13 +48,14 @@ services:
       driver: json-file
       options: { max-size: 20m, max-file: "5" }
 
-    # The entry point starts as root, reads the secret, and runs the agent as user 8500 with only the first two
-    # capabilities: NET_ADMIN for virtual addresses, and NET_BIND_SERVICE for port 53.
+    # The entry point starts as root, reads the secret, and runs the agent as user 8500 with only the first three
+    # capabilities: NET_ADMIN for virtual addresses, NET_RAW for them on hosts with the legacy iptables backend, and
+    # NET_BIND_SERVICE for port 53. The agent cannot gain further privileges.
     user: "0"
     entrypoint: [portolan-drop-root]
     cap_drop: [ALL]
-    cap_add: [NET_ADMIN, NET_BIND_SERVICE, DAC_OVERRIDE, SETUID, SETGID]
-    security_opt: ["no-new-privileges:true"]
+    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, DAC_OVERRIDE, SETUID, SETGID]
+    security_opt: [label=disable] # SELinux would deny access to the Docker socket and the secret.
     read_only: true
 
 secrets:

@@ -43,8 +43,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     for (const host of deployment.hosts) {
       const status = await host.sh('cat /proc/$(pgrep -o -P $(docker inspect -f {{.State.Pid}} portolan))/status');
       expect(status).toMatch(/^Uid:\t8500\t8500\t8500\t8500$/m);
-      // Bit 10 is NET_BIND_SERVICE, and bit 12 is NET_ADMIN.
-      expect(status).toMatch(/^CapPrm:\t0+1400$/m);
+      // Bit 10 is NET_BIND_SERVICE, bit 12 is NET_ADMIN, and bit 13 is NET_RAW.
+      expect(status).toMatch(/^CapPrm:\t0+3400$/m);
+      expect(status).toMatch(/^NoNewPrivs:\t1$/m);
       expect(await host.sh('curl -sSf --noproxy "*" http://127.0.0.1:8500/ui/')).toContain('<title>');
     }
   });

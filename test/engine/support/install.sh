@@ -13,6 +13,10 @@ command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
 command -v nft >/dev/null 2>&1 || missing="$missing nftables"
 command -v curl >/dev/null 2>&1 || missing="$missing curl"
 command -v patchelf >/dev/null 2>&1 || missing="$missing patchelf"
+command -v mmdebstrap >/dev/null 2>&1 || missing="$missing mmdebstrap"
+# The workstation script is checked with ShellCheck, and reaches its hosts over SSH.
+command -v shellcheck >/dev/null 2>&1 || missing="$missing shellcheck"
+[ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
 # These programs call each other by name.
 command -v dnsmasq >/dev/null 2>&1 || missing="$missing dnsmasq-base"
 command -v dig >/dev/null 2>&1 || missing="$missing bind9-dnsutils"

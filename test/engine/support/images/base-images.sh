@@ -1,7 +1,8 @@
 #!/bin/sh
-# Builds root file systems that substitute for the Dockerfiles' base images, because the suites pull no images. Node.js
-# comes from its npm package with its shared libraries, tini, nft and setpriv from Debian, and the rest from busybox.
-# The results are cached in the folder $1. The script is idempotent and requires Debian, apt and npm.
+# Builds root file systems that substitute for the Dockerfiles' base images, because the suites pull no images. The
+# Node.js image is Debian 12 with Node.js from its npm package. It also has the packages that the Dockerfile installs,
+# because the suites' engines have no network access.
+# The results are cached in the folder $1. The script is idempotent and requires Debian, root, mmdebstrap and npm.
 set -eu
 cache=$1
 # Suites run in parallel, so a second run waits until the first has finished downloading.
@@ -19,43 +20,37 @@ case $(uname -m) in
   aarch64) arch=arm64 ;;
   *) echo "no Node package for $(uname -m)" >&2; exit 1 ;;
 esac
-work=$(mktemp -d "$cache/work.XXXXXX")
-trap 'rm -rf "$work"' EXIT
+umask 022
+work=$(mktemp -d "$(realpath "$cache")/work.XXXXXX")
+trap 'rm -rf --one-file-system "$work"' EXIT
 
-# Create a root file system with a shell and basic tools.
-make_root() {
-  mkdir -p "$1/bin" "$1/etc" "$1/dev" "$1/proc" "$1/sys" "$1/root" "$1/run" "$1/var" "$1/usr/bin" "$1/usr/local/bin"
-  mkdir -m 1777 "$1/tmp"
-  cp "$(command -v busybox)" "$1/bin/busybox"
-  busybox --list | while read -r applet; do
-    [ "$applet" = busybox ] || ln -s busybox "$1/bin/$applet"
-  done
-  echo 'root:x:0:0:root:/root:/bin/sh' >"$1/etc/passwd"
-  echo 'root:x:0:' >"$1/etc/group"
-}
-
-make_root "$work/busybox"
-tar -C "$work/busybox" -cf "$work/busybox.tar" .
-
-make_root "$work/node"
-(
-  cd "$work"
-  npm pack --silent "node-linux-$arch@24" >/dev/null
-  tar -xzf "node-linux-$arch"-*.tgz package/bin/node
-  apt-get -o APT::Sandbox::User=root download -q tini >/dev/null
-  dpkg -x tini_*.deb tini
-)
-mv "$work/package/bin/node" "$work/node/usr/local/bin/node"
-chmod 0755 "$work/node/usr/local/bin/node"
-mv "$work/tini/usr/bin/tini" "$work/node/usr/bin/tini"
-cp "$(command -v nft)" "$(command -v setpriv)" "$work/node/usr/bin"
-for program in usr/local/bin/node usr/bin/tini usr/bin/nft usr/bin/setpriv; do
-  ldd "$work/node/$program" | grep -o '/[^ ]*' | while read -r library; do
-    mkdir -p "$work/node$(dirname "$library")"
-    cp -L "$library" "$work/node$library"
-  done
+root=$work/busybox
+mkdir -p "$root/bin" "$root/etc" "$root/dev" "$root/proc" "$root/sys" "$root/root" "$root/run" "$root/var" \
+  "$root/usr/bin" "$root/usr/local/bin"
+mkdir -m 1777 "$root/tmp"
+cp "$(command -v busybox)" "$root/bin/busybox"
+busybox --list | while read -r applet; do
+  [ "$applet" = busybox ] || ln -s busybox "$root/bin/$applet"
 done
-tar -C "$work/node" -cf "$work/node.tar" .
+echo 'root:x:0:0:root:/root:/bin/sh' >"$root/etc/passwd"
+echo 'root:x:0:' >"$root/etc/group"
+tar -C "$root" -cf "$work/busybox.tar" .
+
+root=$work/node
+# shellcheck disable=SC2016
+archive=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
+[ -n "$archive" ] || { echo 'apt knows no Debian archive; run apt-get update' >&2; exit 1; }
+mmdebstrap --quiet --variant=essential --include=libstdc++6,tini,nftables,iptables,iproute2 --skip=output/dev \
+  --aptopt='APT::Sandbox::User "root"' --dpkgopt=force-unsafe-io bookworm "$root" "deb $archive bookworm main"
+# Every engine suite loads this image, so files that no test reads are removed.
+rm -rf "$root"/usr/share/doc "$root"/usr/share/info "$root"/usr/share/locale "$root"/usr/share/man \
+  "$root"/usr/lib/*/gconv "$root"/usr/lib/*/perl-base "$root"/usr/bin/perl* "$root"/var/cache/* "${root:?}"/dev/*
+(cd "$work" && npm pack --silent "node-linux-$arch@24" >/dev/null && tar -xzf node-linux-*.tgz package/bin/node)
+install -m 0755 "$work/package/bin/node" "$root/usr/local/bin/node"
+# The real image lacks these programs. The tests use them to inspect containers, and the agent must not depend on them.
+cp "$(command -v busybox)" "$root/usr/local/bin/busybox"
+for applet in httpd killall nc nslookup ping ps wget; do ln -s busybox "$root/usr/local/bin/$applet"; done
+tar -C "$root" -cf "$work/node.tar" .
 
 mv "$work/busybox.tar" "$busybox_tar"
 mv "$work/node.tar" "$node_tar"
