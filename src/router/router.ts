@@ -15,16 +15,18 @@ import {
   type RpcDial,
   RpcError,
   type RpcLimits,
+  type RpcServerAddress,
   selectors,
   type ServersCaller,
   type ServersCallName,
   snapshotOps,
 } from '../rpc/index.ts';
+import { CallSender } from './call-sender.ts';
 import { rejectCrashingRequest } from './consul-crash-guard.ts';
-import { HedgedReads, slowCallMs } from './hedged-reads.ts';
+import { slowCallMs } from './hedged-reads.ts';
 import { withMultiPortFallback } from './multi-port-fallback.ts';
 import { ReadCoalescer } from './read-coalescer.ts';
-import { isRead, isServerFault, isTooBusy, retryStrategy, withRemainingWait } from './retry-policy.ts';
+import { isRead, isTooBusy, retryStrategy, withRemainingWait } from './retry-policy.ts';
 import { ServerHealth, type ServerHealthOptions } from './server-health.ts';
 import { rank, rankOf, type ServerStatus } from './server-status.ts';
 
@@ -71,7 +73,7 @@ export class Router {
   readonly #options: RouterOptions;
   readonly #logger: Logger;
   readonly #managerLogger: Logger;
-  readonly #hedgedReads: HedgedReads;
+  readonly #sender: CallSender;
   readonly #limit: RateLimit;
   readonly #stopped = new AbortController();
 
@@ -81,7 +83,7 @@ export class Router {
     this.#logger = logger.named('client');
     this.#managerLogger = logger.named('manager');
     this.health = new ServerHealth({ ...options, logger: this.#managerLogger });
-    this.#hedgedReads = new HedgedReads(clock, this.health);
+    this.#sender = new CallSender(clock, this.health);
     this.#limit = new RateLimit(clock, options.limits);
     const direct: ServersCaller = { call: (method, request, signal) => this.#call(method, request, signal) };
     this.caller = new ReadCoalescer(withMultiPortFallback(direct), clock);
@@ -97,7 +99,9 @@ export class Router {
 
   removeServer({ name }: Pick<ConsulServer, 'name'>): void {
     const known = this.health.remove(name);
-    if (known !== undefined) this.#logger.info('removing server', { server: describe(known) });
+    if (known === undefined) return;
+    this.#options.pool.forget(known);
+    this.#logger.info('removing server', { server: describe(known) });
   }
 
   /** Makes later calls fail. Calls in flight end when the pool is closed. */
@@ -153,17 +157,12 @@ export class Router {
     let pauseMsMax = rpcHoldTimeoutMs * retryPauseFraction;
     for (;;) {
       const status = this.#select(tried);
-      tried.add(status.server.name);
       const isBlocking = isBlockingRequest(request);
       const rest =
         isBlocking && deadlineMs !== undefined ? withRemainingWait(request, clock.monotonicMs() - startMs) : request;
-      const send = (to: ServerStatus, abort = signal): Promise<R> => this.#attempt(to, method, rest, abort);
-      // A write is never sent twice, so a slow write only triggers a probe.
-      const slowWrite = read ? undefined : clock.after(slowCallMs, () => void status.check());
+      const attempt = (to: ServerStatus, abort?: AbortSignal): Promise<R> => this.#attempt(to, method, rest, abort);
       try {
-        if (!read) return await send(status).finally(() => slowWrite!.cancel());
-        if (isBlocking) return await status.runMovable(signal, (either) => send(status, either));
-        return await this.#hedgedReads.run(status, tried, send);
+        return await this.#sender.send(status, tried, { request: rest, isRepeatable: read, signal, attempt });
       } catch (error) {
         signal?.throwIfAborted();
         // The retry period (`rpcHoldTimeoutMs`) starts at the first failure, so a blocking query that has already
@@ -230,20 +229,14 @@ export class Router {
     const message = error.forwardedKind === undefined ? error.message : error.message.replace(callErrorPrefix, '');
     this.#options.metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: server.name }]);
     const fields = { method, server: hostPort(server.address, server.port), error: error.message };
-    if (isServerFault(error)) {
-      this.#logger.error('RPC failed to server', fields);
-      this.health.demote(status);
-      if (error.kind === 'connect') status.recordUnreachable(error);
-    } else {
-      // A rejected request is logged only at debug level, because the caller reports it.
-      this.#logger.debug('RPC failed to server', fields);
-      status.recordResponse();
-    }
+    // A rejected request is logged only at debug level, because the caller reports it.
+    if (this.health.recordError(status, error)) this.#logger.error('RPC failed to server', fields);
+    else this.#logger.debug('RPC failed to server', fields);
     return new CallError(message, { cause: error });
   }
 }
 
 /** Formats a server as Consul's logs do. */
-function describe({ name, address, port, datacenter }: ConsulServer): string {
+function describe({ name, address, port, datacenter }: RpcServerAddress): string {
   return `${name} (Addr: tcp/${hostPort(address, port)}) (DC: ${datacenter})`;
 }

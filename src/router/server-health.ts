@@ -1,15 +1,16 @@
 /**
- * The one place where a client decides which servers are usable. It orders the servers by their status
- * (server-status.ts), moves waiting reads away from a server when a better one exists, and declares an outage only if
- * no server responds.
+ * The one place that decides which servers of a datacenter are usable, for its clients and for the servers of other
+ * datacenters. It orders the servers by their status (server-status.ts), moves waiting reads away from a server when a
+ * better one exists, and declares an outage only if no server responds.
  *
  * A healthy client probes only the servers that it uses, so it keeps one connection. The others are probed as soon as
  * the preferred one is slow or not current.
  */
-import type { ConsulServer } from '../gossip/index.ts';
 import { type ProblemCode, type ProblemReporter, type Random, shuffled, type Timer } from '../interfaces/index.ts';
+import { RpcError } from '../rpc/index.ts';
 import { diagnoseOutage } from './diagnose-outage.ts';
-import { rank, ServerStatus, type ServerStatusOptions } from './server-status.ts';
+import { isServerFault } from './retry-policy.ts';
+import { type KnownServer, rank, ServerStatus, type ServerStatusOptions } from './server-status.ts';
 
 /** The interval between periodic probes in a small cluster, in ms. */
 const probeIntervalMs = 5_000;
@@ -26,7 +27,10 @@ const rebalancesPerSecond = 64;
 
 export interface ServerHealthOptions extends Omit<ServerStatusOptions, 'onUpdate' | 'onSlowProbe'> {
   readonly random: Random;
-  readonly problems: ProblemReporter;
+  /** Receives the outages of this agent's own datacenter. */
+  readonly problems?: ProblemReporter;
+  /** Probes all servers at this interval, also those that are not in use, in ms. */
+  readonly probeAllMs?: number;
   readonly datacenter: string;
   /** Returns the size of the LAN pool. */
   readonly memberCount: () => number;
@@ -50,8 +54,12 @@ export class ServerHealth {
     this.#options = options;
   }
 
-  get servers(): readonly ConsulServer[] {
+  get servers(): readonly KnownServer[] {
     return this.#all.map(({ server }) => server);
+  }
+
+  get statuses(): readonly ServerStatus[] {
+    return this.#all;
   }
 
   /** Whether no server responds to reads. */
@@ -81,7 +89,7 @@ export class ServerHealth {
   }
 
   /** Adds a server or updates its record. Returns false if the server is already known at that address. */
-  add(server: ConsulServer): boolean {
+  add(server: KnownServer): boolean {
     const known = this.#all.find((status) => status.server.name === server.name);
     if (
       known?.server.address === server.address &&
@@ -100,9 +108,8 @@ export class ServerHealth {
   }
 
   /** @returns The removed server. */
-  remove(name: string): ConsulServer | undefined {
+  remove(name: string): KnownServer | undefined {
     const known = this.#all.find(({ server }) => server.name === name);
-    if (known !== undefined) this.#options.pool.forget(known.server);
     this.#sort(this.#without(known));
     return known?.server;
   }
@@ -110,6 +117,17 @@ export class ServerHealth {
   /** Moves the preferred server behind the others of its rank. Concurrent failures thus rotate the list only once. */
   demote(status: ServerStatus): void {
     if (this.#all[0] === status) this.#sort([...this.#without(status), status]);
+  }
+
+  /** Records a failed call. @returns whether the server rather than the request caused the error. */
+  recordError(status: ServerStatus, error: unknown): boolean {
+    if (!isServerFault(error)) {
+      status.recordResponse();
+      return false;
+    }
+    this.demote(status);
+    if (error instanceof RpcError && error.kind === 'connect') status.recordUnreachable(error);
+    return true;
   }
 
   /** Moves a server before the others of its rank, and shuffles those so that clients fail over to different ones. */
@@ -167,6 +185,7 @@ export class ServerHealth {
   /** The diagnosis can change during one outage, so the grace period is counted from the start of the outage. */
   #report(): void {
     const { clock, problems, datacenter } = this.#options;
+    if (problems === undefined) return;
     const problem = this.hasLeader ? undefined : diagnoseOutage(this.#all, datacenter);
     if (this.#outage !== undefined && this.#outage.code !== problem?.code) problems.clear(this.#outage.code);
     const sinceMs = this.#outage?.sinceMs ?? clock.monotonicMs();
@@ -175,8 +194,9 @@ export class ServerHealth {
   }
 
   #probePeriodically(): void {
+    const probesAll = this.#options.probeAllMs !== undefined;
     for (const [at, status] of this.#all.entries()) {
-      if (at === 0 || status.rank !== rank.current || status.waitingReads.size > 0) void status.probe();
+      if (probesAll || at === 0 || status.rank !== rank.current || status.waitingReads.size > 0) void status.probe();
     }
     this.#report();
     this.#scheduleProbes();
@@ -185,7 +205,7 @@ export class ServerHealth {
   #scheduleProbes(): void {
     if (this.#timers === undefined) return;
     const { clock, memberCount } = this.#options;
-    const intervalMs = this.isCurrent ? probeIntervalMs : outageProbeIntervalMs;
+    const intervalMs = this.#options.probeAllMs ?? (this.isCurrent ? probeIntervalMs : outageProbeIntervalMs);
     const delayMs = Math.max(intervalMs, (1000 * memberCount()) / clusterProbesPerSecondMax);
     this.#timers.probe?.cancel();
     this.#timers.probe = clock.after(delayMs, () => this.#probePeriodically());

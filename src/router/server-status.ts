@@ -1,16 +1,18 @@
 /**
- * What a client knows about one server: whether it responds, has a leader and is current. The probe is a small stale
+ * What a caller knows about one server: whether it responds, has a leader and is current. The probe is a small stale
  * read, because only its metadata shows the age of the server's state.
  */
-import { afterWithStallGrace, type ConsulServer } from '../gossip/index.ts';
+import { afterWithStallGrace } from '../gossip/index.ts';
 import { type Clock, type Logger, sleep, withChildAbort } from '../interfaces/index.ts';
 import { messageOf, nsPerMs } from '../lib/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
-import { type CallServer, pingTimeoutMs, RpcError, type RpcPool } from '../rpc/index.ts';
+import { type CallServer, RpcError, type RpcPool, type RpcServerAddress } from '../rpc/index.ts';
 import { isServerFault } from './retry-policy.ts';
 
 /** A server that sends no response for this long while a probe is in flight counts as unresponsive, in ms. */
 const silenceMs = 800;
+/** The timeout of each of a probe's two calls, in ms. */
+const probeTimeoutMs = 5_000;
 /** If a probe takes this long, the other servers are probed too, in ms. */
 const slowProbeMs = 400;
 /** The minimum interval between the probes that calls and lookups trigger, in ms. */
@@ -29,11 +31,14 @@ export function rankOf({ KnownLeader, LastContact }: QueryMeta): number {
   return LastContact > lagMsMax * nsPerMs ? rank.lagging : rank.current;
 }
 
+/** A server with another ID at the same address counts as a new server. */
+export type KnownServer = RpcServerAddress & { readonly id?: string };
+
 export interface ServerStatusOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly callServer: CallServer;
-  /** The pool behind `callServer`. Connections to removed or unresponsive servers are closed. */
+  /** The pool behind `callServer`. Connections to replaced or unresponsive servers are closed. */
   readonly pool: Pick<RpcPool, 'forget'>;
   /** Called after each probe, and when the server stops or resumes responding. */
   readonly onUpdate: () => void;
@@ -41,7 +46,7 @@ export interface ServerStatusOptions {
 }
 
 export class ServerStatus {
-  server: ConsulServer;
+  server: KnownServer;
   /** One callback for each slow or blocking read on this server, which moves the read to another server. */
   readonly waitingReads = new Set<() => void>();
   /** The time of the server's latest response to any call (monotonic ms, like the other times). */
@@ -63,7 +68,7 @@ export class ServerStatus {
   #sentMs = -Infinity;
   #nextCheckMs = -Infinity;
 
-  constructor(server: ConsulServer, options: ServerStatusOptions) {
+  constructor(server: KnownServer, options: ServerStatusOptions) {
     this.server = server;
     this.#options = options;
   }
@@ -140,7 +145,7 @@ export class ServerStatus {
     let isResponding = true;
     let reported: number | undefined;
     try {
-      const meta = await callServer(this.server, 'Health.NodeChecks', request, { timeoutMs: pingTimeoutMs });
+      const meta = await callServer(this.server, 'Health.NodeChecks', request, { timeoutMs: probeTimeoutMs });
       this.respondedMs = clock.monotonicMs();
       this.#error = undefined;
       reported = rankOf(meta);
@@ -164,7 +169,7 @@ export class ServerStatus {
     const { server } = this;
     try {
       const request = { Datacenter: server.datacenter };
-      const leader = await callServer(server, 'Status.Leader', request, { timeoutMs: pingTimeoutMs });
+      const leader = await callServer(server, 'Status.Leader', request, { timeoutMs: probeTimeoutMs });
       this.#error = undefined;
       return leader === '' ? rank.leaderless : rank.current;
     } catch (error) {

@@ -43,5 +43,5 @@ export {
   insecureMethods,
   serverMethods,
 } from './server-methods.ts';
-export { withSlowCallProbe, pingTimeoutMs, isBlockingRequest } from './slow-call-probe.ts';
+export { isBlockingRequest } from './blocking-request.ts';
 export { RateLimit, type RpcLimits } from './rate-limit.ts';

@@ -4,7 +4,7 @@
  * Consul server blocks the whole connection while it waits for the first byte of a stream.
  */
 import type { Clock, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
-import { messageOf } from '../lib/index.ts';
+import { hostPort, messageOf } from '../lib/index.ts';
 import type { RpcDial, RpcServerAddress } from './dial.ts';
 import { selectors } from './protocol-selector.ts';
 import { RpcError } from './rpc-error.ts';
@@ -74,7 +74,7 @@ export class RpcPool {
 
   /** Closes the connection to a server, for example after it has left. Pending calls fail. */
   forget(to: RpcServerAddress): void {
-    this.#connections.get(keyOf(to))?.close();
+    this.#connections.get(keyOf(to))?.close(`dial tcp ${hostPort(to.address, to.port)}: no response`);
   }
 
   /** Closes all connections. */
@@ -188,9 +188,10 @@ class Connection {
     this.#removeFromPool();
   }
 
-  close(): void {
+  /** @param dialError The error of the calls that are still waiting for the connection to open. */
+  close(dialError = 'rpc error: shutdown'): void {
     this.#removeFromPool();
-    this.#abort.abort(new Error('rpc error: shutdown'));
+    this.#abort.abort(new Error(dialError));
     this.#session?.close();
   }
 

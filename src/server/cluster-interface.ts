@@ -27,7 +27,9 @@ export interface Cluster {
 export interface Wan {
   /** Returns all known datacenters including the local one, nearest first. */
   datacenters(): readonly string[];
-  /** Returns the servers of another datacenter in order of preference, or an empty list if none is reachable. */
+  /** Returns the live servers of another datacenter in random order. */
   serversOf(datacenter: string): readonly RpcServerAddress[];
+  /** Closes the connection to a server, which fails its pending calls. */
+  readonly disconnect: (server: RpcServerAddress) => void;
   coordinates(): WanCoordinates;
 }

@@ -2,17 +2,9 @@
  * Routes an RPC call to this server, the leader or a server in another datacenter. While there is no leader, calls are
  * held and retried. An election takes seconds, so most clients do not notice it.
  */
-import {
-  type Clock,
-  type Logger,
-  type Metrics,
-  type Random,
-  sleep,
-  type Timer,
-  withChildAbort,
-} from '../interfaces/index.ts';
+import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import { nsPerMs, splitServerAddress } from '../lib/index.ts';
-import { CallError, noClusterLeader, noPathToDatacenter, type QueryMeta, type QueryOptions } from '../model/index.ts';
+import { CallError, noClusterLeader, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import {
   type AnyCallName,
   type AnyCallReply,
@@ -23,8 +15,6 @@ import {
   type InsecureCallName,
   isBlockingRequest,
   mayRetry,
-  withSlowCallProbe,
-  pingTimeoutMs,
   RpcError,
   type RpcServerAddress,
 } from '../rpc/index.ts';
@@ -33,6 +23,7 @@ import type { Cluster } from './cluster-interface.ts';
 import type { LanServers } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
 import { noLeaderError } from './log/raft-log.ts';
+import { RemoteDatacenters } from './remote-datacenters.ts';
 
 /**
  * The divisor for the delay between retries. Each delay is random and at most the total retry time (`holdMs`) divided
@@ -44,12 +35,9 @@ const pausesInHoldTime = 16;
  * still running forwards or rejects the write immediately, but one whose process hangs never responds.
  */
 const deposedGraceMs = 2_000;
-/** The maximum number of servers in another datacenter that one call tries to reach. */
-const remoteServersMax = 3;
 
 const crossDcCounter: readonly string[] = ['rpc', 'cross-dc'];
 const consistentSample: readonly string[] = ['rpc', 'consistentRead'];
-const noneReachable = 'Remote DC has no server currently reachable';
 
 type RoutedName = Exclude<AnyCallName, InsecureCallName>;
 
@@ -71,6 +59,7 @@ export class Forwarding {
   readonly #log: Consensus;
   readonly #lan: LanServers;
   readonly #cluster: Cluster | undefined;
+  readonly #remote: RemoteDatacenters;
   readonly #isReady: () => boolean;
   readonly #isLocalToken: (secret: string) => boolean;
   readonly #requestedWaitMs: (query: QueryOptions) => number;
@@ -107,6 +96,7 @@ export class Forwarding {
     this.#log = deps.log;
     this.#lan = deps.lan;
     this.#cluster = deps.cluster;
+    this.#remote = new RemoteDatacenters(deps);
     this.#isReady = deps.isReady;
     this.#isLocalToken = deps.isLocalToken;
     this.#requestedWaitMs = deps.requestedWaitMs;
@@ -233,7 +223,7 @@ export class Forwarding {
     { stale }: { readonly stale: boolean },
     signal?: AbortSignal,
   ): Promise<readonly RpcServerAddress[]> {
-    if (datacenter !== this.#datacenter) return this.serversOf(datacenter);
+    if (datacenter !== this.#datacenter) return this.#remote.routerOf(datacenter).servers;
     const deadlineMs = this.#clock.monotonicMs() + this.#holdMs;
     for (;;) {
       if (stale || this.#isReady()) return [];
@@ -245,18 +235,6 @@ export class Forwarding {
     }
   }
 
-  /**
-   * Returns the servers of another datacenter.
-   * @throws CallError if there are none.
-   */
-  serversOf(datacenter: string): readonly RpcServerAddress[] {
-    const wan = this.#cluster?.wan;
-    const servers = wan?.serversOf(datacenter) ?? [];
-    if (servers.length > 0) return servers;
-    const isKnown = wan?.datacenters().includes(datacenter) === true;
-    throw new CallError(isKnown ? noneReachable : noPathToDatacenter);
-  }
-
   /** Disables retries. A leaving server receives no more leader updates, so its callers should use another server. */
   leave(): void {
     this.#isLeaving = true;
@@ -264,6 +242,7 @@ export class Forwarding {
 
   stop(): void {
     this.#stopped = true;
+    this.#remote.stop();
     this.#unsubscribe();
   }
 
@@ -352,45 +331,13 @@ export class Forwarding {
     // A local token is unknown in the other datacenter, so the call is sent anonymously.
     const sent = Token && this.#isLocalToken(Token) ? { ...request, Token: '' } : request;
     this.#metrics.count(crossDcCounter, 1, [{ name: 'datacenter', value: datacenter }]);
-    let failure: unknown;
-    for (const server of this.serversOf(datacenter).slice(0, remoteServersMax)) {
-      try {
-        return await this.#callRemote(server, method, sent, callOptions);
-      } catch (error) {
-        if (!(error instanceof RpcError) || (error.kind !== 'connect' && error.kind !== 'stream')) {
-          throw asCallError(error);
-        }
-        failure = new RpcError('away', error.message, { prefix: '' });
-      }
+    const startMs = this.#clock.monotonicMs();
+    const requestOf = (isRetry: boolean): unknown => (isRetry ? this.#withRemainingWait(sent, startMs) : sent);
+    try {
+      return await this.#remote.routerOf(datacenter).call(method, requestOf, callOptions);
+    } catch (error) {
+      throw asCallError(error);
     }
-    throw asCallError(failure);
-  }
-
-  /**
-   * Makes one attempt to call a remote server. While the call is slow, the server is pinged, and a failed ping aborts
-   * the call. This detects a partition that drops packets, which causes no socket error.
-   */
-  #callRemote<M extends RoutedName>(
-    server: RpcServerAddress,
-    method: M,
-    request: AnyCallRequest<M>,
-    callOptions: CallServerOptions,
-  ): Promise<AnyCallReply<M>> {
-    const { signal } = callOptions;
-    const { callServer } = this.#cluster!;
-    return withChildAbort(signal, async (attempt) => {
-      const ping = (): void => {
-        callServer(server, 'Status.Ping', {}, { timeoutMs: pingTimeoutMs }).catch(() => attempt.abort());
-      };
-      const call = (): Promise<AnyCallReply<M>> =>
-        callServer(server, method, request, { ...callOptions, signal: attempt.signal });
-      try {
-        return await withSlowCallProbe(this.#clock, request, call, ping);
-      } catch (error) {
-        if (!attempt.signal.aborted || signal?.aborted === true) throw error;
-        throw new RpcError('lost', 'the server is not responding');
-      }
-    });
   }
 }
 
@@ -408,11 +355,6 @@ async function resumeQuery<Request, Reply>(
 ): Promise<Reply> {
   const reply = await call({ ...request, MinQueryIndex: 0 });
   return (reply as QueryMeta).Index === (request as QueryOptions).MinQueryIndex ? await call(request) : reply;
-}
-
-/** Returns whether a cross-datacenter call was never sent because gossip lists no live server there. */
-export function isNoRouteError(error: unknown): boolean {
-  return error instanceof CallError && (error.message === noPathToDatacenter || error.message === noneReachable);
 }
 
 /** Returns the datacenter that must serve the request. */

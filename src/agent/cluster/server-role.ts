@@ -162,6 +162,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
       wan: {
         datacenters: () => wan.datacenters(),
         serversOf: (other) => wan.serversOf(other),
+        disconnect: (to) => rpc.pool.forget(to),
         // A server without a WAN pool cannot measure its WAN coordinate, so it reports the default coordinate.
         coordinates: () =>
           options.membership()?.wan === undefined

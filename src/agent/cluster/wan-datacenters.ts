@@ -8,7 +8,7 @@ import { coordinateDistance, memberStatus } from '../../model/index.ts';
 import type { RpcServerAddress } from '../../rpc/index.ts';
 import type { Wan, WanCoordinates } from '../../server/index.ts';
 
-export class WanDatacenters implements Wan {
+export class WanDatacenters implements Omit<Wan, 'disconnect'> {
   readonly #pool: () => Serf | undefined;
   readonly #datacenter: string;
   readonly #random: Random;

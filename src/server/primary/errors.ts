@@ -2,11 +2,11 @@
 import { messageOf } from '../../lib/index.ts';
 import { CallError } from '../../model/index.ts';
 import { rpcErrorKindOf, originalErrorText } from '../../rpc/index.ts';
-import { isNoRouteError } from '../forwarding.ts';
+import { isNoRouteError } from '../remote-datacenters.ts';
 
 /**
- * Extracts the port and the reason from a connection error. The pattern does not capture the host: each attempt picks
- * a random server, so a message with the host would differ each time.
+ * Extracts the port and the reason from a connection error. The pattern does not capture the host: attempts rotate
+ * through the servers, so a message with the host would differ each time.
  */
 const unreachable = /dial tcp \S+:(\d+): (.+)/;
 

@@ -15,7 +15,7 @@ import {
 } from '../../interfaces/index.ts';
 import type { ReplicationState } from '../../model/index.ts';
 import { RateLimit } from '../../rpc/index.ts';
-import { isNoRouteError } from '../forwarding.ts';
+import { isNoRouteError } from '../remote-datacenters.ts';
 import type { PrimaryHealth } from './primary-health.ts';
 
 /**

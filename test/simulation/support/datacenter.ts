@@ -234,6 +234,8 @@ export class SimulatedDatacenter {
               const first = Math.floor(this.random.next() * replicas.length);
               return [...replicas.slice(first), ...replicas.slice(0, first)].map((found) => addressOf(other, found));
             },
+            // Lost calls end by themselves here, so there is no connection to close.
+            disconnect: () => undefined,
             coordinates: () => [],
           },
         },

@@ -82,6 +82,7 @@ export class Datacenters {
           datacenters: () => [...this.#all.keys()],
           serversOf: (datacenter) =>
             this.#all.has(datacenter) ? [{ name: datacenter, datacenter, address: datacenter, port: 8300 }] : [],
+          disconnect: () => undefined,
           coordinates: () => [],
         },
       },

@@ -345,57 +345,100 @@ describe('a leader', () => {
 });
 
 describe('another datacenter', () => {
-  const server = (name: string): RpcServerAddress => ({ name, datacenter: 'dc2', address: '192.0.2.1', port: 8300 });
+  let disconnected: string[];
+  const useServers = (...names: string[]): void => {
+    disconnected = [];
+    wan = {
+      datacenters: () => ['dc1', 'dc2'],
+      serversOf: () => names.map((name) => ({ name, datacenter: 'dc2', address: '192.0.2.1', port: 8300 })),
+      disconnect: ({ name }) => void disconnected.push(name),
+      coordinates: () => [],
+    };
+  };
+  const isProbe = (): boolean => !calls.at(-1)!.includes(' KVS.');
+  const keyCalls = (): string[] => calls.filter((call) => call.includes(' KVS.'));
+  const current = { KnownLeader: true, LastContact: 0 };
+  /** Answers the probes as a healthy server, and other calls with `handle`. */
+  const respondToCalls = (handle: typeof respond): void => {
+    respond = async (...call) => (isProbe() ? current : handle(...call));
+  };
+  const putRemotely = () => forwarding.route('KVS.Apply', { Datacenter: 'dc2' } as never, undefined!, undefined);
 
   test.each(['', 'dc9'])(
     'a call to the unknown datacenter %j fails with "No path to datacenter"',
     async (Datacenter) => {
       await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
-      wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
+      useServers();
       await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
     },
   );
 
   test('a call to another datacenter fails if that datacenter has no live servers', async () => {
-    wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
+    useServers();
     await expect(get({ Datacenter: 'dc2' })).rejects.toThrow('Remote DC has no server currently reachable');
   });
 
-  test('another datacenter is called through its first reachable server', async () => {
-    wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a'), server('b')], coordinates: () => [] };
+  test('a server that refused a connection is not called again, and a rejected request is not repeated', async () => {
+    useServers('a', 'b');
     respond = async (name) => {
       if (name === 'a') throw new RpcError('connect', 'connection refused');
-      return `from ${name}`;
+      return isProbe() ? current : `from ${name}`;
     };
     expect(await get({ Datacenter: 'dc2' })).toBe('from b');
-    respond = async () => {
-      throw new RpcError('server', 'Permission denied');
-    };
+    respondToCalls(() => Promise.reject(new RpcError('server', 'Permission denied')));
     await expect(get({ Datacenter: 'dc2' })).rejects.toThrow(/Permission denied$/);
-    expect(calls).toHaveLength(3);
+    expect(keyCalls()).toEqual(['a KVS.Get', 'b KVS.Get', 'b KVS.Get']);
   });
 
-  test('a slow call to another datacenter fails if a ping to the remote server times out, and keeps waiting if the ping succeeds', async () => {
-    wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
-    const silence = (signal: AbortSignal | undefined): Promise<never> =>
-      new Promise((_, reject) =>
-        signal?.addEventListener('abort', () => reject(new RpcError('aborted', 'aborted')), { once: true }),
-      );
-    respond = async (_, attempt, signal) =>
-      attempt === 1 ? silence(signal) : Promise.reject(new RpcError('timeout', 'i/o deadline reached'));
-    const given = await timed(get({ Datacenter: 'dc2' }));
-    expect(given).toEqual({ outcome: 'rpc error making call: the server is not responding', tookMs: 5000 });
-    expect(calls).toEqual(['a KVS.Get', 'a Status.Ping']);
-    calls = [];
-    respond = async (_, attempt) => (attempt === 1 ? sleep(clock, 30_000).then(() => 'late') : {});
-    expect(await timed(get({ Datacenter: 'dc2' }))).toEqual({ outcome: 'late', tookMs: 30_000 });
+  test('a lost read is repeated on another server, and a lost write is not', async () => {
+    useServers('a', 'b');
+    respondToCalls(async (name) => (name === 'a' ? Promise.reject(new RpcError('lost', 'EOF')) : `from ${name}`));
+    expect(await get({ Datacenter: 'dc2' })).toBe('from b');
+    respondToCalls(() => Promise.reject(new RpcError('lost', 'EOF')));
+    await expect(putRemotely()).rejects.toThrow('rpc error making call: EOF');
+    expect(keyCalls()).toEqual(['a KVS.Get', 'b KVS.Get', 'b KVS.Apply']);
+  });
+
+  test('a repeated blocking query waits only for the rest of its time', async () => {
+    useServers('a', 'b');
+    respondToCalls(async (name) => {
+      if (name === 'b') return lastRequest;
+      await sleep(clock, 60_000);
+      throw new RpcError('lost', 'EOF');
+    });
+    const { outcome } = await timed(get({ Datacenter: 'dc2', MinQueryIndex: 7 }));
+    expect(outcome).toMatchObject({ MaxQueryTime: (waitMs - 60_000) * 1e6 });
+  });
+
+  test('a slow write keeps waiting while its server answers probes, and is disconnected when they time out', async () => {
+    useServers('a');
+    respondToCalls(() => sleep(clock, 30_000).then(() => 'late'));
+    expect(await timed(putRemotely())).toEqual({ outcome: 'late', tookMs: 30_000 });
+    expect(disconnected).toEqual([]);
+    respond = () => sleep(clock, 5_000).then(() => Promise.reject(new RpcError('timeout', 'i/o deadline reached')));
+    putRemotely().catch(() => undefined);
+    await clock.advance(10_500);
+    expect(disconnected).toEqual(['a']);
+  });
+
+  test('the probes end when gossip lists no server any more, and when this server stops', async () => {
+    respondToCalls(async () => 'value');
+    for (const end of [() => useServers(), () => forwarding.stop()]) {
+      useServers('a');
+      await get({ Datacenter: 'dc2' });
+      end();
+      await clock.advance(5_000);
+      calls = [];
+      await clock.advance(300_000);
+      expect(calls).toEqual([]);
+    }
   });
 
   test('a local token is removed from a call to another datacenter', async () => {
-    wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
+    useServers('a');
     localTokens.add('local');
     await get({ Datacenter: 'dc2', Token: 'local' });
     await get({ Datacenter: 'dc2', Token: 'global' });
-    expect(calls).toEqual(['a KVS.Get ', 'a KVS.Get global']);
+    expect(keyCalls()).toEqual(['a KVS.Get ', 'a KVS.Get global']);
   });
 });

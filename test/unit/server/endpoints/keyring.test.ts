@@ -75,7 +75,8 @@ describe('other datacenters', () => {
     singleServer({
       cluster: {
         members: () => [],
-        callServer: (async (_to: unknown, _method: string, request: KeyringRequest) => {
+        callServer: (async (_to: unknown, method: string, request: KeyringRequest) => {
+          if (method !== 'Internal.KeyringOperation') return { KnownLeader: true, LastContact: 0 };
           requests.push(request);
           if (request.Datacenter === 'dc3') throw new Error('connection refused');
           return { Responses: [{ ...response, Datacenter: request.Datacenter }] };
