@@ -7,15 +7,15 @@
  * - `--record NAME` names the report in results/. The default, `latest`, is not committed.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { engineSkipReason } from '../engine/support/dockerd.ts';
+import { bundle } from '../helpers/agents/bundle.ts';
 import { measureAclResponses, measureAgentResponses, measureCatalogResponses } from './large-responses.ts';
 import { measureChurn } from './churn.ts';
 import { measureMemory } from './memory.ts';
-import { compareWithConsul, type ComparisonSection } from './consul-comparison/main.ts';
+import { compareWithConsul, type ComparisonSection } from './consul-comparison/compare.ts';
 import { publishComparison } from './consul-comparison/publish.ts';
 import { measureRegistration } from './registration.ts';
 import { measureStart } from './start.ts';
@@ -63,8 +63,6 @@ if (unknown !== undefined) {
   process.exit(2);
 }
 const root = process.cwd();
-const bundle = join(root, '.cache', 'bench', 'portolan.js');
-if (!existsSync(bundle)) throw new Error('the bundle is missing; start the benchmarks with npm run bench');
 const former = values.former === undefined ? undefined : resolve(values.former);
 const context: Context = { root, bundle, former, quick: values.quick, nodes: values.node };
 const loadAtStart = loadavg()[0]!;

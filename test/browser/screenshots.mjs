@@ -7,14 +7,13 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bundle } from '../bench/support/launch.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const options = { cwd: root, stdio: 'inherit' };
 if (process.env.PORTOLAN_TEST_BUNDLE === undefined) {
   spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], options);
 }
-const script = join(await bundle({ screenshots: 'test/browser/screenshots.ts' }), 'screenshots.mjs');
+const script = join(root, 'test/browser/screenshots.ts');
 const command = ['--net', '--map-root-user', process.execPath, script, ...process.argv.slice(2)];
 const env = { PORTOLAN_TEST_BUNDLE: join(root, 'dist', 'portolan.js'), ...process.env };
 process.exit(spawnSync('unshare', command, { ...options, env }).status ?? 1);

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:deployments [-- --quick]`: counts the requests that fail behind Traefik and HAProxy while containers
+ * `npm run bench -- deployments [--quick]`: counts the requests that fail behind Traefik and HAProxy while containers
  * on two hosts are replaced, once with `portolan drain` and once with only `docker stop`.
  */
 import { execFile } from 'node:child_process';
@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
 import { engineSkipReason } from '../../engine/support/dockerd.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { debianClient, otherClient } from '../../interop/support/clients.ts';
 import {
@@ -27,7 +28,6 @@ import { Traffic } from './traffic.ts';
 
 const run = promisify(execFile);
 const { values: options } = parseArgs({ options: { quick: { type: 'boolean', default: false } } });
-const bundle = process.env['PORTOLAN_BUNDLE']!;
 
 /** The services are deployed in parallel. Each has one instance per host. */
 const services = Array.from({ length: options.quick ? 2 : 10 }, (_, index) => `app${index}`);
@@ -149,7 +149,7 @@ async function versionOf(program: string, flag: string, env: NodeJS.ProcessEnv):
 const [traefik, haproxy] = [otherClient('traefik'), debianClient('haproxy')];
 const reason = engineSkipReason({ own: true });
 if (traefik === undefined || haproxy === undefined || reason !== undefined) {
-  process.stderr.write(`bench:deployments cannot run: ${reason ?? 'run test/interop/support/install.sh'}\n`);
+  process.stderr.write(`bench: cannot run deployments: ${reason ?? 'run test/interop/support/install.sh'}\n`);
   process.exit(1);
 }
 
@@ -182,7 +182,7 @@ try {
   printSection(section);
   if (!options.quick) {
     const results = join(process.cwd(), 'test', 'bench', 'results');
-    writeReport(results, 'deployments', describeMachine(loadAtStart), [section], 'npm run bench:deployments');
+    writeReport(results, 'deployments', describeMachine(loadAtStart), [section], 'npm run bench -- deployments');
   }
   checkThresholds([section]);
 } finally {

@@ -1,4 +1,4 @@
-/** Measures what each event in a cluster of three hosts costs its callers. Node.js 24 runs this file without a build. */
+/** Measures what each event in a cluster of three hosts costs its callers. */
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { type Call, Deployment } from '../../engine/production/deployment.ts';
@@ -49,7 +49,7 @@ try {
     rows.push({ cells });
   }
   const table = markdownTable({ columns: ['Event', 'Calls', 'Failed connections', 'Failed lookups'], rows });
-  const machine = machineText(describeMachine(loadAtStart), 'npm run bench:events');
+  const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
   fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${table}\n\n${machine}` });
 } finally {
   await deployment.close();

@@ -1,4 +1,4 @@
-/** `npm run bench:gossip [-- --only growth|lifeguard|member] [--quick]` */
+/** `npm run bench -- gossip [--only growth|lifeguard|member] [--quick]` */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
@@ -52,5 +52,5 @@ for (const name of wanted) {
   for (const chart of charts) writeFileSync(join(results, `${chart.name}.svg`), chart.svg);
   const images = charts.map(({ name, title }) => ({ file: `${name}.svg`, title }));
   const machine = describeMachine(loadAtStart);
-  writeReport(results, `gossip-${name}`, machine, [{ ...section, images }], `npm run bench:gossip -- --only ${name}`);
+  writeReport(results, `gossip-${name}`, machine, [{ ...section, images }], `npm run bench -- gossip --only ${name}`);
 }

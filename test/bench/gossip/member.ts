@@ -5,6 +5,7 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { build } from 'esbuild';
 import { progress, type Section, show } from '../support/report.ts';
 import type { Chart } from './chart.ts';
 import { FakePeers } from './fake-peers.ts';
@@ -98,14 +99,14 @@ interface Measured {
 async function run(count: number, quick: boolean): Promise<Measured> {
   const fakePeers = await FakePeers.start(count, subject);
   const joinAddress = count === 0 ? '' : fakePeers.addresses[0]!;
-  const child = fork(
-    join(process.cwd(), '.cache/bench/programs/gossip-member.mjs'),
-    [subject.address, String(subject.port), joinAddress],
-    {
-      stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-      execArgv: [],
-    },
-  );
+  // The member is bundled, because stripping its types at runtime would add about 40 MB to the measured memory.
+  const outfile = join(process.cwd(), '.cache/bench/gossip-member.mjs');
+  const entryPoints = [join(import.meta.dirname, 'member-process.ts')];
+  await build({ entryPoints, outfile, bundle: true, platform: 'node', format: 'esm', packages: 'external' });
+  const child = fork(outfile, [subject.address, String(subject.port), joinAddress], {
+    stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+    execArgv: [],
+  });
   try {
     const reports = reportsOf(child);
     await reports.next((usage) => usage.members === count + 1);

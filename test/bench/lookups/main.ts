@@ -1,5 +1,5 @@
 /**
- * `npm run bench:lookups` compares the cost of varied lookups in a changing catalog with Consul's. It takes about ten
+ * `npm run bench -- lookups` compares the cost of varied lookups in a changing catalog with Consul's. It takes about ten
  * minutes and updates results/lookups.md, the benchmark page and the README.
  * - `--quick` runs one short round of each row and updates no file.
  * - `--only ROW,ROW` selects rows by their names in rows.ts and updates no file.
@@ -9,6 +9,7 @@ import { execFileSync } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import {
   checkThresholds,
   describeMachine,
@@ -24,7 +25,7 @@ import { publishLookups, sectionOf } from './publish.ts';
 import { Results, rowNames } from './rows.ts';
 import { complete, quick, type Settings } from './settings.ts';
 
-const command = 'npm run bench:lookups';
+const command = 'npm run bench -- lookups';
 /** The published figures and the targets apply to the recommended version of Node.js. */
 const publishedNodeMajor = 24;
 
@@ -51,7 +52,6 @@ if (isPublished && !node.startsWith(`v${publishedNodeMajor}.`)) {
 const root = process.cwd();
 const consul = consulOrReason(root);
 if (typeof consul === 'string') fail(`Consul is not available: ${consul}`);
-const bundle = process.env['PORTOLAN_BUNDLE'] ?? fail(`start the benchmark with ${command}`);
 
 const scale = values.quick ? quick : complete;
 const settings: Settings = { portolan: portolan(bundle, values.node), consul, scale };

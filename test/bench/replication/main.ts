@@ -1,6 +1,8 @@
 /**
  * Measures how long a secondary datacenter takes to replicate all tokens and policies, and the longest pause of each
  * leader during that time. Portolan and Consul run in network namespaces with their logs on disk.
+ * The options are `--tokens N --policies N --rounds N --peers portolan,consul`. Without any, it writes
+ * results/replication.md.
  */
 import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -215,5 +217,5 @@ const section: Section = {
 printSection(section);
 const machine = describeMachine(loadAtStart);
 const name = process.argv.length > 2 ? 'latest' : 'replication';
-writeReport(join(root, 'test/bench/results'), name, machine, [section], 'npm run bench:replication');
+writeReport(join(root, 'test/bench/results'), name, machine, [section], 'npm run bench -- replication');
 checkThresholds([section]);

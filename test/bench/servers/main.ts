@@ -1,5 +1,5 @@
 /**
- * `npm run bench:servers [-- --quick] [--servers 1|3] [--record name]`: compares the durable writes of Portolan and
+ * `npm run bench -- servers [--quick] [--servers 1|3] [--record name]`: compares the durable writes of Portolan and
  * Consul servers in alternating rounds on the same disk. A quorum syncs each write before it is acknowledged.
  * Clusters of one and three servers run in network namespaces. The load generator shares the machine, so only the
  * ratios are meaningful.
@@ -249,7 +249,7 @@ function missing(): string | undefined {
 const peer = consulOrReason(root);
 const reason = typeof peer === 'string' ? peer : missing();
 if (typeof peer === 'string' || reason !== undefined) {
-  process.stderr.write(`bench:servers cannot run: ${reason}\n`);
+  process.stderr.write(`bench: cannot run servers: ${reason}\n`);
   process.exit(1);
 }
 const loadAtStart = loadavg()[0]!;
@@ -265,5 +265,5 @@ for (const servers of options.servers === undefined ? [1, 3] : [Number(options.s
 const result = section();
 printSection(result);
 const results = join(root, 'test', 'bench', 'results');
-writeReport(results, options.record, describeMachine(loadAtStart), [result], 'npm run bench:servers');
+writeReport(results, options.record, describeMachine(loadAtStart), [result], 'npm run bench -- servers');
 checkThresholds([result]);

@@ -1,4 +1,4 @@
-/** Measures one server with many keys or instances for the sizing page. Node.js 24 runs this file without a build. */
+/** Measures one server with many keys or instances for the sizing page. */
 import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -88,7 +88,7 @@ const columns = [
   'Restart (s)',
   'Restore (s)',
 ];
-const machine = machineText(describeMachine(loadAtStart), 'npm run bench:sizing');
+const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- sizing');
 fillPage(join(import.meta.dirname, '../../../docs/operations/sizing.md'), {
   sizes: `${markdownTable({ columns, rows })}\n\n${machine}`,
 });

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { startEngine } from '../../engine/support/dockerd.ts';
 import { nginxCommand, withPrograms } from '../../engine/support/images/busybox-images.ts';
 import { Router, runIn } from '../../engine/support/router.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { type Client, debianClient } from '../../interop/support/clients.ts';
 import {
@@ -53,7 +54,7 @@ const [caller, target] = [await startEngine({ own: true }), await startEngine({ 
 const router = new Router();
 
 function startAgent({ netns, host }: typeof caller, name: string, ...flags: readonly string[]): number {
-  const program = [process.execPath, process.env['PORTOLAN_BUNDLE']!, 'agent', `-data-dir=${join(directory, name)}`];
+  const program = [process.execPath, bundle, 'agent', `-data-dir=${join(directory, name)}`];
   return router.spawn(netns, ...program, `-node=${name}`, '-registrator', `-docker-host=${host}`, ...flags).pid!;
 }
 
@@ -133,7 +134,7 @@ async function measureChanges(pid: number): Promise<Section> {
   for (const names of [100, 1000]) {
     progress(`${names} names`);
     const args = [target.hostAddress, caller.hostAddress, pid, names, churnSeconds, changesPerSecond].map(String);
-    const output = await runIn(caller.netns, process.execPath, join(import.meta.dirname, 'churn.mjs'), ...args);
+    const output = await runIn(caller.netns, process.execPath, join(import.meta.dirname, 'churn-process.ts'), ...args);
     const { delaysMs, cpuShare } = JSON.parse(output) as ChurnResult;
     data[names] = { delaysMs, cpuShare };
     rows.push({ cells: [count(names), show(median(delaysMs)), show(quantile(delaysMs, 1)), show(100 * cpuShare)] });
@@ -162,7 +163,7 @@ try {
   for (const section of sections) printSection(section);
   if (!isQuick) {
     const results = join(process.cwd(), 'test/bench/results');
-    writeReport(results, 'virtual-addresses', describeMachine(loadAtStart), sections, 'npm run bench:virtual');
+    writeReport(results, 'virtual-addresses', describeMachine(loadAtStart), sections, 'npm run bench -- virtual');
     checkThresholds(sections);
   }
 } finally {

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:restarts [-- --baseline=BUNDLE]`: counts the requests that fail behind Traefik while containers
+ * `npm run bench -- restarts [--baseline=BUNDLE]`: counts the requests that fail behind Traefik while containers
  * restart. Two agents watch the same Docker daemon, each for its own Traefik, so both see the same restarts. The second
  * agent is the control: another build, or else this build with `drain_on_stop = false`.
  */
@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
 import { engineSkipReason, startEngine, type TestEngine } from '../../engine/support/dockerd.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { otherClient } from '../../interop/support/clients.ts';
 import {
@@ -21,11 +22,10 @@ import {
   writeReport,
 } from '../support/report.ts';
 import { portolan, RunningSubject } from '../support/subject.ts';
-import { startTraefik } from './proxies.ts';
-import { Traffic } from './traffic.ts';
+import { startTraefik } from '../deployments/proxies.ts';
+import { Traffic } from '../deployments/traffic.ts';
 
 const { values: options } = parseArgs({ options: { baseline: { type: 'string' } } });
-const bundle = process.env['PORTOLAN_BUNDLE']!;
 
 const rounds = 10;
 /** The default interval of a check, in ms. The rounds act at evenly spread points of it, so that none is favoured. */
@@ -64,7 +64,7 @@ interface Scenario {
 const traefik = otherClient('traefik');
 const reason = engineSkipReason({ own: true });
 if (traefik === undefined || reason !== undefined) {
-  process.stderr.write(`bench:restarts cannot run: ${reason ?? 'run test/interop/support/install.sh'}\n`);
+  process.stderr.write(`bench: cannot run restarts: ${reason ?? 'run test/interop/support/install.sh'}\n`);
   process.exit(1);
 }
 
@@ -234,7 +234,7 @@ try {
   };
   printSection(section);
   const results = join(process.cwd(), 'test', 'bench', 'results');
-  writeReport(results, 'restarts', describeMachine(loadAtStart), [section], 'npm run bench:restarts');
+  writeReport(results, 'restarts', describeMachine(loadAtStart), [section], 'npm run bench -- restarts');
   checkThresholds([section]);
 } finally {
   for (const cleanUp of cleanUps) await cleanUp();
