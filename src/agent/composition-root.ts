@@ -204,8 +204,14 @@ class RunningAgent {
     const { config, clock, logger, nodeId, addresses, telemetry } = context;
     const cluster = await assembleCluster(context, {
       onNodeMetaChange: () => local.sync.nodeInfoChanged(),
-      onServersChange: () => local.sync.serversChanged(),
-      onTokensChange: () => local.sync.tokensChanged(),
+      onServersChange: () => {
+        local.sync.serversChanged();
+        local.hostReporter.resend();
+      },
+      onTokensChange: () => {
+        local.sync.tokensChanged();
+        local.hostReporter.resend();
+      },
       sync: { pause: () => local.sync.pause(), resume: () => local.sync.resume() },
       onUserEvent: (message) => local.events.receive(message),
     });

@@ -19,6 +19,7 @@ import type { RetryJoin } from './cluster/retry-join.ts';
 import type { ClusterRole } from './cluster/role.ts';
 import { dnsAddresses, dnsOptions, httpListeners, localStateOptions, logLevelOf } from './component-options.ts';
 import type { CurrentConfig } from './current-config.ts';
+import type { HostReporter } from './host-report/host-reporter.ts';
 import type { AntiEntropy } from './local/anti-entropy.ts';
 import { fileRulesOf } from './local/file-definition-validation.ts';
 import type { LocalState } from './local/local-state.ts';
@@ -53,6 +54,7 @@ export interface Components {
   readonly state: LocalState;
   readonly sync: AntiEntropy;
   readonly coordinateReports: CoordinateReports;
+  readonly hostReporter: HostReporter;
   readonly registry: Registry;
   readonly registrators: readonly Registrator[];
   readonly remoteExec: RemoteExec;
@@ -193,6 +195,7 @@ export class AgentLifecycle {
         sync.start();
         if (!config.disableCoordinates) coordinateReports.start();
         registry.start();
+        components.hostReporter.start();
       },
       async () => {
         if (config.pidFile === '') return;
@@ -232,6 +235,7 @@ export class AgentLifecycle {
     const services =
       mode === 'leave' && !this.#settings.config.registrator.leaveServices ? 'deregister-all' : 'leave-services';
     addresses.hostAddress.stop();
+    components.hostReporter.stop();
     watches.stop();
     remoteExec.stop();
     await Promise.all(registrators.map((registrator) => registrator.stop(services)));

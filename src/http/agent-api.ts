@@ -9,6 +9,7 @@ import type {
   AgentProblem,
   CheckDefinition,
   CheckStatus,
+  ContainerExit,
   HealthCheck,
   Member,
   NodeService,
@@ -117,6 +118,7 @@ export interface RegistratorApi {
   readonly hostAddress: () => HostAddress;
   /** One registrator per engine. Empty if this agent does not register containers. */
   readonly engines: readonly Registrator[];
+  readonly exits?: Indexed & { readonly current: readonly ContainerExit[] };
   /** Undefined unless `registrator.expose_logs` is set. */
   readonly logs?: ContainerLogsApi | undefined;
 }

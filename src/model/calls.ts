@@ -12,6 +12,7 @@ import type { DatacenterCalls } from './replication-status.ts';
 import type { DiscoveryChainCalls } from './discovery-chain.ts';
 import type { FederationStateCalls } from './federation-state.ts';
 import type { GatewayCalls } from './gateway.ts';
+import type { HostReportCalls } from './host-report.ts';
 import type { IntentionCalls } from './intention.ts';
 import type { DirEntry, KVSRequest } from './kv.ts';
 import type { OperatorCalls } from './operator.ts';
@@ -85,6 +86,7 @@ export interface Calls
     FederationStateCalls,
     GatewayCalls,
     SummaryCalls,
+    HostReportCalls,
     DatacenterCalls,
     OperatorCalls,
     CoordinateCalls,

@@ -18,6 +18,7 @@ export * from './field-limits.ts';
 export * from './filter-fields.ts';
 export type * from './gateway.ts';
 export * from './catalog-summary.ts';
+export * from './host-report.ts';
 export * from './replication-status.ts';
 export * from './intention.ts';
 export type * from './interface-address.ts';

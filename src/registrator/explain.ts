@@ -13,6 +13,7 @@ import {
 import type { RegisteredService } from './backend-interface.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
+import { requestedNames } from './labels/requested-names.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { emptyMapping, mapContainerSliced, type Mapping } from './mapping/map-container.ts';
 import { ownershipOf } from './reconcile/ownership-metadata.ts';
@@ -42,6 +43,8 @@ export interface ContainerExplanation {
   readonly notes: readonly string[];
   /** The notes that report a probable mistake. The field is omitted if there are none. */
   readonly warnings?: readonly string[];
+  /** The names that the container's labels ask for, but that none of its services has. Omitted if there are none. */
+  readonly requestedNames?: readonly string[];
   /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container. */
   readonly isIgnored?: true;
 }
@@ -153,6 +156,7 @@ export function explainMapping(
     skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))],
     notes,
     ...(warnings.length === 0 ? {} : { warnings }),
+    ...missingNames(requestedNames(labelsOf(inspect), inspect.Config?.Env ?? []), mapping),
     ...(mapping?.isIgnored && { isIgnored: true }),
   };
 }
@@ -183,7 +187,19 @@ function explainStopped(summary: ContainerSummary): ContainerExplanation | undef
     services: [],
     skipped: [notRunning(name, state, exitCode === undefined ? undefined : Number(exitCode), summary.Labels ?? {})],
     notes: [],
+    ...missingNames(requestedNames(summary.Labels ?? {}), undefined),
   };
+}
+
+function missingNames(
+  requested: readonly string[],
+  mapping: Mapping | undefined,
+): Pick<ContainerExplanation, 'requestedNames'> {
+  const registered = new Set(
+    mapping?.services.flatMap(({ definition: { name } }) => [name, name.replace(/-\d+$/, '')]),
+  );
+  const missing = requested.filter((name) => !registered.has(name));
+  return missing.length === 0 ? {} : { requestedNames: missing };
 }
 
 function composeOf(labels: Readonly<Record<string, string>>): Pick<ContainerExplanation, 'compose'> {

@@ -3,7 +3,10 @@ export type { CatalogInstance, RegisteredService, IdOwners, RegistrationBackend 
 export { groupByCause, type Cause, causeKey, compare, type Comparison, type Difference } from './compare/compare.ts';
 export { managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from './mapping/checks/checks.ts';
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
-export type { ContainerFacts } from './engine/container-facts.ts';
+export { type ContainerFacts, shortId } from './engine/container-facts.ts';
+export { requestedNames } from './labels/requested-names.ts';
+export { packDecisions, withDecisions } from './packed-decisions.ts';
+export { signalNumber } from './reconcile/stop-signals.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {
   type HostAddress,

@@ -16,6 +16,7 @@ import { discoveryChainHandlers } from './endpoints/discovery-chain.ts';
 import { federationStateHandlers } from './endpoints/federation-state.ts';
 import { gatewayHandlers } from './endpoints/gateways.ts';
 import { healthHandlers } from './endpoints/health.ts';
+import { hostReportHandlers } from './endpoints/host-reports.ts';
 import { intentionHandlers } from './endpoints/intention.ts';
 import { internalHandlers } from './endpoints/internal.ts';
 import { keyringHandlers, noKeyring } from './endpoints/keyring.ts';
@@ -116,6 +117,7 @@ function unguardedHandlers(options: ServerOptions, deps: HandlerTableDeps): Hand
       ask: (request) => dispatch('Internal.KeyringOperation', request),
     }),
     ...internalHandlers(endpoint),
+    ...hostReportHandlers(endpoint, { consensus: log, members: () => options.cluster?.members() ?? [] }),
     ...replicationHandlers(deps),
     ...(wan && wanHandlers(wan)),
   };

@@ -14,7 +14,7 @@ import type { LocalComponents } from './local.ts';
 export function assembleAgentApi(
   context: AgentContext,
   { nodeMeta, tokens, role, membership }: ClusterComponents,
-  { timeline, state, events, registry, registrators }: LocalComponents,
+  { timeline, exits, state, events, registry, registrators }: LocalComponents,
   members: Pick<AgentApi, 'reload' | 'leave' | 'virtualAddresses'>,
 ): AgentApi {
   const { config, settings, clock, nodeId, addresses } = context;
@@ -40,6 +40,7 @@ export function assembleAgentApi(
       settings: config.registrator,
       hostAddress: () => addresses.hostAddress.current,
       engines: registrators,
+      exits,
       logs: config.registrator.exposeLogs ? new ContainerLogReader(clock, registrators, context.engines) : undefined,
     },
     problems: () => context.problems.current,

@@ -6,6 +6,7 @@ import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
 import {
   createRegistrator,
+  ownershipOf,
   type RegistrationBackend,
   type Registrator,
   validateRegistratorOptions,
@@ -13,6 +14,8 @@ import {
 import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
+import { ContainerExits } from '../host-report/container-exits.ts';
+import type { HostReporter } from '../host-report/host-reporter.ts';
 import { createAliasSource } from '../local/alias-source.ts';
 import { AntiEntropy } from '../local/anti-entropy.ts';
 import { PersistedDefaultTokens } from '../local/persisted-default-tokens.ts';
@@ -24,9 +27,12 @@ import { Timeline } from '../local/timeline.ts';
 import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
+import { assembleHostReporter } from './host-report.ts';
 
 export interface LocalComponents {
   readonly timeline: Timeline;
+  readonly exits: ContainerExits;
+  readonly hostReporter: HostReporter;
   readonly state: LocalState;
   readonly remoteExec: RemoteExec;
   readonly events: UserEvents;
@@ -140,14 +146,20 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       containerDefault,
     ]),
   };
-  const registrators = createRegistrators(context, backend, timeline);
-  return { timeline, state, remoteExec, events, sync, registry, registrators };
+  const exits = new ContainerExits(clock, (containerId) =>
+    [...state.services.values()]
+      .filter(({ service }) => ownershipOf({ meta: service.Meta ?? {} })?.container === containerId)
+      .map(({ service }) => service.Service),
+  );
+  const registrators = createRegistrators(context, backend, { timeline, exits });
+  const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits });
+  return { timeline, exits, hostReporter, state, remoteExec, events, sync, registry, registrators };
 }
 
 function createRegistrators(
   context: AgentContext,
   backend: RegistrationBackend,
-  timeline: Timeline,
+  { timeline, exits }: Pick<LocalComponents, 'timeline' | 'exits'>,
 ): readonly Registrator[] {
   const { settings, clock, random, logger, metrics, engines } = context;
   const { facts, hostAddress } = context.addresses;
@@ -184,7 +196,10 @@ function createRegistrators(
       random,
       logger: logger.named('registrator'),
       metrics,
-      onEngineEvent: (event) => timeline.recordEngineEvent(event),
+      onEngineEvent: (event) => {
+        timeline.recordEngineEvent(event);
+        exits.record(event);
+      },
       onEngineUp: () => {
         problem.connected();
         hostAddress.onEngineConnected();

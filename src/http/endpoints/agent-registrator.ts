@@ -5,6 +5,7 @@
  */
 import { EngineError } from '../../interfaces/index.ts';
 import { redactUrl } from '../../lib/index.ts';
+import type { ContainerExit } from '../../model/index.ts';
 import type { ContainerExplanation, HostAddress, Registrator, RegistratorStatus } from '../../registrator/index.ts';
 import type { RegistratorApi } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
@@ -19,6 +20,8 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
   readonly hostAddress: { readonly [K in keyof HostAddress]: HostAddress[K] | undefined };
   /** One entry per watched engine. Empty if this agent does not register containers. */
   readonly engines: readonly EngineView[];
+  /** The recent exits of containers that had services. Earlier versions omit the field. */
+  readonly exits?: readonly ContainerExit[];
 }
 
 interface EngineView {
@@ -39,16 +42,21 @@ export function agentRegistratorEndpoints(api: EndpointContext): readonly Endpoi
 async function readRegistrator(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { registrator } = api.agent;
   if (registrator === undefined) throw new HttpError(404, 'This agent cannot register containers');
-  const { engines } = registrator;
+  const { engines, exits } = registrator;
   const settings = { ...registrator.settings, dockerHosts: registrator.settings.dockerHosts.map(redactUrl) };
   // Read the index first, so that the next response reports any change made while the containers are inspected.
-  const index = await waitForLocalIndex(api, request, engines);
+  const index = await waitForLocalIndex(api, request, exits === undefined ? engines : [...engines, exits]);
   const name = request.name;
   const views = await Promise.all(engines.map((engine) => viewOf(engine, name === '' ? undefined : name)));
   const found = views.filter((view) => view !== undefined);
   if (found.length === 0 && name !== '') throw new HttpError(404, `No such container: ${name}`);
   const { ipv4, ipv6, source, reach, missing } = registrator.hostAddress();
-  const view: RegistratorView = { settings, hostAddress: { ipv4, ipv6, source, reach, missing }, engines: found };
+  const view: RegistratorView = {
+    settings,
+    hostAddress: { ipv4, ipv6, source, reach, missing },
+    engines: found,
+    ...(name === '' && exits && { exits: exits.current }),
+  };
   return json(request, view, [index]);
 }
 

@@ -30,6 +30,7 @@ import { sessionEndpoints } from './session.ts';
 import { snapshotEndpoints } from './snapshot.ts';
 import { statusEndpoints } from './status.ts';
 import { txnEndpoints } from './txn.ts';
+import { hostReportEndpoints } from './ui-hosts.ts';
 import { uiDataEndpoints } from './ui-nodes.ts';
 import { summaryEndpoints } from './ui-summary.ts';
 import { usageEndpoints } from './usage.ts';
@@ -70,6 +71,7 @@ export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefi
     ...statusEndpoints(api),
     ...summaryEndpoints(api),
     ...datacenterEndpoints(api),
+    ...hostReportEndpoints(api),
     ...uiDataEndpoints(api),
   ];
 }

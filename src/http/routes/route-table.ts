@@ -460,6 +460,9 @@ const sections = {
         'Returns a [summary](#catalog-summary) of all services and nodes.',
       ],
     },
+    '/v1/internal/ui/hosts': {
+      GET: [rpc['Internal.HostReports'], 'Returns the [report of each host](#host-reports).'],
+    },
     '/v1/internal/ui/datacenters': {
       GET: [
         filteredBy(['node:read', 'service:read'], 'the servers; the names and leaders of datacenters are public'),

@@ -13,6 +13,7 @@ import * as catalog from './catalog.ts';
 import * as configEntry from './config-entry.ts';
 import * as connect from './connect.ts';
 import * as gateway from './gateway-and-federation.ts';
+import * as hosts from './host-report.ts';
 import * as kv from './kv-session-coordinate.ts';
 import * as operator from './operator.ts';
 import * as parts from './common-fields.ts';
@@ -171,6 +172,8 @@ export const callShapes: { readonly [M in CallName]: CallShape<CallRequest<M>, C
     reply: replyOf('Dump', rows(gateway.serviceInfo)),
   },
   'Internal.Summary': { kind: 'read', request: dcSpecific, reply: gateway.summary },
+  'Internal.ReportHost': { kind: 'leader', request: hosts.reportHostRequest, reply: empty },
+  'Internal.HostReports': { kind: 'leader', request: hosts.hostReportsRequest, reply: hosts.hostReportsReply },
   'Internal.Copies': { kind: 'leader', request: dcRequest, reply: replicationStatusReply },
   'Internal.EventFire': { kind: 'read', request: eventFire, reply: parts.queryMeta },
   'PreparedQuery.Apply': { kind: 'write', request: query.preparedQueryRequest, reply: str },

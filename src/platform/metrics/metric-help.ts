@@ -100,6 +100,8 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     'rpc.queries_blocking': gauge('queries', 'Number of blocking queries that are waiting for a change.'),
     'rpc.consistentRead': timer('Time to confirm leadership for a consistent read.'),
     'rpc.cross-dc': counter('requests', 'Requests forwarded to another datacenter.', 'datacenter'),
+    'host_reports.received': counter('reports', 'Host reports that this server has stored as the leader.'),
+    'host_reports.bytes': gauge('bytes', 'The encoded size of the host reports in the memory of the leader.'),
     'catalog.register': timer('Time to commit a catalog registration.'),
     'catalog.deregister': timer('Time to commit a catalog deregistration.'),
     'catalog.service.query': counter('queries', 'Catalog queries for a service.', 'service'),

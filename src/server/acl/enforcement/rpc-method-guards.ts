@@ -484,6 +484,23 @@ export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
     permission: requires(['node:read', 'service:read'], 'all names'),
     allows: ({ authorizer }) => authorizer.mayAll('service:read') && authorizer.mayAll('node:read'),
   },
+  'Internal.ReportHost': {
+    permission: requires('node:write', 'the node'),
+    allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node),
+  },
+  'Internal.HostReports': {
+    permission: filteredBy(
+      ['agent:read', 'service:read'],
+      "each host; the time of a service's last change needs service:read",
+    ),
+    filterResponse: ({ authorizer }, reply) => {
+      const Reports = reply.Reports.filter(({ Node }) => authorizer.may('agent:read', Node)).map((each) => {
+        const changes = each.Report.changes.filter(({ service }) => authorizer.may('service:read', service));
+        return { ...each, Report: { ...each.Report, changes } };
+      });
+      return flagIf(Reports.length < reply.Reports.length, { ...reply, Reports });
+    },
+  },
   'Internal.Copies': {
     permission: isPublic('It reports the progress of replication and contains no replicated data.'),
   },

@@ -258,6 +258,8 @@ const rules: Readonly<Record<CallName, readonly Rule[]>> = {
   ],
   'Internal.ServiceDump': [instances],
   'Internal.Summary': [needs(['service:read (all)', 'node:read (all)'])],
+  'Internal.ReportHost': [needs('node:write n1', { Node: 'n1' })],
+  'Internal.HostReports': [revealsRow(['agent:read n1'], 'Reports', { Node: 'n1', Report: { changes: [] } })],
   'Internal.Copies': [isPublic],
   'Internal.GatewayServiceDump': [
     needs('service:read gateway', gateway),

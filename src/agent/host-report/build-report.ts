@@ -1,0 +1,116 @@
+/** Builds the report of this host from what its own HTTP API shows, within the size limit. */
+import { encodeShape } from '../../codec/index.ts';
+import { EngineError } from '../../interfaces/index.ts';
+import { redactUrl, redactUrls } from '../../lib/index.ts';
+import {
+  type AgentProblem,
+  type ContainerExit,
+  type HostReport,
+  hostReportBytesMax,
+  needsAttention,
+  type ReportedContainer,
+  type ServiceChange,
+  type TimelineEvent,
+} from '../../model/index.ts';
+import { hostReport, reportedContainer } from '../../model/wire/index.ts';
+import { packDecisions, type Registrator } from '../../registrator/index.ts';
+
+/** The maximum number of problems. The agent lists the most fundamental ones first. */
+const problemsMax = 20;
+/** The maximum number of service changes. The most recent ones are kept. */
+const changesMax = 500;
+/** The maximum number of stopped containers, because an engine may have thousands. */
+const stoppedMax = 50;
+
+export interface ReportSources {
+  readonly registrators: readonly Pick<Registrator, 'status' | 'explain'>[];
+  readonly exits: readonly ContainerExit[];
+  readonly events: readonly TimelineEvent[];
+  readonly problems: readonly AgentProblem[];
+}
+
+export interface PackedReport {
+  readonly Report: HostReport;
+  readonly Decisions: Uint8Array | null;
+}
+
+export async function buildReport({ registrators, exits, events, problems }: ReportSources): Promise<PackedReport> {
+  const engines = await Promise.all(registrators.map(listContainers));
+  const all = engines.flatMap(({ containers }) => containers);
+  let frame: HostReport = {
+    isRegistering: registrators.length > 0,
+    engineErrors: engines.flatMap(({ error }) => (error === undefined ? [] : redactUrls(error, '<hidden>'))),
+    containers: [],
+    // The final count is not larger, so it needs no more space.
+    omittedContainers: all.length,
+    exits,
+    changes: lastChanges(events),
+    problems: problems.slice(0, problemsMax),
+  };
+  // Very long names must leave space for the containers.
+  if (sizeOf(frame) > hostReportBytesMax / 2) frame = { ...frame, changes: [] };
+  const { kept, freeBytes } = containersThatFit(all, hostReportBytesMax - sizeOf(frame));
+  const Report = { ...frame, containers: kept.map(withoutDecisions), omittedContainers: all.length - kept.length };
+  const Decisions = packDecisions(kept);
+  return { Report, Decisions: (Decisions?.length ?? 0) > freeBytes ? null : Decisions };
+}
+
+const sizeOf = (report: HostReport): number => encodeShape(hostReport, report).length;
+
+async function listContainers(
+  registrator: ReportSources['registrators'][number],
+): Promise<{ readonly containers: readonly ReportedContainer[]; readonly error?: string }> {
+  const { engine } = registrator.status();
+  const failed = (message: string) => ({
+    containers: [],
+    error: `Cannot list the containers at ${redactUrl(engine.name)}: ${message}`,
+  });
+  if (engine.state !== 'up') return failed('the agent is not connected');
+  try {
+    return { containers: (await registrator.explain()).containers };
+  } catch (error) {
+    if (!(error instanceof EngineError)) throw error;
+    return failed(error.message);
+  }
+}
+
+/** Returns the last change of each registered service, without the output of its checks. */
+function lastChanges(events: readonly TimelineEvent[]): readonly ServiceChange[] {
+  const changes = new Map<string, ServiceChange>();
+  for (const { kind, service, serviceId, at, from } of events) {
+    if (serviceId === '' || !['registered', 'turned', 'gone'].includes(kind)) continue;
+    changes.delete(serviceId);
+    if (kind !== 'gone') changes.set(serviceId, { kind, service, serviceId, at, ...(from && { from }) });
+  }
+  return [...changes.values()].slice(-changesMax);
+}
+
+/** Prefers the containers that need attention, and then those with services. */
+function containersThatFit(
+  containers: readonly ReportedContainer[],
+  bytes: number,
+): { readonly kept: readonly ReportedContainer[]; readonly freeBytes: number } {
+  const stoppedRank = 3;
+  const rankOf = (container: ReportedContainer): number => {
+    if (needsAttention(container)) return 0;
+    if (container.services.length > 0) return 1;
+    return container.startedAt === '' ? stoppedRank : 2;
+  };
+  const kept: ReportedContainer[] = [];
+  // The header of a list with many items is longer than that of the empty list.
+  const listHeaderBytes = 4;
+  let freeBytes = bytes - listHeaderBytes;
+  let stopped = 0;
+  for (const container of containers.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    if (rankOf(container) === stoppedRank && ++stopped > stoppedMax) break;
+    const size = encodeShape(reportedContainer, withoutDecisions(container)).length;
+    if (size > freeBytes) continue;
+    freeBytes -= size;
+    kept.push(container);
+  }
+  return { kept, freeBytes };
+}
+
+function withoutDecisions(container: ReportedContainer): ReportedContainer {
+  return { ...container, services: container.services.map((service) => ({ ...service, decisions: [] })) };
+}

@@ -1,0 +1,183 @@
+/**
+ * Remembers the last exit of each container that had services, and tells a crash from an intended stop. Only the order
+ * of the engine's events shows the difference: `docker stop`, `docker kill` and the kernel can all end with code 137.
+ */
+import type { Clock, EngineEvent, Timer } from '../../interfaces/index.ts';
+import { BoundedMap, ChangeIndex, type Indexed } from '../../lib/index.ts';
+import type { ContainerExit } from '../../model/index.ts';
+import { requestedNames, shortId, signalNumber } from '../../registrator/index.ts';
+
+/** The maximum number of exits. The oldest is dropped first. */
+const exitsMax = 100;
+/** The maximum number of service names per exit. */
+const servicesMax = 8;
+/** The maximum number of running containers whose last signal is remembered. */
+const signalsMax = 1_000;
+/** How long an exit is kept after its container was restarted or removed, in ms. */
+const retentionMs = 3_600_000;
+/** How long before an exit a signal counts as its cause, in ms. It covers a long `stop_grace_period`. */
+const signalCauseMs = 120_000;
+/** How long before or after an exit a lack of memory counts as its cause, in ms. */
+const memoryCauseMs = 5_000;
+/** The time within which the engine removes a container after `docker rm -f` or with `--rm`, in ms. */
+const removalMs = 3_000;
+
+const sigkill = 9;
+/** SIGHUP, SIGUSR1 and SIGUSR2, which usually reload a program. */
+const reloadSignals: ReadonlySet<number | undefined> = new Set([1, 10, 12]);
+
+/** The monotonic times of the events that can explain a container's next exit, in ms. */
+interface Signals {
+  stopMs?: number;
+  killMs?: number;
+  memoryMs?: number;
+}
+
+interface Entry {
+  exit: ContainerExit;
+  readonly exitedMs: number;
+  /** Whether the container had exited before, which means that it does not use `--rm`. */
+  readonly isRepeated: boolean;
+  /** A killed container is listed only after this timer, because `docker rm -f` also begins with SIGKILL. */
+  grace?: Timer | undefined;
+  expiry?: Timer;
+}
+
+export class ContainerExits implements Indexed {
+  readonly #clock: Clock;
+  readonly #servicesOf: (containerId: string) => readonly string[];
+  readonly #changes = new ChangeIndex();
+  /** The exits by container ID, oldest first. */
+  readonly #entries = new Map<string, Entry>();
+  readonly #signals = new BoundedMap<Signals>({ entriesMax: signalsMax });
+
+  /** @param servicesOf Returns the names of a container's registered services. */
+  constructor(clock: Clock, servicesOf: (containerId: string) => readonly string[]) {
+    this.#clock = clock;
+    this.#servicesOf = servicesOf;
+  }
+
+  get index(): number {
+    return this.#changes.index;
+  }
+
+  changed(index: number, signal: AbortSignal): Promise<void> {
+    return this.#changes.after(index, signal);
+  }
+
+  /** The exits, oldest first. */
+  get current(): readonly ContainerExit[] {
+    return [...this.#entries.values()].filter(({ grace }) => grace === undefined).map(({ exit }) => exit);
+  }
+
+  /** Records an event. It must be called before the registrator reacts, while the services are still registered. */
+  record({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes } }: EngineEvent): void {
+    if (type !== 'container') return;
+    const nowMs = this.#clock.monotonicMs();
+    const entry = this.#entries.get(id);
+    const isDown = entry !== undefined && !entry.exit.hasRestarted;
+    switch (action) {
+      case 'kill': {
+        const signal = signalNumber(attributes['signal'] ?? '');
+        if (!reloadSignals.has(signal)) this.#note(id, signal === sigkill ? { killMs: nowMs } : { stopMs: nowMs });
+        return;
+      }
+      case 'oom':
+        if (isDown && nowMs - entry.exitedMs < memoryCauseMs) this.#update(entry, { cause: 'out-of-memory' });
+        else this.#note(id, { memoryMs: nowMs });
+        return;
+      case 'die':
+      case 'died':
+        return this.#exited(id, attributes);
+      case 'stop':
+        if (entry !== undefined) this.#update(entry, { cause: 'stopped' });
+        return;
+      case 'start':
+        return this.#started(id, attributes['name']);
+      case 'destroy':
+      case 'remove':
+        if (entry !== undefined) this.#removed(entry);
+    }
+  }
+
+  #note(id: string, signals: Signals): void {
+    this.#signals.set(id, { ...this.#signals.get(id), ...signals });
+  }
+
+  /** @param attributes The event's attributes, which include the container's labels. */
+  #exited(id: string, attributes: Readonly<Record<string, string>>): void {
+    const exitedMs = this.#clock.monotonicMs();
+    const exitCode = Number.parseInt(attributes['exitCode'] ?? attributes['containerExitCode'] ?? '', 10) || 0;
+    const cause = causeOf(exitCode, this.#signals.get(id) ?? {}, exitedMs);
+    const previous = this.#entries.get(id);
+    this.#signals.delete(id);
+    this.#forget(id);
+    const known = [this.#servicesOf(id), previous?.exit.services ?? [], labelledServices(attributes)];
+    const services = [...new Set(known.find(({ length }) => length > 0))].slice(0, servicesMax);
+    if (services.length === 0) return;
+    const { name: container = shortId(id), image = '' } = attributes;
+    const at = this.#clock.wallMs();
+    const entry: Entry = {
+      exit: { id: shortId(id), container, image, services, at, exitCode, cause, hasRestarted: false, isRemoved: false },
+      exitedMs,
+      isRepeated: previous !== undefined,
+    };
+    if (cause === 'killed') entry.grace = this.#clock.after(removalMs, () => this.#update(entry, {}));
+    this.#entries.set(id, entry);
+    if (this.#entries.size > exitsMax) this.#forget(this.#entries.keys().next().value!);
+    this.#changes.increment();
+  }
+
+  #started(id: string, name: string | undefined): void {
+    this.#signals.delete(id);
+    for (const [exitedId, entry] of this.#entries) {
+      if (exitedId === id || (entry.exit.container === name && !entry.exit.hasRestarted)) {
+        this.#update(entry, { hasRestarted: true });
+        this.#expire(entry);
+      }
+    }
+  }
+
+  /** A user who removes a failed container has seen the failure, but a removal by `--rm` must not hide it. */
+  #removed(entry: Entry): void {
+    const { exit, exitedMs, isRepeated } = entry;
+    const isAutomatic = exit.cause !== 'killed' && !isRepeated && this.#clock.monotonicMs() - exitedMs < removalMs;
+    this.#update(entry, { isRemoved: true, cause: isAutomatic ? exit.cause : 'stopped' });
+    this.#expire(entry);
+  }
+
+  #update(entry: Entry, fields: Partial<ContainerExit>): void {
+    entry.grace?.cancel();
+    entry.grace = undefined;
+    entry.exit = { ...entry.exit, ...fields };
+    this.#changes.increment();
+  }
+
+  #expire(entry: Entry): void {
+    entry.expiry ??= this.#clock.after(retentionMs, () => {
+      for (const [id, each] of this.#entries) if (each === entry) this.#forget(id);
+      this.#changes.increment();
+    });
+  }
+
+  #forget(id: string): void {
+    const entry = this.#entries.get(id);
+    entry?.grace?.cancel();
+    entry?.expiry?.cancel();
+    this.#entries.delete(id);
+  }
+}
+
+function causeOf(exitCode: number, signals: Signals, nowMs: number): ContainerExit['cause'] {
+  const { stopMs = -Infinity, killMs = -Infinity, memoryMs = -Infinity } = signals;
+  if (nowMs - stopMs < signalCauseMs) return 'stopped';
+  if (nowMs - killMs < signalCauseMs) return 'killed';
+  if (exitCode === 0) return 'finished';
+  return nowMs - memoryMs < memoryCauseMs ? 'out-of-memory' : 'crashed';
+}
+
+/** Names the services of a container that exited before it was registered. A one-off job has a service's labels too. */
+function labelledServices(labels: Readonly<Record<string, string>>): readonly string[] {
+  const isOneOff = labels['com.docker.compose.oneoff']?.toLowerCase() === 'true';
+  return isOneOff || labels['SERVICE_IGNORE'] ? [] : requestedNames(labels);
+}

@@ -1,0 +1,182 @@
+/**
+ * The report that each agent sends to the leader, so that any host can explain any other. It holds only what the
+ * catalog lacks: services and check results are read from the catalog.
+ */
+import type { AgentProblem } from './problem.ts';
+import type { DCRequest, WriteRequest } from './query-options.ts';
+import type { TimelineEvent } from './timeline.ts';
+
+/** The maximum size of one encoded report, in bytes. It is enough for about 500 containers. */
+export const hostReportBytesMax = 256 * 1024;
+
+export interface HostReport {
+  /** Whether the agent registers containers. */
+  readonly isRegistering: boolean;
+  /** One message for each engine whose containers cannot be listed. */
+  readonly engineErrors: readonly string[];
+  readonly containers: readonly ReportedContainer[];
+  /** The number of containers that were left out because of the size limit. */
+  readonly omittedContainers: number;
+  readonly exits: readonly ContainerExit[];
+  /** The last registration or change of status of each service. */
+  readonly changes: readonly ServiceChange[];
+  readonly problems: readonly AgentProblem[];
+}
+
+/** The registrator's explanation of a container. */
+export interface ReportedContainer {
+  readonly id: string;
+  readonly name: string;
+  readonly image: string;
+  readonly state: string;
+  readonly startedAt: string;
+  readonly compose?: { readonly project: string; readonly service: string };
+  readonly ecs?: { readonly task: string; readonly family: string };
+  readonly services: readonly ReportedService[];
+  readonly skipped: readonly ReportedSkip[];
+  readonly notes: readonly string[];
+  readonly warnings?: readonly string[];
+  readonly requestedNames?: readonly string[];
+}
+
+export interface ReportedService {
+  readonly id: string;
+  readonly name: string;
+  readonly address: string;
+  readonly port: number;
+  readonly tags: readonly string[];
+  readonly containerPort: string;
+  /** Empty unless the report of a single node was requested. */
+  readonly decisions: readonly ReportedDecision[];
+}
+
+export interface ReportedDecision {
+  readonly what: string;
+  readonly value: string;
+  readonly because: string;
+  readonly set: readonly ReportedSetting[];
+}
+
+export interface ReportedSkip {
+  readonly port: string;
+  readonly reason: string;
+  readonly hint: string;
+  readonly set: readonly ReportedSetting[];
+  readonly meant: boolean;
+}
+
+export interface ReportedSetting {
+  readonly what: 'label' | 'port' | 'network' | 'flag';
+  readonly name: string;
+  readonly value?: string;
+  readonly key?: string;
+  readonly container?: string;
+  readonly effect?: string;
+}
+
+/** The last exit of a container that had services, or whose labels name one. */
+export interface ContainerExit {
+  /** The container's short ID. */
+  readonly id: string;
+  readonly container: string;
+  readonly image: string;
+  readonly services: readonly string[];
+  /** The wall-clock time of the exit, in ms since 1970. */
+  readonly at: number;
+  readonly exitCode: number;
+  /**
+   * - `stopped`: A user or an orchestrator stopped or removed the container.
+   * - `finished`: The program ended by itself with exit code 0.
+   * - `killed`: The container received SIGKILL without a request to stop, as from `docker kill`.
+   */
+  readonly cause: 'crashed' | 'out-of-memory' | 'killed' | 'stopped' | 'finished';
+  /** Whether the container, or another one with its name, has started since. */
+  readonly hasRestarted: boolean;
+  /** Whether the container no longer exists, so that its logs are gone. */
+  readonly isRemoved: boolean;
+}
+
+export type ServiceChange = Pick<TimelineEvent, 'kind' | 'service' | 'serviceId' | 'at' | 'from'>;
+
+/** A report as `/v1/internal/ui/hosts` returns it. */
+export interface ReceivedHostReport extends HostReport {
+  readonly node: string;
+  /** The time since the leader received the report, in ms. An agent sends a report only after a change. */
+  readonly ageMs: number;
+}
+
+export interface HostReportsView {
+  /** False if the servers do not store reports, as with Consul and earlier Portolan versions. */
+  readonly isSupported: boolean;
+  readonly hosts: readonly ReceivedHostReport[];
+}
+
+export interface HostReportsRequest extends DCRequest {
+  /** Selects one node, whose report then includes `Decisions`. */
+  readonly Node: string;
+  /** Selects the containers, exits and changes that concern this service or container. */
+  readonly Name: string;
+  /** Leaves out the changes, and the containers that need no attention. */
+  readonly OnlyProblems: boolean;
+  /** The `NextOffset` of the previous reply, or 0. */
+  readonly Offset: number;
+}
+
+export interface StoredHostReport {
+  readonly Node: string;
+  readonly AgeMs: number;
+  readonly Report: HostReport;
+  readonly Decisions: Uint8Array | null;
+}
+
+/** These calls are specific to Portolan. The leader keeps the reports in memory, outside the Raft log. */
+export interface HostReportCalls {
+  'Internal.ReportHost': {
+    request: WriteRequest & {
+      readonly Node: string;
+      readonly Report: HostReport;
+      /** The decisions of all services, compressed. They would otherwise be three quarters of the report. */
+      readonly Decisions: Uint8Array | null;
+    };
+    reply: null;
+  };
+  'Internal.HostReports': {
+    request: HostReportsRequest;
+    reply: {
+      readonly Reports: readonly StoredHostReport[];
+      /** The offset of the next page, or 0 after the last page. */
+      readonly NextOffset: number;
+      readonly ResultsFilteredByACLs?: boolean;
+    };
+  };
+}
+
+/** Returns whether a container has a warning, or a port that is unintentionally not registered. */
+export function needsAttention({ warnings = [], skipped }: ReportedContainer): boolean {
+  return warnings.length > 0 || skipped.some(({ meant }) => !meant);
+}
+
+/** Returns the part of a report that concerns a service or container, with all of the agent's problems. */
+export function reportAbout<R extends HostReport>(report: R, name: string): R {
+  const wanted = name.toLowerCase();
+  const matches = (each: string): boolean =>
+    [each, each.replace(/-\d+$/, '')].some((it) => it.toLowerCase() === wanted);
+  const exits = report.exits.filter(({ container, services }) => [container, ...services].some(matches));
+  const exited = new Set(exits.map(({ id }) => id));
+  const containers = report.containers.filter((each) => exited.has(each.id) || namesOf(each).some(matches));
+  const serviceIds = new Set(containers.flatMap(({ services }) => services.map(({ id }) => id)));
+  const changes = report.changes.filter(({ service, serviceId }) => serviceIds.has(serviceId) || matches(service));
+  return { ...report, containers, exits, changes };
+}
+
+/** Returns the names by which a user may expect to call a container. */
+function namesOf({ name, services, requestedNames = [], compose, image }: ReportedContainer): readonly string[] {
+  const imageName = image.replace(/@.*/s, '').split('/').at(-1)!.split(':')[0]!;
+  return [
+    name,
+    ...services.map((service) => service.name),
+    ...requestedNames,
+    ...(compose === undefined ? [] : [compose.service, `${compose.project}-${compose.service}`]),
+    ...(services.length === 0 && requestedNames.length === 0 ? [imageName] : []),
+  ];
+}

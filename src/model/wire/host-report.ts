@@ -1,0 +1,127 @@
+/** The msgpack wire shapes of host reports. Decoding also validates the types in a report from another host. */
+import { converted, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
+import type {
+  ContainerExit,
+  HostReport,
+  HostReportCalls,
+  HostReportsRequest,
+  ReportedContainer,
+  ReportedDecision,
+  ReportedService,
+  ReportedSetting,
+  ReportedSkip,
+  ServiceChange,
+  StoredHostReport,
+} from '../host-report.ts';
+import type { AgentProblem } from '../problem.ts';
+import { dcFields, writeFields } from './common-fields.ts';
+
+const { bool, bytes, fullList, int, str, uint } = shapes;
+
+/** The latest time that a JavaScript date can hold, in ms since 1970. */
+const timeMsMax = 8.64e15;
+const timeMs = converted<number, number>(uint, { to: Math.round, from: (ms) => Math.min(ms, timeMsMax) });
+const strings = fullList(str);
+
+const settings = fullList(
+  record<ReportedSetting>({
+    what: text<ReportedSetting['what']>(),
+    name: str,
+    value: optOmitNil(str),
+    key: optOmitEmpty(str),
+    container: optOmitEmpty(str),
+    effect: optOmitEmpty(str),
+  }),
+);
+export const reportedDecisions = fullList(
+  record<ReportedDecision>({ what: str, value: str, because: str, set: settings }),
+);
+
+export const reportedContainer = record<ReportedContainer>({
+  id: str,
+  name: str,
+  image: str,
+  state: str,
+  startedAt: str,
+  compose: optOmitNil(record<NonNullable<ReportedContainer['compose']>>({ project: str, service: str })),
+  ecs: optOmitNil(record<NonNullable<ReportedContainer['ecs']>>({ task: str, family: str })),
+  services: fullList(
+    record<ReportedService>({
+      id: str,
+      name: str,
+      address: str,
+      port: int,
+      tags: strings,
+      containerPort: str,
+      decisions: reportedDecisions,
+    }),
+  ),
+  skipped: fullList(record<ReportedSkip>({ port: str, reason: str, hint: str, set: settings, meant: bool })),
+  notes: strings,
+  warnings: optOmitNil(strings),
+  requestedNames: optOmitNil(strings),
+});
+
+export const hostReport = record<HostReport>({
+  isRegistering: bool,
+  engineErrors: strings,
+  containers: fullList(reportedContainer),
+  omittedContainers: uint,
+  exits: fullList(
+    record<ContainerExit>({
+      id: str,
+      container: str,
+      image: str,
+      services: strings,
+      at: timeMs,
+      exitCode: int,
+      cause: text<ContainerExit['cause']>(),
+      hasRestarted: bool,
+      isRemoved: bool,
+    }),
+  ),
+  changes: fullList(
+    record<ServiceChange>({
+      kind: text<ServiceChange['kind']>(),
+      service: str,
+      serviceId: str,
+      at: timeMs,
+      from: optOmitEmpty(str),
+    }),
+  ),
+  problems: fullList(
+    record<AgentProblem>({
+      code: str,
+      severity: converted<AgentProblem['severity'], string>(str, {
+        to: (severity) => severity,
+        from: (severity) => (severity === 'warning' ? severity : 'critical'),
+      }),
+      title: str,
+      subject: str,
+      cause: str,
+      remedy: str,
+      since: str,
+    }),
+  ),
+});
+
+export const reportHostRequest = record<HostReportCalls['Internal.ReportHost']['request']>({
+  ...writeFields,
+  Node: str,
+  Report: hostReport,
+  Decisions: bytes,
+});
+
+export const hostReportsRequest = record<HostReportsRequest>({
+  ...dcFields,
+  Node: str,
+  Name: str,
+  OnlyProblems: bool,
+  Offset: uint,
+});
+
+export const hostReportsReply = record<HostReportCalls['Internal.HostReports']['reply']>({
+  Reports: fullList(record<StoredHostReport>({ Node: str, AgeMs: uint, Report: hostReport, Decisions: bytes })),
+  NextOffset: uint,
+  ResultsFilteredByACLs: optOmitEmpty(bool),
+});

@@ -1,0 +1,142 @@
+/**
+ * Stores the latest report of each host in the leader's memory. Reports are not replicated: a server discards them when
+ * it loses leadership, and the agents send them again to the next leader.
+ */
+import { encodeShape } from '../../codec/index.ts';
+import {
+  CallError,
+  type CallReply,
+  type CallRequest,
+  type HostReport,
+  hostReportBytesMax,
+  type HostReportsRequest,
+  type Member,
+  needsAttention,
+  reportAbout,
+  type StoredHostReport,
+} from '../../model/index.ts';
+import { hostReport } from '../../model/wire/index.ts';
+import { type Endpoint, type Handlers, requireDatacenter } from '../endpoint-context.ts';
+import type { Consensus } from '../log/command-log.ts';
+
+/** The maximum encoded size of all reports, in bytes. It is enough for about 700 hosts with 100 containers each. */
+export const hostReportsBytesMax = 32 * 1024 * 1024;
+/** The size of the reports that one call reads, in bytes. It keeps each call short. */
+const pageBytes = 1024 * 1024;
+/** The minimum interval between two searches for the reports of removed nodes, in ms. */
+const pruneIntervalMs = 60_000;
+
+interface HostReportDeps {
+  readonly consensus: Pick<Consensus, 'isLeader' | 'onLeadership'>;
+  /** Returns the members of the LAN pool in any status. */
+  readonly members: () => readonly Member[];
+}
+
+interface Entry {
+  readonly node: string;
+  readonly report: HostReport;
+  readonly decisions: Uint8Array | null;
+  readonly bytes: number;
+  readonly receivedMs: number;
+}
+
+class HostReportStore {
+  readonly #endpoint: Endpoint;
+  readonly #members: () => readonly Member[];
+  /** The reports by lower-case node name, because the catalog ignores case too. */
+  readonly #entries = new Map<string, Entry>();
+  #bytes = 0;
+  #prunedMs = -Infinity;
+
+  constructor(endpoint: Endpoint, { consensus, members }: HostReportDeps) {
+    this.#endpoint = endpoint;
+    this.#members = members;
+    consensus.onLeadership(() => {
+      if (!consensus.isLeader) for (const key of this.#entries.keys()) this.#delete(key);
+    });
+  }
+
+  /** @throws CallError if the node is unknown or a size limit is exceeded. */
+  put({ Node, Report, Decisions }: CallRequest<'Internal.ReportHost'>): void {
+    const { store, clock, metrics } = this.#endpoint;
+    const node = store.node(Node)?.Node;
+    if (node === undefined) throw new CallError('the node of the host report is not in the catalog');
+    this.#prune();
+    const key = node.toLowerCase();
+    const bytes = encodeShape(hostReport, Report).length + (Decisions?.length ?? 0);
+    const growth = bytes - (this.#entries.get(key)?.bytes ?? 0);
+    if (bytes > hostReportBytesMax || this.#bytes + growth > hostReportsBytesMax) {
+      // The earlier report is outdated, so the host becomes unknown.
+      this.#delete(key);
+      throw new CallError(
+        `the host report exceeds the limit of ${hostReportBytesMax} bytes per host or ${hostReportsBytesMax} bytes in total`,
+      );
+    }
+    this.#entries.set(key, { node, report: Report, decisions: Decisions, bytes, receivedMs: clock.monotonicMs() });
+    this.#addBytes(growth);
+    metrics.count(['host_reports', 'received'], 1);
+  }
+
+  read(request: HostReportsRequest): CallReply<'Internal.HostReports'> {
+    this.#prune();
+    const nowMs = this.#endpoint.clock.monotonicMs();
+    const stored = (entry: Entry): StoredHostReport => ({
+      Node: entry.node,
+      AgeMs: Math.round(nowMs - entry.receivedMs),
+      Report: select(entry.report, request),
+      Decisions: request.Node === '' ? null : entry.decisions,
+    });
+    if (request.Node !== '') {
+      const entry = this.#entries.get(request.Node.toLowerCase());
+      return { Reports: entry === undefined ? [] : [stored(entry)], NextOffset: 0 };
+    }
+    const all = [...this.#entries.values()];
+    let end = request.Offset;
+    for (let bytes = 0; end < all.length && bytes < pageBytes; end++) bytes += all[end]!.bytes;
+    return { Reports: all.slice(request.Offset, end).map(stored), NextOffset: end < all.length ? end : 0 };
+  }
+
+  /** Keeps the report of a member that has left or failed, because it tells where a service last ran. */
+  #prune(): void {
+    const { store, clock } = this.#endpoint;
+    if (clock.monotonicMs() - this.#prunedMs < pruneIntervalMs) return;
+    this.#prunedMs = clock.monotonicMs();
+    const members = new Set(this.#members().map(({ Name }) => Name.toLowerCase()));
+    for (const key of this.#entries.keys()) if (!members.has(key) && store.node(key) === undefined) this.#delete(key);
+  }
+
+  #delete(key: string): void {
+    this.#addBytes(-(this.#entries.get(key)?.bytes ?? 0));
+    this.#entries.delete(key);
+  }
+
+  #addBytes(bytes: number): void {
+    this.#bytes += bytes;
+    this.#endpoint.metrics.gauge(['host_reports', 'bytes'], this.#bytes);
+  }
+}
+
+function select(report: HostReport, { Name, OnlyProblems }: HostReportsRequest): HostReport {
+  const about = Name === '' ? report : reportAbout(report, Name);
+  return OnlyProblems ? { ...about, containers: about.containers.filter(needsAttention), changes: [] } : about;
+}
+
+export function hostReportHandlers(
+  endpoint: Endpoint,
+  deps: HostReportDeps,
+): Handlers<'Internal.ReportHost' | 'Internal.HostReports'> {
+  const reports = new HostReportStore(endpoint, deps);
+  return {
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
+    'Internal.ReportHost': async (request) => {
+      requireDatacenter(endpoint, request);
+      reports.put(request);
+      return null;
+    },
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
+    'Internal.HostReports': async (request) => {
+      requireDatacenter(endpoint, request);
+      return reports.read(request);
+    },
+  };
+}

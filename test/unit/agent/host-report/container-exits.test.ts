@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import { ContainerExits } from '../../../../src/agent/host-report/container-exits.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+/** Plays steps such as `kill 15`, `die 137` or `wait 5000` for one container, and returns its listed exits. */
+async function play(script: string, { services = ['orders'], labels = {} } = {}) {
+  const clock = new VirtualClock();
+  const exits = new ContainerExits(clock, () => services);
+  for (const step of script.split(', ')) {
+    const [Action = '', value = ''] = step.split(' ');
+    const Attributes = { ...labels, name: 'orders-1', image: 'orders:2', signal: value, exitCode: value };
+    const Actor = { ID: (value === 'replacement' ? 'b' : 'a').repeat(64), Attributes };
+    if (Action === 'wait') await clock.advance(Number(value));
+    else exits.record({ Type: 'container', Action, Actor, time: 0, timeNano: '0' });
+  }
+  return exits.current;
+}
+
+test.each([
+  ['a crash', 'die 1', 'crashed'],
+  ['a crash after a reload signal', 'kill 1, die 1', 'crashed'],
+  ['a crash long after an ignored stop signal', 'kill 15, wait 600000, die 1', 'crashed'],
+  ['a crash long after a child process ran out of memory', 'oom, wait 60000, die 1', 'crashed'],
+  ['a crash with --rm', 'die 1, destroy', 'crashed'],
+  ['an out-of-memory kill', 'oom, die 137', 'out-of-memory'],
+  ['an out-of-memory kill that is reported late', 'die 137, oom', 'out-of-memory'],
+  ['docker kill', 'kill 9, die 137, wait 3000', 'killed'],
+  ['a program that ends', 'die 0', 'finished'],
+  ['docker stop', 'kill 15, die 143', 'stopped'],
+  ['docker stop after its timeout', 'kill 3, wait 10000, kill 9, die 137', 'stopped'],
+  ['docker rm -f', 'kill 9, die 137, destroy', 'stopped'],
+  ['the removal of a crashed container', 'die 1, wait 5000, destroy', 'stopped'],
+  ['the removal of a container in a restart loop', 'die 1, start, die 1, destroy', 'stopped'],
+  ['docker stop in a restart loop', 'die 1, stop', 'stopped'],
+])('%s (%s) has the cause %s', async (_, script, cause) => {
+  expect(await play(script)).toMatchObject([{ container: 'orders-1', services: ['orders'], cause }]);
+});
+
+test('a killed container is not listed while it may be part of docker rm -f', async () => {
+  expect(await play('kill 9, die 137, wait 1000')).toEqual([]);
+});
+
+test.each(['start', 'start replacement'])('"%s" ends the failure, and the exit expires an hour later', async (step) => {
+  expect(await play(`die 1, ${step}`)).toMatchObject([{ exitCode: 1, hasRestarted: true }]);
+  expect(await play(`die 1, ${step}, wait 3601000`)).toEqual([]);
+});
+
+test('a crashed container stays listed while it exists', async () => {
+  expect(await play('die 1, wait 86400000')).toMatchObject([{ hasRestarted: false, isRemoved: false }]);
+});
+
+test('a container that exits before it is registered is listed only if a label names its service', async () => {
+  const labels = { SERVICE_80_NAME: 'orders' };
+  expect(await play('die 1', { services: [], labels })).toMatchObject([{ services: ['orders'] }]);
+  expect(await play('die 1', { services: [] })).toEqual([]);
+  expect(await play('die 1', { services: [], labels: { ...labels, 'com.docker.compose.oneoff': 'True' } })).toEqual([]);
+});

@@ -1,0 +1,139 @@
+// Tests the agents' reporters together with the leader's store.
+import { deflateRawSync } from 'node:zlib';
+import { beforeEach, expect, test } from 'vitest';
+import { hostReportBytesMax, type HostReportsRequest, type StoredHostReport } from '../../../../src/model/index.ts';
+import { withDecisions } from '../../../../src/registrator/index.ts';
+import { hostReportsBytesMax } from '../../../../src/server/endpoints/host-reports.ts';
+import { type SingleServer, singleServer } from '../../server/single-server.ts';
+import { sampleContainer, SimulatedHost } from './simulated-host.ts';
+
+let single: SingleServer;
+let storedBytes: number;
+
+beforeEach(() => {
+  storedBytes = 0;
+  const gauge = (name: readonly string[], value: number): void => {
+    if (name.join('.') === 'host_reports.bytes') storedBytes = value;
+  };
+  single = singleServer({ metrics: { count() {}, sample() {}, gauge } });
+});
+
+async function read(selection: Partial<HostReportsRequest> = {}): Promise<StoredHostReport[]> {
+  const reports: StoredHostReport[] = [];
+  let Offset = 0;
+  do {
+    const page = await single.call('Internal.HostReports', {
+      Node: '',
+      Name: '',
+      OnlyProblems: false,
+      ...selection,
+      Offset,
+    });
+    reports.push(...page.Reports);
+    Offset = page.NextOffset;
+  } while (Offset > 0);
+  return reports;
+}
+
+test('a report is sent once, and again only after its content or the servers have changed', async () => {
+  const host = await new SimulatedHost(single, 'h1', 3).start();
+  await single.clock.advance(60_000);
+  host.version++;
+  await single.clock.advance(60_000);
+  expect(host.attempts).toBe(1);
+  expect((await read())[0]!.AgeMs).toBeGreaterThan(118_000);
+
+  host.containers = host.containers.slice(1);
+  host.version++;
+  await single.clock.advance(2_000);
+  expect([host.attempts, (await read())[0]!.Report.containers.length]).toEqual([2, 2]);
+
+  host.reporter.resend();
+  await single.clock.advance(60_000);
+  expect(host.attempts).toBe(3);
+});
+
+test('a failed report is retried, but servers without the method get one attempt in five minutes', async () => {
+  const host = await new SimulatedHost(single, 'h1', 1).start();
+  host.failure = 'No cluster leader';
+  await single.clock.advance(3_000);
+  host.failure = undefined;
+  await single.clock.advance(10_000);
+  expect(await read()).toHaveLength(1);
+
+  host.failure = "rpc: can't find method Internal.ReportHost";
+  host.attempts = 0;
+  host.reporter.resend();
+  await single.clock.advance(290_000);
+  expect(host.attempts).toBe(1);
+});
+
+test('a report adds nothing to the Raft log and has no check output', async () => {
+  await new SimulatedHost(single, 'h1', 3).start();
+  const indexOfWrite = async (Key: string): Promise<number> => {
+    await single.call('KVS.Apply', { Op: 'set', DirEnt: { Key, Flags: 0n, Value: null } } as never);
+    return (await single.call('KVS.Get', { Key })).Index;
+  };
+  const before = await indexOfWrite('a');
+  await single.clock.advance(2_000);
+  expect(await indexOfWrite('b')).toBe(before + 1);
+  const [report] = await read();
+  expect(report!.Report.changes).toHaveLength(3);
+  expect(JSON.stringify(report)).not.toContain('the output of a check');
+});
+
+test('only the report of one node includes the decisions, and malformed ones are ignored', async () => {
+  const host = await new SimulatedHost(single, 'h1', 3).start();
+  await single.clock.advance(2_000);
+  expect((await read())[0]!.Decisions).toBeNull();
+  const [{ Report, Decisions }] = (await read({ Node: 'H1' })) as [StoredHostReport];
+  expect(withDecisions(Report.containers, Decisions)).toEqual(host.containers);
+  for (const malformed of [Buffer.from('text'), deflateRawSync(Buffer.alloc(5 << 20))]) {
+    expect(withDecisions(Report.containers, malformed)).toBe(Report.containers);
+  }
+});
+
+test('a host with too many containers reports those that need attention, within the limit', async () => {
+  const host = await new SimulatedHost(single, 'h1', 1_000).start();
+  host.containers = [...host.containers, { ...sampleContainer('h1', 1_000), warnings: ['a label is misspelled'] }];
+  await single.clock.advance(2_000);
+  const [{ Report }] = (await read()) as [StoredHostReport];
+  expect(storedBytes).toBeLessThanOrEqual(hostReportBytesMax);
+  expect(Report.containers.length).toBeGreaterThan(500);
+  expect(Report.containers.length + Report.omittedContainers).toBe(1_001);
+  expect((await read({ OnlyProblems: true }))[0]!.Report.containers).toMatchObject([{ name: 'shop-service1000-1' }]);
+  expect((await read({ Name: 'Service7' }))[0]!.Report.containers).toMatchObject([{ name: 'shop-service7-1' }]);
+});
+
+test('the leader rejects unknown nodes and reports beyond its limits, and forgets removed nodes', async () => {
+  const { Report } = await new SimulatedHost(single, 'h0', 0).build();
+  const send = (Node: string, bytes: number) =>
+    single.call('Internal.ReportHost', { Node, Report, Decisions: new Uint8Array(bytes) });
+  await expect(send('h0', 1)).rejects.toThrow('not in the catalog');
+  const bytes = hostReportBytesMax - 200;
+  const fitting = hostReportsBytesMax / hostReportBytesMax;
+  for (let number = 0; number <= fitting; number++) {
+    await single.call('Catalog.Register', { Node: `h${number}`, Address: '192.0.2.1' });
+    if (number < fitting) await send(`h${number}`, bytes);
+  }
+  await expect(send(`h${fitting}`, bytes)).rejects.toThrow('exceeds the limit');
+  await send('h0', bytes);
+  expect(await read()).toHaveLength(fitting);
+
+  await expect(send('h0', hostReportBytesMax)).rejects.toThrow('exceeds the limit');
+  await single.call('Catalog.Deregister', { Node: 'h1' });
+  await single.clock.advance(60_000);
+  expect(await read()).toHaveLength(fitting - 2);
+});
+
+test('the reports of 500 hosts with 100 containers fit into the limit, and an idle cluster sends none', async () => {
+  const hosts = await Promise.all(
+    Array.from({ length: 500 }, (_, number) => new SimulatedHost(single, `host-${number}`, 100, 500).start()),
+  );
+  const attempts = (): number => hosts.reduce((sum, host) => sum + host.attempts, 0);
+  await single.clock.advance(13_000);
+  expect((await read()).flatMap(({ Report }) => Report.containers)).toHaveLength(50_000);
+  expect(storedBytes).toBeLessThan(hostReportsBytesMax * 0.75);
+  await single.clock.advance(600_000);
+  expect(attempts()).toBe(500);
+}, 120_000);
