@@ -29,19 +29,44 @@ jobs:
           cache: npm
       - run: npm test
 
-  system:
-    name: System tests
+  check:
+    name: Static checks
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm run check
+
+  system:
+    name: System tests (${{ matrix.suites }})
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        suites: [engine, interop, chaos, e2e golden browser tools manual]
     # The tests take their peers from Debian, start Docker daemons and create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          path: |
+            .cache/base-images
+            .cache/clients
+            .cache/engines
+            .cache/peer
+            .cache/tools
+          key: system-${{ hashFiles('test/**/*.sh') }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.suites }}
 
   audit:
     name: Audit runtime dependencies

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 360
     # The tests take their peers from Debian, start Docker daemons and create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v4

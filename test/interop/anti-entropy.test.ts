@@ -506,7 +506,7 @@ describeWith('with Consul servers that deny by default', { consul: realConsul() 
   const master = 'aaaaaaaa-0000-4000-8000-000000000001';
   const cluster = new RealCluster(
     consul,
-    { server: 24_140, http: 24_141, serfLan: 24_142, serfWan: 24_143, dns: 24_144 },
+    { server: 24_160, http: 24_161, serfLan: 24_162, serfWan: 24_163, dns: 24_164 },
     { acl: { enabled: true, default_policy: 'deny', tokens: { master } }, disable_coordinates: true },
   );
   const identity = identityOf('guarded', '127.0.0.119', '10000000-0000-4000-8000-000000000009');

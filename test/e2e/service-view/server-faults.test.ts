@@ -1,6 +1,7 @@
 /**
  * Tests a client agent's lookups while servers or the network fail. Three servers and one client are shared, and the
  * tests run in order. PORTOLAN_PEERS=consul runs them with Consul servers.
+ * @schedule alone, because a healthy server that gets no CPU time looks like an outage to the client.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordType } from 'dns-packet';
@@ -12,8 +13,6 @@ import { type Disk, Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 const needs = clusterPrerequisites('e2e: lookups during server faults');
-/** On an overloaded machine, a healthy server can be silent for so long that the client rightly declares an outage. */
-const allowsForLoad = { retry: 2 };
 
 interface Read {
   readonly status: number;
@@ -118,7 +117,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a client of %s servers
     for (let count = 0; count < 20; count++) await read(service);
   }
 
-  test('one frozen server does not make the client return old results', allowsForLoad, async () => {
+  test('one frozen server does not make the client return old results', async () => {
     const [follower] = await followerAndLeader();
     await connectOnlyTo(follower);
     const web = await newService();
@@ -286,7 +285,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a client of %s servers
     }
   }, 120_000);
 
-  test('with use_cache, a name that was looked up once is current when an outage begins', allowsForLoad, async () => {
+  test('with use_cache, a name that was looked up once is current when an outage begins', async () => {
     const web = await newService();
     expect(await resolve(`${web}.service`)).toEqual(['10.0.0.1']);
     await register(web, 1, { Address: '10.0.1.1' });

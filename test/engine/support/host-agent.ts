@@ -1,6 +1,6 @@
 /** Runs an agent as a process on a test engine's host, as root or as a user in the socket's group. */
 import { execFile } from 'node:child_process';
-import { chmod, chown, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, chown, copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -45,10 +45,12 @@ export class HostAgent extends AgentLauncher {
     const { firstPort, user } = options;
     const dir = await mkdtemp(join(tmpdir(), 'portolan-host-agent-'));
     const data = join(dir, 'data');
-    // The program is copied to a location that every user can read.
+    // The program and Node.js are copied to a location that every user can read.
     const program = join(dir, 'portolan.mjs');
     await mkdir(data);
     copyProgram(bundle, program);
+    const node = user === undefined ? process.execPath : join(dir, 'node');
+    if (user !== undefined) await copyFile(process.execPath, node);
     await chmod(dir, 0o755);
     await chmod(dirname(build.socket), 0o711);
     if (user !== undefined) await chown(data, user, user);
@@ -58,7 +60,7 @@ export class HostAgent extends AgentLauncher {
     return new HostAgent({
       dir,
       ports,
-      command: ['nsenter', `--net=${build.engine.netns}`, ...as, process.execPath, program],
+      command: ['nsenter', `--net=${build.engine.netns}`, ...as, node, program],
       env: {
         PATH: process.env['PATH'] ?? '',
         DOCKER_HOST: build.engine.host,

@@ -43,8 +43,8 @@ const anyUuid = expect.stringMatching(uuid) as string;
 
 describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsul() }, (found) => {
   describe.each([
-    ['Consul', found['consul 1.8.7'], 23_300],
-    ['Portolan', undefined, 23_310],
+    ['Consul', found['consul 1.8.7'], 23_500],
+    ['Portolan', undefined, 23_510],
   ] as const)('%s', (_, program, port) => {
     const agentOf = (at: number, args: readonly string[]): AgentProcess =>
       new AgentProcess({

@@ -15,10 +15,14 @@ const inputs = [
   ...['.cache/base-images/node-24-bookworm-slim.tar', '.cache/base-images/busybox-1.36.tar'],
 ];
 
+/** Running agents write to this folder. It is not part of the image. */
+const codeCache = join(repository, 'dist/parts/cache');
+
 /** Returns the path of the archive for the current inputs. The file may not exist yet. */
 export function imageArchive(): string {
   const hash = createHash('sha256');
   const add = (path: string): void => {
+    if (path === codeCache) return;
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats?.isDirectory()) for (const name of readdirSync(path).sort()) add(join(path, name));
     else hash.update(`${path} ${stats?.size} ${stats?.mtimeMs}\n`);

@@ -1,0 +1,57 @@
+/** A vitest reporter that sends each failure and each finished file to the runner, as JSON on file descriptor 3. */
+import { writeSync } from 'node:fs';
+import { relative } from 'node:path';
+import type { Reporter, TestCase, TestModule, TestSuite } from 'vitest/node';
+
+export interface Counts {
+  passed: number;
+  failed: number;
+  skipped: number;
+}
+
+export type TestEvent =
+  | { readonly type: 'failure'; readonly name: string; readonly error: string }
+  | {
+      readonly type: 'file';
+      readonly file: string;
+      readonly isOk: boolean;
+      readonly counts: Counts;
+      readonly seconds: number;
+    };
+
+/** How much of an error is sent, in characters. The output of the step has all of it. */
+const errorLengthMax = 4000;
+
+function send(event: TestEvent): void {
+  writeSync(3, `${JSON.stringify(event)}\n`);
+}
+
+function sendFailure(name: string, errors: readonly { message: string; stack?: string; diff?: string }[]): void {
+  const texts = errors.map(({ message, stack, diff }) =>
+    [message, diff, stack?.match(/^ +at .*\/test\/.*$/gm)?.join('\n')].filter(Boolean).join('\n'),
+  );
+  send({ type: 'failure', name, error: texts.join('\n').slice(0, errorLengthMax) });
+}
+
+const fileOf = (module: TestModule): string => relative('test', module.moduleId);
+
+export default class RunnerReporter implements Reporter {
+  onTestCaseResult(test: TestCase): void {
+    const result = test.result();
+    if (result.state === 'failed') sendFailure(`${fileOf(test.module)}: ${test.fullName}`, result.errors);
+  }
+
+  /** Reports the failure of a hook such as `beforeAll`. */
+  onTestSuiteResult(suite: TestSuite): void {
+    if (suite.errors().length > 0) sendFailure(`${fileOf(suite.module)}: ${suite.fullName}`, suite.errors());
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    const file = fileOf(module);
+    if (module.errors().length > 0) sendFailure(file, module.errors());
+    const count = (state: keyof Counts): number => [...module.children.allTests(state)].length;
+    const counts = { passed: count('passed'), failed: count('failed'), skipped: count('skipped') };
+    const { collectDuration, duration } = module.diagnostic();
+    send({ type: 'file', file, isOk: module.ok(), counts, seconds: Math.round((collectDuration + duration) / 1000) });
+  }
+}
