@@ -4,6 +4,7 @@
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import type { ClusterPorts } from '../cluster-ports/index.ts';
 import { type Config, effectiveConfig } from '../config/index.ts';
 import type { ContainerDns, createDnsServer } from '../dns/index.ts';
 import type { HttpOptions, HttpServer } from '../http/index.ts';
@@ -57,6 +58,7 @@ export interface Components {
   readonly hostReporter: HostReporter;
   readonly registry: Registry;
   readonly registrators: readonly Registrator[];
+  readonly clusterPorts: ClusterPorts;
   readonly remoteExec: RemoteExec;
   readonly watches: Watches;
   readonly http: HttpServer;
@@ -258,6 +260,7 @@ export class AgentLifecycle {
     // These components stop concurrently, because a process supervisor would not wait for the sum of their timeouts.
     await Promise.all([
       registry.stop(),
+      components.clusterPorts.stop(),
       dns.stop(),
       components.containerDns?.stop(),
       http.stop(),

@@ -19,6 +19,7 @@ export {
 export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
 export { leftoverContainer, ownershipOf, parseDefaultId } from './reconcile/ownership-metadata.ts';
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
+export type { HostPorts } from './reconcile/port-translations.ts';
 export { createRegistrator } from './reconcile/reconciler.ts';
 export type { Registrator, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';

@@ -3,6 +3,7 @@
  * them are the settings of the `registrator` block, which `config/keys/registrator.ts` describes.
  */
 import { type nameSources, type RegistratorConfig, registratorDefaults } from '../config/index.ts';
+import type { ClusterPortAccess } from '../model/index.ts';
 import { splitSelector } from './labels/selector.ts';
 
 export type NamingPolicy = RegistratorConfig['naming'];
@@ -86,6 +87,8 @@ export interface RegistratorOptions extends ConfiguredOptions {
   readonly isOnlyEngine: boolean;
   /** Whether the published ports of an engine on another host are registered at that host's address. */
   readonly usesRemoteAddress: boolean;
+  /** Who may connect to an unpublished cluster port. Undefined unless an agent with virtual addresses runs the registrator. */
+  readonly clusterPortAccess: ClusterPortAccess | undefined;
   /** Mirrors the container's HEALTHCHECK as a check. */
   readonly healthcheck: boolean;
   /** Whether the agent runs script checks. */
@@ -136,6 +139,7 @@ export function registratorOptions(
     isAdditionalEngine: false,
     isOnlyEngine: false,
     usesRemoteAddress: true,
+    clusterPortAccess: undefined,
     healthcheck: true,
     scriptChecks: false,
     execChecks: true,

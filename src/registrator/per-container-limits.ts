@@ -9,6 +9,8 @@ export const portsMax = 32_768;
  * The maximum number of services per container. Published ranges for FTP, RTP or mosh have up to a few thousand ports.
  */
 export const servicesMax = 4_096;
+/** The maximum number of cluster ports per container, so that one published range cannot use up the host's. */
+export const clusterPortsMax = 128;
 /** The maximum number of names and aliases per port. */
 export const namesPerPortMax = 256;
 /** The maximum number of checks that labels can define for one service. */

@@ -4,6 +4,7 @@ import type { RegistrationBackend } from './backend-interface.ts';
 import type { Explanation } from './explain.ts';
 import type { RegistratorOptions } from './options.ts';
 import type { ConnectionStatus } from './reconcile/connection-status.ts';
+import type { HostPorts } from './reconcile/port-translations.ts';
 
 export interface RegistratorDeps {
   readonly engine: DockerEngine;
@@ -15,6 +16,8 @@ export interface RegistratorDeps {
   readonly metrics: Metrics;
   /** The host's ECS agent. It gets requests only while the engine runs containers of ECS tasks. */
   readonly ecsAgent?: EcsAgent;
+  /** Assigns cluster ports and lists the containers' ports for the agent's table. Only an agent with virtual addresses has it. */
+  readonly hostPorts?: HostPorts | undefined;
   /** The registrators of the agent's engines that precede this one in the configuration. */
   readonly earlierRegistrators?: readonly Registrator[];
   /** Called for each engine event as it arrives. */

@@ -21,6 +21,7 @@ const layers: Readonly<Record<string, number>> = {
   'api-client': 4,
   views: 4,
   'virtual-addresses': 4,
+  'cluster-ports': 4,
   server: 3,
   router: 3,
   gossip: 2,

@@ -1,11 +1,14 @@
 /** Creates the components for this host's services: local state, checks, anti-entropy, events and the registrators. */
 import { hostname } from 'node:os';
 import { type CheckTls, createChecks } from '../../checks/index.ts';
+import type { ClusterPorts } from '../../cluster-ports/index.ts';
 import { EcsIntrospection } from '../../environment/index.ts';
+import type { ClusterPortTable, ContainerPortSource } from '../../interfaces/index.ts';
 import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
 import {
   createRegistrator,
+  type HostPorts,
   ownershipOf,
   type RegistrationBackend,
   type Registrator,
@@ -26,6 +29,7 @@ import { Registry } from '../local/registry.ts';
 import { Timeline } from '../local/timeline.ts';
 import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
 import type { ClusterComponents } from './cluster.ts';
+import { assembleHostPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
 import { assembleHostReporter } from './host-report.ts';
 
@@ -39,6 +43,10 @@ export interface LocalComponents {
   readonly sync: AntiEntropy;
   readonly registry: Registry;
   readonly registrators: readonly Registrator[];
+  readonly clusterPorts: ClusterPorts;
+  readonly containerPorts: ContainerPortSource;
+  /** Must be called before the registrators start. Without a table, no service gets a cluster port. */
+  useClusterPortTable(table: ClusterPortTable): void;
 }
 
 export function assembleLocal(context: AgentContext, cluster: ClusterComponents): LocalComponents {
@@ -151,14 +159,35 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       .filter(({ service }) => ownershipOf({ meta: service.Meta ?? {} })?.container === containerId)
       .map(({ service }) => service.Service),
   );
-  const registrators = createRegistrators(context, backend, { timeline, exits });
+  const reconcile = (): void => {
+    for (const registrator of registrators) registrator.reconcile();
+  };
+  const hostPorts = assembleHostPorts(context, state, reconcile);
+  const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits });
   const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits });
-  return { timeline, exits, hostReporter, state, remoteExec, events, sync, registry, registrators };
+  return {
+    timeline,
+    exits,
+    hostReporter,
+    state,
+    remoteExec,
+    events,
+    sync,
+    registry,
+    registrators,
+    clusterPorts: hostPorts.clusterPorts,
+    containerPorts: hostPorts.list,
+    useClusterPortTable: (table) => {
+      hostPorts.list.useTable(table);
+      table.onSupportChange(reconcile);
+    },
+  };
 }
 
 function createRegistrators(
   context: AgentContext,
   backend: RegistrationBackend,
+  hostPorts: HostPorts,
   { timeline, exits }: Pick<LocalComponents, 'timeline' | 'exits'>,
 ): readonly Registrator[] {
   const { settings, clock, random, logger, metrics, engines } = context;
@@ -176,6 +205,7 @@ function createRegistrators(
     files: context.files,
     hostAddress: () => hostAddress.current.ipv4,
   });
+  const clusterPortAccess = clusterPortAccessOf(settings.config);
   const registrators: Registrator[] = [];
   for (const [index, engine] of engines.entries()) {
     const problem = new DockerConnectionProblem(
@@ -189,6 +219,7 @@ function createRegistrators(
       options: {
         ...options,
         ownEnvironment: context.env,
+        clusterPortAccess,
         isAdditionalEngine: index > 0,
         isOnlyEngine: engines.length === 1,
       },
@@ -211,6 +242,7 @@ function createRegistrators(
         for (const additional of registrators.slice(1)) additional.reconcile();
       },
       ecsAgent,
+      hostPorts: clusterPortAccess && hostPorts,
       earlierRegistrators: [...registrators],
     });
     registrators.push(registrator);

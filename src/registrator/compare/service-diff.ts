@@ -10,6 +10,7 @@ import { flagSetting, labelSetting, type Decision, type Setting } from '../mappi
 import { isLoopbackHost, isUnusableAddress } from '../mapping/addresses/unusable-ips.ts';
 import { hidden, looksSecret } from '../mapping/secret-redaction.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
+import { callMetaKeys } from '../../model/index.ts';
 import { metaKeys } from '../reconcile/ownership-metadata.ts';
 import type { Settings } from '../option-validation.ts';
 import type { MappedContainer } from './dry-run.ts';
@@ -203,7 +204,7 @@ function diffTags({ service, existing }: ServicePair, pairs: readonly ServicePai
 
 /** Returns whether a metadata key describes the service. The other keys control registrators. */
 function isDescriptiveKey(key: string): boolean {
-  const ownershipKeys: readonly string[] = Object.values(metaKeys);
+  const ownershipKeys: readonly string[] = Object.values({ ...metaKeys, ...callMetaKeys });
   return !ownershipKeys.includes(key) && !controlKeys.includes(key) && !/^(?:check|template)_/.test(key);
 }
 

@@ -2,6 +2,7 @@
  * Defines the facts about one container from which its services are derived, and shared accessors for them. The facts
  * are plain responses of the Docker API, so equal facts always produce equal services.
  */
+import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import type { ContainerInspect, NetworkInspect, TaskAddress } from '../../interfaces/index.ts';
 import type { ContainerPort } from '../mapping/ports/container-port.ts';
 
@@ -39,6 +40,8 @@ export interface ContainerFacts {
    * has exited.
    */
   readonly note?: string;
+  /** The container's cluster ports, by the key of their request. Undefined until they have been requested. */
+  readonly clusterPorts?: ReadonlyMap<string, ClusterPortGrant>;
 }
 
 interface MeshPort extends ContainerPort {

@@ -10,6 +10,8 @@ export interface EngineIdentity {
   /** The engine's host name. */
   readonly name: string;
   readonly podman: boolean;
+  /** Whether the engine runs without root, so that its networks are in another network namespace. */
+  readonly isRootless?: true;
   /** The full ID of the container in which the agent runs, if this engine has it. */
   readonly ownContainerId?: string | undefined;
   /** The address of the engine's host, if that is not the agent's host. */

@@ -98,6 +98,7 @@ export class EngineInspector {
       id: this.#options.engineId === '' ? known : this.#options.engineId,
       name,
       podman,
+      ...(isRootless(info) && { isRootless: true }),
       ownContainerId: this.#ownContainerId,
       remoteAddress: await this.#remoteAddress(),
       apiPort: Number(/^(?:tcp|https?):\/\/[^/]*:(\d+)(?:\/|$)/.exec(this.endpoint)?.[1]) || undefined,
@@ -230,14 +231,18 @@ async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
   }
 }
 
+function isRootless(info: EngineInfo | undefined): boolean {
+  return info?.SecurityOptions?.includes('name=rootless') === true;
+}
+
 /**
  * Returns whether `--network host` gives a container the daemon's own network namespace instead of the host's. This is
  * the case in rootless Docker before 29.5, but not in Podman.
  */
 function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersion | undefined): boolean {
-  if (info?.SecurityOptions?.includes('name=rootless') !== true) return false;
+  if (!isRootless(info)) return false;
   if (version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)) === true) return false;
-  const [major = 0, minor = 0] = (info.ServerVersion ?? '').split('.').map(Number);
+  const [major = 0, minor = 0] = (info?.ServerVersion ?? '').split('.').map(Number);
   return major < 29 || (major === 29 && minor < 5);
 }
 

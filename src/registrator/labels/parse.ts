@@ -58,6 +58,7 @@ export const controlKeys: readonly string[] = [
   'internal',
   'register',
   'port',
+  'cluster_ports',
   'alias',
   'token',
   'publish_env',
@@ -71,7 +72,7 @@ export const controlKeys: readonly string[] = [
  * The keys with a lower length limit, because their values are repeated in the IDs, checks and explanations of every
  * port.
  */
-const shortKeys: readonly string[] = ['id', 'ip', 'port', 'network', 'ignore', 'publish_env'];
+const shortKeys: readonly string[] = ['id', 'ip', 'port', 'cluster_ports', 'network', 'ignore', 'publish_env'];
 
 export function isMetadataKey(key: string): boolean {
   return !controlKeys.includes(key) && !key.startsWith('check_') && !key.startsWith('template_');

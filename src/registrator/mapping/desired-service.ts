@@ -2,6 +2,7 @@
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { ManagedCheck } from './checks/checks.ts';
 import type { Decision } from './decisions.ts';
+import type { Translation } from './translation.ts';
 
 export interface DesiredService {
   readonly id: string;
@@ -19,4 +20,8 @@ export interface DesiredService {
   readonly hasOwnPort: boolean;
   /** Whether the address is the one that the registrator detected. It is false if only a label provides the address. */
   readonly hasOwnAddress: boolean;
+  /** Set if the agent's table can translate the service straight to its container. */
+  readonly translation?: Translation;
+  /** Set if the registered port belongs to Swarm's routing mesh. */
+  readonly isRoutingMesh?: true;
 }

@@ -17,6 +17,7 @@ import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/
 import { skippedMax } from '../per-container-limits.ts';
 import type { Settings } from '../option-validation.ts';
 import { addressFromLabels, internalOf } from './addresses/address-selection.ts';
+import { bridgeEndpointOf } from './addresses/bridge-endpoint.ts';
 import {
   containerSkipReason,
   isIgnored,
@@ -24,6 +25,7 @@ import {
   oneOffSkipReason,
   podInfraSkipReason,
 } from './container-filter.ts';
+import { readClusterPortLabel } from './ports/cluster-port-label.ts';
 import type { PortSettings } from './ports/declared-port.ts';
 import { parsePortList, parsePorts, formatPorts, portMatcher } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
@@ -82,7 +84,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   const notes = new ContainerNotes();
   const variables = yield* readVariablesSliced(inspect, settings.labelNamespace, notes);
   const general = variables.for(undefined);
-  const isUnnamed = settings.explicit && !variables.all().some(({ key }) => key === 'name' || key === 'port');
+  const isUnnamed =
+    settings.explicit && !variables.all().some(({ key }) => ['name', 'port', 'cluster_ports'].includes(key));
   const ignored = isIgnored(general) || isUnnamed ? { isIgnored: true as const } : {};
   const none = (skipped: Skipped): Mapping => ({ ...emptyMapping, skipped: [skipped], ...ignored });
   const refused =
@@ -101,8 +104,11 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     });
   }
   const labelTags = new LabelTags(inspect, settings.tagsFromLabels, notes);
+  const bridge = bridgeEndpointOf(facts, settings.engine);
   const portSettings: PortSettings = {
     declared: general.nonEmpty('port'),
+    clusterLabel: readClusterPortLabel(variables, notes),
+    bridge,
     internal: internalOf(general, settings).value,
     hasAddress: facts.task !== undefined || addressFromLabels(facts, general, settings)?.address !== undefined,
     allowsPortless: isPortlessRequested(general),
@@ -127,7 +133,13 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   for (const candidate of candidates) {
     const { reach, text, port } = candidate;
     const applied = variables.for(candidate);
-    if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
+    const internal = internalOf(applied, settings);
+    if (reach.kind === 'cluster' && internal.value) {
+      notes.add(
+        `port ${port} gets no cluster port, because ${internal.source} registers the container's address; set SERVICE_INTERNAL=false`,
+      );
+    }
+    if (reach.kind === 'unpublished' && !internal.value) {
       const { reason, hint, set } = reach;
       // A port that is only exposed is usually private, so it is a problem only if a label asks for its registration.
       const isRequested =
@@ -157,7 +169,7 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   if (serviceCount > 0 || ignored.isIgnored === undefined) {
     labelTags.distribute(() => registeredPorts({ facts, settings, variables, candidates, wanted, isPortless }));
   }
-  const builder = new ServiceBuilder(facts, settings, notes, labelTags);
+  const builder = new ServiceBuilder({ facts, settings, notes, labelTags, bridge });
   for (const candidate of wanted) {
     if (builder.isFull) break;
     const applied = variables.for(candidate);

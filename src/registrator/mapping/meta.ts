@@ -2,6 +2,7 @@
  * Builds service metadata within Consul's limits. Consul rejects the whole registration if one pair is invalid. This
  * module corrects or drops the pair and adds a note, so the service is still registered.
  */
+import { callMetaKeys } from '../../model/index.ts';
 import { metaKeys } from '../reconcile/ownership-metadata.ts';
 
 /** Consul's limits on the key size and value size in bytes, and on the number of pairs per service. */
@@ -10,6 +11,8 @@ const valueBytesMax = 512;
 const pairsMax = 64;
 /** Consul reserves the keys with this prefix. */
 const reservedPrefix = 'consul-';
+/** The keys that only some services have. `__proto__` is reserved, because assigning it would not create a property. */
+const reservedKeys: ReadonlySet<string> = new Set([metaKeys.networkOwner, ...Object.values(callMetaKeys), '__proto__']);
 
 export interface MetaResult {
   readonly meta: Record<string, string>;
@@ -19,10 +22,13 @@ export interface MetaResult {
 /**
  * @param wanted The user's pairs with their sources. A later pair overrides an earlier one with the same key.
  * @param own The ownership pairs. They are always valid and take priority if there are too many pairs.
+ * @param call The pairs for calls by name, the most important one first. Without priority, they get only the room that
+ * the user's pairs leave.
  */
 export function buildMeta(
   wanted: readonly { readonly key: string; readonly value: string; readonly source: string }[],
   own: Readonly<Record<string, string>>,
+  call: { readonly pairs: Readonly<Record<string, string>>; readonly hasPriority: boolean },
 ): MetaResult {
   const notes: string[] = [];
   const meta: Record<string, string> = {};
@@ -42,8 +48,7 @@ export function buildMeta(
       );
       continue;
     }
-    // `__proto__` stays reserved, because assigning it would not create a property.
-    if (Object.hasOwn(own, key) || key === metaKeys.networkOwner || key === '__proto__') {
+    if (Object.hasOwn(own, key) || reservedKeys.has(key)) {
       notes.push(`${source}: not added to the metadata: the key "${key}" is reserved by Portolan; rename it`);
       continue;
     }
@@ -53,7 +58,11 @@ export function buildMeta(
     if (value !== rawValue) notes.push(`${source}: metadata value truncated to ${valueBytesMax} bytes`);
     meta[key] = value;
   }
-  const keys = Object.keys(meta).sort();
+  // A truncated name could equal another one, so it is omitted.
+  const callPairs = Object.entries(call.pairs).filter(([, value]) => Buffer.byteLength(value) <= valueBytesMax);
+  const [userKeys, callKeys] = [Object.keys(meta).sort(), callPairs.map(([key]) => key)];
+  Object.assign(meta, Object.fromEntries(callPairs));
+  const keys = call.hasPriority ? [...callKeys, ...userKeys] : [...userKeys, ...callKeys];
   const capacity = pairsMax - Object.keys(own).length;
   if (keys.length > capacity) {
     const dropped = keys.slice(capacity);

@@ -20,6 +20,10 @@ import type { Candidate } from './ports/service-candidate.ts';
 
 export interface ChosenName {
   readonly names: readonly string[];
+  /** The port suffix that the names end with, or "". */
+  readonly suffix: string;
+  /** The name of the Compose service, if the name is the `PROJECT-SERVICE` of a container with `SERVICE_CLUSTER_PORTS`. */
+  readonly shortName: string | undefined;
   readonly because: string;
 }
 
@@ -50,6 +54,21 @@ function defaultName(facts: ContainerFacts, settings: Settings): { readonly name
     if (name !== undefined && name !== '') return { name, because: `label ${nameLabels[source]}` };
   }
   return imageName(facts);
+}
+
+/** Returns the default name of a Compose container with `SERVICE_CLUSTER_PORTS`, which keeps projects with the same images apart. */
+function projectName(
+  { inspect }: ContainerFacts,
+  applied: EffectiveVariables,
+): { readonly name: string; readonly shortName: string; readonly because: string } | undefined {
+  const { [composeLabels.project]: project, [composeLabels.service]: service } = labelsOf(inspect);
+  const label = applied.nonEmpty('cluster_ports');
+  if (label?.scope.kind !== 'all' || !project || !service) return undefined;
+  return {
+    name: `${project}-${service}`,
+    shortName: service,
+    because: `Compose project and service, because of ${label.source}`,
+  };
 }
 
 /**
@@ -100,14 +119,19 @@ export function namesFor(
     .split(',')
     .map((name) => name.trim())
     .filter((name) => name !== '');
-  const fallback = defaultName(facts, settings);
-  const names = given === undefined || given.length === 0 ? [fallback.name] : [...new Set(given)];
+  const inProject = projectName(facts, applied);
+  const fallback = inProject ?? defaultName(facts, settings);
+  const isDefault = given === undefined || given.length === 0;
+  const names = isDefault ? [fallback.name] : [...new Set(given)];
+  const shortName = isDefault ? inProject?.shortName : undefined;
   const because = variable?.source ?? `${fallback.because}${lacksServiceLabels(facts) ? workerHint : ''}`;
   if (candidate === undefined || !hasSuffix || (variable !== undefined && isPortSpecific(variable.scope))) {
-    return { names, because };
+    return { names, suffix: '', shortName, because };
   }
   return {
     names: names.map((name) => `${name}-${candidate.port}`),
+    suffix: `-${candidate.port}`,
+    shortName,
     because: `${because}; "-${candidate.port}" because ${suffixReasons[settings.naming]}`,
   };
 }

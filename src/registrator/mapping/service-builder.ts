@@ -20,8 +20,7 @@ import { flagSetting, labelSetting, type Decision, type Setting, type Skipped } 
 import type { ContainerContext, ServiceDraft } from './definition/definition-inputs.ts';
 import { buildService } from './definition/service-definition.ts';
 import type { DesiredService } from './desired-service.ts';
-import type { LabelTags } from './label-tags.ts';
-import { defaultId, namesFor, orchestratorName } from './naming.ts';
+import { type ChosenName, defaultId, namesFor, orchestratorName } from './naming.ts';
 import type { ContainerNotes } from './container-notes.ts';
 import type { HostBinding } from './ports/host-bindings.ts';
 import type { Candidate, Origin } from './ports/service-candidate.ts';
@@ -42,11 +41,12 @@ export class ServiceBuilder {
   #size = 0;
   #isFull = false;
 
-  constructor(facts: ContainerFacts, settings: Settings, notes: ContainerNotes, labelTags: LabelTags) {
+  constructor(context: Omit<ContainerContext, 'templates'>) {
+    const { facts, settings, notes } = context;
     this.#facts = facts;
     this.#settings = settings;
     this.#notes = notes;
-    this.#context = { facts, settings, notes, labelTags, templates: new ContainerTemplates(facts, settings, notes) };
+    this.#context = { ...context, templates: new ContainerTemplates(facts, settings, notes) };
   }
 
   /** Whether the container has reached a limit, so that no further service is added. */
@@ -129,7 +129,7 @@ export class ServiceBuilder {
    * service.
    */
   *#addNamesSliced(
-    chosen: { readonly names: readonly string[]; readonly because: string },
+    chosen: ChosenName,
     id: { readonly id: string; readonly because: string },
     located: ServiceLocation,
     applied: EffectiveVariables,
@@ -148,19 +148,36 @@ export class ServiceBuilder {
       name: string,
       serviceId: string,
       key: string,
-      alias: { of: string; because: string } | undefined,
+      alias: { of: string; because: string; suffix: string } | undefined,
     ): void => {
+      const { suffix: portSuffix } = alias ?? chosen;
+      const baseName = portSuffix === '' ? undefined : name.slice(0, -portSuffix.length);
+      const shortName = alias === undefined ? chosen.shortName : undefined;
       const decisions: Decision[] = [
         {
           what: 'name',
           value: name,
           because: alias?.because ?? chosen.because,
-          set: alias === undefined ? this.#nameSettings(own, name, applied) : [labelSetting('SERVICE_ALIAS', name)],
+          set:
+            alias === undefined
+              ? this.#nameSettings(own, name, applied, shortName)
+              : [labelSetting('SERVICE_ALIAS', name)],
         },
         { what: 'id', value: serviceId, because: id.because, set: [own('ID', serviceId)] },
         ...located.decisions,
       ];
-      this.#push({ ...origin, name, id: serviceId, portKey: key, located, applied, decisions, aliasOf: alias?.of });
+      this.#push({
+        ...origin,
+        name,
+        baseName,
+        shortName,
+        id: serviceId,
+        portKey: key,
+        located,
+        applied,
+        decisions,
+        aliasOf: alias?.of,
+      });
     };
     const alias = applied.nonEmpty('alias');
     const suffix = candidate !== undefined && hasSuffix && alias?.scope.kind === 'all' ? `-${candidate.port}` : '';
@@ -175,7 +192,7 @@ export class ServiceBuilder {
       if (this.#isFull) return;
       if (index === 0) push(name, id.id, portKey, undefined);
       else if (index < chosen.names.length) push(name, `${id.id}:${name}`, `${portKey}#${name}`, undefined);
-      else push(name, `${id.id}:${name}`, `${portKey}#${name}`, { of: id.id, because: alias!.source });
+      else push(name, `${id.id}:${name}`, `${portKey}#${name}`, { of: id.id, because: alias!.source, suffix });
       yield;
     }
   }
@@ -184,7 +201,9 @@ export class ServiceBuilder {
     own: (key: string, value: string) => Setting,
     name: string,
     applied: EffectiveVariables,
+    shortName: string | undefined,
   ): readonly Setting[] {
+    if (shortName !== undefined) return [own('NAME', name)];
     const orchestrated = applied.nonEmpty('name') === undefined ? orchestratorName(this.#facts) : undefined;
     const usesFamily = orchestrated?.source === 'ecs' && this.#settings.nameFrom.includes('ecs-family');
     if (orchestrated === undefined || orchestrated.name === name || usesFamily) return [own('NAME', name)];
@@ -208,7 +227,12 @@ export class ServiceBuilder {
       return;
     }
     const dnsProblem = serviceNameDnsProblem(name);
-    if (dnsProblem !== undefined) {
+    // A short name may contain a dot, and SERVICE_NAME would remove it.
+    if (dnsProblem !== undefined && draft.shortName !== undefined) {
+      this.#notes.addInformation(
+        `only the short name of ${JSON.stringify(name)} can be queried through DNS: ${dnsProblem}`,
+      );
+    } else if (dnsProblem !== undefined) {
       this.#notes.add(
         `${decisions[0]!.because}: the service name ${JSON.stringify(name)} cannot be queried through DNS: ${dnsProblem}; set SERVICE_NAME to letters, digits and dashes`,
       );

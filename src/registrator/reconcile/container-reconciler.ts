@@ -1,5 +1,6 @@
 /** Runs one reconciliation step for one container: it inspects the container, maps it and applies the result. */
 import { isDeepStrictEqual } from 'node:util';
+import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import { type Clock, type ContainerInspect, runSliced } from '../../interfaces/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
@@ -10,12 +11,14 @@ import { explainMapping, explainRegistered } from '../explain.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import { emptyMapping, type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
+import { clusterPortNeedsOf } from '../mapping/cluster-port-needs.ts';
 import type { Settings } from '../option-validation.ts';
 import { hasStateCheck } from '../state-check.ts';
 import { type ContainerRecord, takeExitInspect, takeCachedInspect } from './container-record.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { Verdict } from './container-lifecycle.ts';
 import { reviewInferredState } from './inferred-state-review.ts';
+import type { PortTranslations } from './port-translations.ts';
 import type { StoppingServices } from './stopping-services.ts';
 import type { TaskStopWatch } from './task-stop-watch.ts';
 
@@ -24,6 +27,8 @@ import type { TaskStopWatch } from './task-stop-watch.ts';
  * because no event reports the removal of the other owner's service.
  */
 const conflictRetryMs = 5_000;
+/** The delay before a refused cluster port is requested again, in ms. No event reports that a full disk has space again. */
+const clusterPortRetryMs = 10_000;
 
 export interface EngineSettings {
   readonly plain: Settings;
@@ -52,6 +57,7 @@ interface ContainerStepDeps {
   readonly services: ContainerServices;
   readonly stoppingServices: StoppingServices;
   readonly taskStops: TaskStopWatch;
+  readonly translations: PortTranslations | undefined;
   readonly clock: Clock;
   /** Called when a container's explanation has changed. */
   readonly changed: () => void;
@@ -62,6 +68,7 @@ export class ContainerReconciler {
   readonly #inspector: EngineInspector;
   readonly #services: ContainerServices;
   readonly #stoppingServices: StoppingServices;
+  readonly #translations: PortTranslations | undefined;
   readonly #clock: Clock;
   readonly #changed: () => void;
 
@@ -70,6 +77,7 @@ export class ContainerReconciler {
     this.#services = deps.services;
     this.#stoppingServices = deps.stoppingServices;
     this.#taskStops = deps.taskStops;
+    this.#translations = deps.translations;
     this.#clock = deps.clock;
     this.#changed = deps.changed;
   }
@@ -88,6 +96,7 @@ export class ContainerReconciler {
     const wallMs = this.#clock.wallMs();
     record.lifecycle.observe(inspect, settings, nowMs, wallMs);
     if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
+    if (this.#translations) await this.#translations.observe(record, settings);
     await reviewInferredState(record, (id) => this.#services.lookUp(record, id));
     const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
     let mapping: Mapping | undefined = emptyMapping;
@@ -103,6 +112,9 @@ export class ContainerReconciler {
         recheckMs = Math.min(recheckMs ?? Infinity, record.addressBackoff.next());
       }
       mapping = await this.#map(record, record.facts, settings);
+      if ([...record.mapped!.grants.values()].some((grant) => 'reason' in grant)) {
+        recheckMs = Math.min(recheckMs ?? Infinity, clusterPortRetryMs);
+      }
       if (verdict.onStop !== undefined) mapping = await this.#stoppingServices.adjust(record, mapping, verdict.onStop);
       if (verdict.onStop === 'deregister' && mapping.services.length === 0) kind = 'absent';
     } else if (verdict.kind === 'kept') {
@@ -125,12 +137,18 @@ export class ContainerReconciler {
     if (mapping === undefined) {
       for (const id of this.#services.idsOf(record)) this.#services.claim(record, id, true);
     } else {
+      const translations = this.#translations;
+      if (translations && !(await translations.prepare(record, mapping.services, settings))) {
+        return { kind, recheckMs: undefined, isReview: false, inspectedMs: nowMs };
+      }
       const { hasConflict } = await this.#services.apply(
         record,
         mapping,
         verdict,
         engineSettings.qualified !== undefined,
       );
+      translations?.confirm(record, mapping.services, settings);
+      if (translations && kind === 'absent') await translations.release(record.id);
       if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
     }
     if (running?.inferred !== undefined && mapping !== undefined) {
@@ -199,13 +217,16 @@ export class ContainerReconciler {
     const hostAddress = settings.hostAddress();
     const last = record.mapped;
     const comparing = deepEqualSliced([last?.facts, last?.hostAddress], [facts, hostAddress]);
-    if (last?.settings === settings && (await runSliced(this.#clock, comparing))) {
-      // The newer facts replace the equal older ones, so that only one copy stays in memory.
-      record.mapped = { ...last, facts };
-      return last.mapping;
-    }
-    const mapping = await runSliced(this.#clock, mapContainerSliced(facts, settings));
-    record.mapped = { facts, settings, hostAddress, mapping };
+    const known = last?.settings === settings && (await runSliced(this.#clock, comparing)) ? last : undefined;
+    let mapping = known?.mapping ?? (await runSliced(this.#clock, mapContainerSliced(facts, settings)));
+    const translations = this.#translations;
+    const needs = known?.needs ?? (translations ? clusterPortNeedsOf(mapping.services) : []);
+    const grants = translations ? await translations.assign(record, needs) : new Map<string, ClusterPortGrant>();
+    const hasNewGrants = known === undefined ? grants.size > 0 : !isDeepStrictEqual(known.grants, grants);
+    if (hasNewGrants)
+      mapping = await runSliced(this.#clock, mapContainerSliced({ ...facts, clusterPorts: grants }, settings));
+    // The newer facts replace equal older ones, so that only one copy stays in memory.
+    record.mapped = { facts, settings, hostAddress, needs, grants, mapping };
     return mapping;
   }
 

@@ -2,11 +2,13 @@
  * Defines what the reconciler remembers about one container between steps. A step inspects the container once and
  * updates its services.
  */
+import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import { Backoff, type ContainerInspect, type Random, type Timer } from '../../interfaces/index.ts';
 import { type ContainerFacts, isRunning, shortId } from '../engine/container-facts.ts';
 import type { ContainerExplanation } from '../explain.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
+import type { ClusterPortNeed } from '../mapping/cluster-port-needs.ts';
 import type { DeregisterMode, HostAddress } from '../options.ts';
 import type { Settings } from '../option-validation.ts';
 import { ContainerLifecycle } from './container-lifecycle.ts';
@@ -50,6 +52,8 @@ export interface ContainerRecord {
         readonly facts: ContainerFacts;
         readonly settings: Settings;
         readonly hostAddress: HostAddress;
+        readonly needs: readonly ClusterPortNeed[];
+        readonly grants: ReadonlyMap<string, ClusterPortGrant>;
         readonly mapping: Mapping;
       }
     | undefined;
@@ -105,6 +109,12 @@ export function createRecord(id: string, random: Random): ContainerRecord {
   };
 }
 
+/** Returns whether a `die` event has ended the run that the last inspect response shows. */
+export function hasPendingExit({ pendingExit, inspect }: ContainerRecord): boolean {
+  if (pendingExit === undefined || inspect?.State?.Running !== true) return false;
+  return !(pendingExit.atMs < Date.parse(inspect.State.StartedAt ?? ''));
+}
+
 /**
  * Builds an inspect response from a `die` event, so that the services can be removed without waiting for the engine.
  * After that event, the engine blocks inspect requests for about 100 ms while it tears down the container's network.
@@ -120,10 +130,9 @@ export function takeExitInspect(
   wallMs: number,
 ): ContainerInspect | undefined {
   const { pendingExit, inspect } = record;
+  const hasExited = hasPendingExit(record);
   record.pendingExit = undefined;
-  if (pendingExit === undefined || inspect?.State?.Running !== true) return undefined;
-  if (pendingExit.atMs < Date.parse(inspect.State.StartedAt ?? '')) return undefined;
-  if (deregister.kind === 'on-success') return undefined;
+  if (!hasExited || inspect === undefined || deregister.kind === 'on-success') return undefined;
   record.needsAnotherStep = true;
   return {
     ...inspect,
@@ -133,7 +142,7 @@ export function takeExitInspect(
       Running: false,
       Paused: false,
       Restarting: false,
-      ExitCode: pendingExit.exitCode,
+      ExitCode: pendingExit!.exitCode,
       FinishedAt: new Date(wallMs).toISOString(),
     },
   };

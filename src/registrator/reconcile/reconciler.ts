@@ -7,7 +7,7 @@
  * startup, after the engine or the backend reconnects, and periodically, so lost events and failed writes are
  * eventually corrected.
  */
-import { setMaxListeners } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { Backoff, type Clock, EngineError, type EngineEvent, type Logger, type Timer } from '../../interfaces/index.ts';
 import { ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
@@ -21,13 +21,14 @@ import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '
 import { type Settings, settingsOf, withQualifiedIds } from '../option-validation.ts';
 import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { backendMessages, engineMessages, ConnectionTracker, taskMetadataMessages } from './connection-status.ts';
-import { type ContainerRecord, createRecord, isEnding } from './container-record.ts';
+import { type ContainerRecord, createRecord, hasPendingExit, isEnding } from './container-record.ts';
 import { ContainerServices } from './container-services.ts';
 import { ContainerReconciler, type EngineSettings, type StepResult } from './container-reconciler.ts';
 import { EngineIds } from './engine-ids.ts';
 import { removeLeftovers } from './gliderlabs-cleanup.ts';
 import { NetworkOwners } from './network-owners.ts';
 import { ownershipOf } from './ownership-metadata.ts';
+import { PortTranslations } from './port-translations.ts';
 import { recoverPodmanServices } from './legacy-podman-services.ts';
 import { StoppingServices } from './stopping-services.ts';
 import { TaskStopWatch } from './task-stop-watch.ts';
@@ -67,6 +68,7 @@ class Reconciler implements Registrator {
   readonly #backendConnection: ConnectionTracker;
   readonly #changes = new ChangeIndex();
   readonly #services: ContainerServices;
+  readonly #translations: PortTranslations | undefined;
   readonly #step: ContainerReconciler;
   readonly #limiter = new ConcurrencyLimiter(workersMax);
   readonly #records = new Map<string, ContainerRecord>();
@@ -120,7 +122,11 @@ class Reconciler implements Registrator {
       enqueue: (id, urgent) => this.#enqueue(id, urgent),
       nameOf: (id) => this.#records.get(id)?.name,
     });
+    this.#translations =
+      deps.hostPorts &&
+      new PortTranslations({ ...deps.hostPorts, logger: deps.logger, registered: (id) => this.#writer.cache.get(id) });
     this.#step = new ContainerReconciler({
+      translations: this.#translations,
       inspector: this.#inspector,
       services: this.#services,
       stoppingServices: new StoppingServices({
@@ -235,6 +241,7 @@ class Reconciler implements Registrator {
 
   #engineLost(error: Error): void {
     this.#engineConnection.down(error);
+    this.#deps.hostPorts?.list.endScan(this.#inspector.endpoint, 'failed');
     this.#deps.onEngineDown?.(error);
   }
 
@@ -289,6 +296,10 @@ class Reconciler implements Registrator {
       const exitCode = Number(attributes['exitCode'] ?? 0);
       record.pendingExit = action === 'die' ? { exitCode, atMs: Number(event.timeNano) / nsPerMs } : undefined;
       if (action === 'die') record.lifecycle.signals.clear();
+      // This does not wait for a step, because another container may get the address at once.
+      if (hasPendingExit(record)) {
+        for (const id of [ID, ...this.#networkOwners.dependentsOf(ID)]) this.#translations?.unlist(id);
+      }
     }
     this.#enqueue(ID, true, event);
     for (const dependent of this.#networkOwners.dependentsOf(ID)) this.#enqueue(dependent, true);
@@ -386,11 +397,8 @@ class Reconciler implements Registrator {
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
     const ids = new Set([...running, ...owners, ...this.#records.keys(), ...this.#pending]);
     this.#pending.clear();
-    const work = [...ids].map(async (id) => {
-      this.#enqueue(id, false);
-      await this.#records.get(id)?.worker;
-    });
-    await Promise.all(work);
+    await this.#reconcileEach([...ids]);
+    await this.#endFirstScan();
     this.#engineIds.recordRemoved(
       unknown.filter((id) => this.#writer.cache.ownedBy(id, this.#engineIds.own).length === 0),
     );
@@ -409,6 +417,27 @@ class Reconciler implements Registrator {
       if (isFirst) this.#changes.increment();
     }
     this.#deps.metrics.gauge(['registrator', 'containers'], this.#records.size);
+  }
+
+  async #reconcileEach(ids: readonly string[]): Promise<void> {
+    const work = ids.map(async (id) => {
+      this.#enqueue(id, false);
+      await this.#records.get(id)?.worker;
+    });
+    await Promise.all(work);
+  }
+
+  /** Gives the table the ports of all containers, and then registers the containers that have waited for it. */
+  async #endFirstScan(): Promise<void> {
+    const list = this.#deps.hostPorts?.list;
+    if (list === undefined) return;
+    // The table drops the containers that are not listed. That is wrong if the engine has only stopped responding.
+    const isInDoubt = !list.isComplete && [...this.#records.values()].some(({ hasFailed }) => hasFailed);
+    if (isInDoubt) await this.#inspector.list({ all: false });
+    if (!this.#engineConnection.isUp || !this.#backendConnection.isUp || this.#stopping.signal.aborted) return;
+    list.endScan(this.#inspector.endpoint, 'scanned');
+    if (!list.isComplete) await Promise.race([list.completed(), once(this.#stopping.signal, 'abort')]);
+    await this.#reconcileEach(this.#translations!.postponed);
   }
 
   /**
@@ -535,6 +564,7 @@ class Reconciler implements Registrator {
     if (!isRemoved && !record.lifecycle.canBeDiscarded(this.#options, inspectedMs)) return;
     this.#networkOwners.set(record.id, undefined);
     this.#services.release(record);
+    void this.#translations?.release(record.id);
     this.#records.delete(record.id);
   }
 }

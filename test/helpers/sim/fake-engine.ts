@@ -38,7 +38,7 @@ export interface FakeContainerSpec {
   readonly exposed?: readonly string[];
   /**
    * The requested bindings, such as `{ '80/tcp': [{ HostPort: '8080' }] }`. As in Docker, an empty HostIp means both
-   * wildcard addresses.
+   * wildcard addresses. An empty HostPort gets {@link FakeEngine.nextHostPort} at each start.
    */
   readonly published?: Readonly<Record<string, readonly PortBinding[]>>;
   /** `bridge` (default), `host`, `none`, `container:<id>`, or a network's name. */
@@ -74,6 +74,8 @@ interface FakeContainer {
   health: ContainerHealth | undefined;
   /** The container's address on each network, by network name. It is null while the container is stopped. */
   readonly networks: Map<string, string | null>;
+  /** The bindings of the last start, with the host ports that the engine chose. */
+  bindings: Readonly<Record<string, readonly PortBinding[]>>;
 }
 
 interface Subscriber {
@@ -105,6 +107,8 @@ export class FakeEngine implements DockerEngine {
   latencyMs: number;
   /** The delivery latency of an event, in ms. */
   eventLatencyMs: number;
+  /** The host port that the engine chooses next. */
+  nextHostPort = 32_768;
   /** Networks that are not plain bridges, by name. */
   readonly networks = new Map<string, Pick<NetworkInspect, 'Driver' | 'Internal'>>();
   /** Swarm services by ID, or undefined if the engine is not a swarm manager. */
@@ -255,6 +259,7 @@ export class FakeEngine implements DockerEngine {
       startedAt: '0001-01-01T00:00:00Z',
       finishedAt: '0001-01-01T00:00:00Z',
       health: undefined,
+      bindings: {},
       networks: new Map([...initialNetworks(spec)].map((name) => [name, null])),
     };
     this.#containers.set(id, container);
@@ -269,6 +274,11 @@ export class FakeEngine implements DockerEngine {
       container.networks.set(network, network === 'host' || network === 'none' ? '' : this.#address());
       this.#emitNetwork(network, 'connect', container);
     }
+    const choosePort = (binding: PortBinding): PortBinding =>
+      binding.HostPort === '' ? { ...binding, HostPort: String(this.nextHostPort++) } : binding;
+    container.bindings = Object.fromEntries(
+      Object.entries(container.spec.published ?? {}).map(([port, list]) => [port, list.map(choosePort)]),
+    );
     container.status = 'running';
     container.exitCode = 0;
     container.oomKilled = false;
@@ -523,11 +533,16 @@ export class FakeEngine implements DockerEngine {
     const ineffective = mode === 'host' || mode === 'none' || mode.startsWith('container:');
     const networks: Record<string, EndpointSettings> = {};
     for (const [name, address] of container.networks) {
-      networks[name] = { NetworkID: networkIdOf(name), IPAddress: address ?? '', Gateway: address ? '172.17.0.1' : '' };
+      networks[name] = {
+        NetworkID: networkIdOf(name),
+        IPAddress: address ?? '',
+        Gateway: address ? '172.17.0.1' : '',
+        MacAddress: address ? hardwareAddressOf(address) : '',
+      };
     }
     const ports: Record<string, readonly PortBinding[] | null> = {};
     if (up && !ineffective) {
-      for (const port of exposed) ports[port] = published[port]?.flatMap(effectiveBindings) ?? null;
+      for (const port of exposed) ports[port] = container.bindings[port]?.flatMap(effectiveBindings) ?? null;
     }
     return {
       Id: container.id,
@@ -658,6 +673,10 @@ function parseSince(text: string): bigint {
 /** Returns a stable fake ID: the name in hex, truncated or padded to 64 digits. */
 function imageIdOf(image: string): string {
   return `sha256:${Buffer.from(image).toString('hex').slice(0, 64).padEnd(64, '0')}`;
+}
+
+function hardwareAddressOf(address: string): string {
+  return ['02', '42', ...address.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'))].join(':');
 }
 
 function networkIdOf(name: string): string {

@@ -36,6 +36,8 @@ export interface ContainerSpec {
    * `[::]:8088`. A bare port such as `8080` binds to both the IPv4 and IPv6 wildcard addresses.
    */
   readonly publish?: Readonly<Record<string, readonly string[]>>;
+  /** Overrides the bindings that the user requested, which are otherwise the published ones. */
+  readonly requested?: Readonly<Record<string, readonly PortBinding[]>>;
   readonly mode?: string;
   /** The address on each network. The default depends on the mode. */
   readonly networks?: Readonly<Record<string, string>>;
@@ -101,12 +103,15 @@ export function inspectOf(spec: ContainerSpec): ContainerInspect {
         ? {}
         : { Healthcheck: { Test: ['CMD', 'true'], Interval: (spec.healthIntervalMs ?? 0) * 1e6 } }),
     },
-    HostConfig: { NetworkMode: mode, PortBindings: published },
+    HostConfig: { NetworkMode: mode, PortBindings: spec.requested ?? published },
     NetworkSettings: {
       Ports:
         spec.runtime ?? (hasPorts ? { ...Object.fromEntries(exposed.map((port) => [port, null])), ...published } : {}),
       Networks: Object.fromEntries(
-        Object.entries(networks).map(([network, IPAddress]) => [network, { IPAddress, NetworkID: `${network}-id` }]),
+        Object.entries(networks).map(([network, IPAddress]) => [
+          network,
+          { IPAddress, NetworkID: `${network}-id`, MacAddress: `mac-${network}` },
+        ]),
       ),
     },
   };
@@ -136,6 +141,7 @@ export function map(
     readonly networks?: NonNullable<ContainerFacts['networks']>;
     readonly task?: NonNullable<ContainerFacts['task']>;
     readonly mesh?: NonNullable<ContainerFacts['mesh']>;
+    readonly clusterPorts?: NonNullable<ContainerFacts['clusterPorts']>;
   } = {},
 ): Mapping {
   const { owner, podman = false, ...facts } = more;

@@ -165,6 +165,7 @@ function findLocation(
     const { kind: _, ...refusal } = reach;
     return refusal;
   }
+  if (reach.kind === 'cluster') return locateOnClusterPort(facts, candidate, ip, settings);
   const bound = (binding?.ipv4 ?? binding?.ipv6)!;
   if (isLoopbackHost(bound.address) && !settings.loopback) {
     return {
@@ -178,6 +179,28 @@ function findLocation(
     };
   }
   return onHostWithWan(binding, bound.port, reach.because);
+}
+
+/** Uses the host's IPv4 address and the cluster port, which is 0 until one has been requested. */
+function locateOnClusterPort(
+  facts: ContainerFacts,
+  { text, declaredBy }: Candidate,
+  ip: string,
+  settings: Settings,
+): ServiceLocation | SkipReason | MissingAddress {
+  const refuse = (reason: string, hint: string): SkipReason => ({ reason, hint, set: [], meant: false });
+  if (settings.clusterPortAccess === undefined) {
+    return refuse(
+      'only an agent with virtual addresses assigns cluster ports',
+      'run portolan agent with -registrator and -virtual-addresses, or publish the port',
+    );
+  }
+  const grant = facts.clusterPorts === undefined ? { port: 0 } : facts.clusterPorts.get(text);
+  if (grant === undefined) return refuse('it has no cluster port', 'list fewer ports in SERVICE_CLUSTER_PORTS');
+  if ('reason' in grant) return refuse(grant.reason, grant.hint);
+  const because = `cluster port, which only the cluster reaches (${declaredBy?.source})`;
+  const found = locateOnHost(undefined, grant.port, because, ip, settings.hostAddress());
+  return 'reason' in found ? found : { ...found, tagged: undefined };
 }
 
 /** Chooses a host address in this order: `-ip`, the binding's specific address, the host's address. */

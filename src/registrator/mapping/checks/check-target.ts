@@ -19,7 +19,7 @@ export interface Endpoint {
   readonly candidate: Candidate | undefined;
   readonly binding: HostBinding | undefined;
   readonly location: ServiceLocation;
-  /** The container's address on its chosen network, if it has one. */
+  /** The container's address on its chosen network, or the one that its cluster port leads to. */
   readonly containerAddress: string | undefined;
 }
 
@@ -39,7 +39,7 @@ export function checkTargetOf(
   protocol: 'tcp' | 'udp',
   settings: Settings,
 ): CheckTarget | { readonly refused: string } {
-  if (endpoint.location.port === 0) return { refused: 'the service has no port to connect to' };
+  if (endpoint.candidate === undefined) return { refused: 'the service has no port to connect to' };
   const { address, port } = chooseTarget(endpoint, settings);
   const target = hostPort(address, port);
   if (address === endpoint.containerAddress) return { address: target, mayResolveToLoopback: false };
@@ -71,6 +71,10 @@ function chooseTarget(
   { location, candidate, containerAddress }: Endpoint,
   settings: Settings,
 ): Pick<ServiceLocation, 'address' | 'port'> {
+  // The container's own address works whatever the state of the table and the host's firewall.
+  if (candidate?.reach.kind === 'cluster' && containerAddress !== undefined) {
+    return { address: containerAddress, port: candidate.port };
+  }
   if (settings.checkTarget === 'loopback') return { address: '127.0.0.1', port: location.port };
   if (settings.checkTarget === 'service' || containerAddress === undefined) return location;
   return { address: containerAddress, port: candidate?.port ?? location.port };

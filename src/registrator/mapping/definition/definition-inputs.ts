@@ -4,6 +4,7 @@ import type { ContainerTemplates } from '../../labels/container-templates.ts';
 import type { EffectiveVariables } from '../../labels/parse.ts';
 import type { Settings } from '../../option-validation.ts';
 import type { ServiceLocation } from '../addresses/address-selection.ts';
+import type { BridgeResult } from '../addresses/bridge-endpoint.ts';
 import type { Decision } from '../decisions.ts';
 import type { LabelTags } from '../label-tags.ts';
 import type { ContainerNotes } from '../container-notes.ts';
@@ -16,11 +17,16 @@ export interface ContainerContext {
   readonly notes: ContainerNotes;
   readonly templates: ContainerTemplates;
   readonly labelTags: LabelTags;
+  readonly bridge: BridgeResult;
 }
 
 /** The choices that are made for one service before its tags, metadata and checks are built. */
 export interface ServiceDraft extends Origin {
   readonly name: string;
+  /** The name without its port suffix, if it has one. */
+  readonly baseName: string | undefined;
+  /** The name by which the containers of its Compose project call the service on other hosts, if they can. */
+  readonly shortName: string | undefined;
   readonly id: string;
   /** Identifies the service within its container in the ownership metadata, such as `80/tcp@9002`. */
   readonly portKey: string;

@@ -8,6 +8,7 @@ import { checkTargetOf, type Endpoint } from '../checks/check-target.ts';
 import { buildChecks, type BuiltChecks } from '../checks/checks.ts';
 import type { DesiredService } from '../desired-service.ts';
 import { defaultId } from '../naming.ts';
+import { explainClusterPort, isInRoutingMesh, translationOf } from '../translation.ts';
 import { type ContainerContext, protocolOf, type ServiceDraft } from './definition-inputs.ts';
 import { serviceMeta } from './service-meta.ts';
 import { serviceTags } from './service-tags.ts';
@@ -17,8 +18,10 @@ export function buildService(context: ContainerContext, draft: ServiceDraft): De
   const { name, id, portKey, located, applied, candidate, binding } = draft;
   const network = chooseNetwork(facts, applied, settings);
   const { tags, decision: tagsDecision } = serviceTags(context, draft, network?.name ?? '');
-  const meta = serviceMeta(context, draft, network?.name ?? '');
-  const { checks, managed, decisions: checkDecisions } = serviceChecks(context, draft, network?.address);
+  const translation = translationOf(context, draft);
+  const meta = serviceMeta(context, draft, network?.name ?? '', translation);
+  const containerAddress = translation?.isPublished === false ? translation.address : network?.address;
+  const { checks, managed, decisions: checkDecisions } = serviceChecks(context, draft, containerAddress);
   if (checks.length === 0 && candidate !== undefined && tags.includes('traefik.enable=true')) {
     context.notes.add(
       `the service "${name}" has no check, so Traefik with "watch: true" may not notice changes of its instances; set SERVICE_CHECK_TCP=true or SERVICE_CHECK_HTTP`,
@@ -44,10 +47,12 @@ export function buildService(context: ContainerContext, draft: ServiceDraft): De
     hasDefaultName: draft.aliasOf === undefined && applied.nonEmpty('name') === undefined,
     hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.declaredBy === undefined),
     hasOwnAddress: located.isAddressFromLabel !== true,
+    ...(translation && { translation }),
+    ...(isInRoutingMesh(context, draft) && { isRoutingMesh: true }),
     definition,
     managed,
     port: portKey,
-    decisions: [...draft.decisions, tagsDecision, ...checkDecisions],
+    decisions: [...draft.decisions, ...explainClusterPort(context, translation), tagsDecision, ...checkDecisions],
   };
 }
 

@@ -4,14 +4,18 @@ import type { Template } from '../../labels/go-template.ts';
 import { isMetadataKey } from '../../labels/parse.ts';
 import { ownershipMeta } from '../../reconcile/ownership-metadata.ts';
 import { buildMeta } from '../meta.ts';
+import type { Translation } from '../translation.ts';
+import { callMeta } from './call-meta.ts';
 import type { ContainerContext, ServiceDraft } from './definition-inputs.ts';
 
 /** Combines automatic metadata, the operator's templates and labels. A later source overrides an earlier one. */
 export function serviceMeta(
   context: ContainerContext,
-  { applied, portKey }: ServiceDraft,
+  draft: ServiceDraft,
   network: string,
+  translation: Translation | undefined,
 ): Record<string, string> {
+  const { applied, portKey } = draft;
   const { facts, settings, templates } = context;
   const render = (source: string, template: string | Template): string => templates.render(source, template, network);
   const { meta, notes } = buildMeta(
@@ -35,6 +39,7 @@ export function serviceMeta(
       port: portKey,
       networkOwner: facts.owner?.Id,
     }),
+    { pairs: callMeta(context, draft, translation), hasPriority: applied.nonEmpty('cluster_ports') !== undefined },
   );
   context.notes.addAll(notes);
   return meta;

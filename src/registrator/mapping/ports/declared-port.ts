@@ -10,6 +10,8 @@ import { mapSliced } from '../../../interfaces/index.ts';
 import type { Variable } from '../../labels/parse.ts';
 import { servicesMax } from '../../per-container-limits.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts, formatPorts } from './container-port.ts';
+import type { BridgeResult } from '../addresses/bridge-endpoint.ts';
+import type { ClusterPortLabel } from './cluster-port-label.ts';
 import { labelSetting, type Skipped } from '../decisions.ts';
 import { type Candidate, hostPortsOf, type Reachability } from './service-candidate.ts';
 
@@ -23,6 +25,8 @@ const declaredMax = servicesMax + 1;
 export interface PortSettings {
   /** The `SERVICE_PORT` variable, if the container sets it. */
   readonly declared: Variable | undefined;
+  readonly clusterLabel: ClusterPortLabel | undefined;
+  readonly bridge: BridgeResult;
   /** Whether container addresses are registered. */
   readonly internal: boolean;
   /**

@@ -9,6 +9,7 @@ import { pairBindings, routedFamilyOf } from './host-bindings.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './container-port.ts';
 import { publishSetting, type Skipped } from '../decisions.ts';
 import { chooseDeclaredSliced, type PortSelection, type PortSettings } from './declared-port.ts';
+import { isLoopbackHost } from '../addresses/unusable-ips.ts';
 import { lanNetworksOf, routedNetworksOf } from '../addresses/network-selection.ts';
 import { type Candidate, hostPortsOf, type Reachability } from './service-candidate.ts';
 import {
@@ -98,8 +99,15 @@ export function* findCandidatesSliced(
   // to register the container. The LAN address is used only if the container has neither.
   const hasLabelEndpoint =
     portSettings.allowsPortless || (portSettings.hasAddress && portSettings.declared !== undefined);
-  const isSelected = published.length > 0 || (listed.length > 0 && hasLabelEndpoint);
+  const { clusterLabel, bridge } = portSettings;
+  const isSelected =
+    published.length > 0 ||
+    (listed.length > 0 && hasLabelEndpoint) ||
+    (clusterLabel !== undefined && 'address' in bridge);
   const direct = !isSelected && lanNetworksOf(facts, network, podman).length > 0;
+  const hasNoPrivatePorts = mode === 'host' || direct || noNetworkReason !== undefined;
+  const clusterPorts = hasNoPrivatePorts ? [] : (clusterLabel?.ports ?? []);
+  const isClusterPort = portMatcher(clusterPorts);
   const reachOf = (port: ContainerPort): Reachability => {
     if (noNetworkReason !== undefined) return { kind: 'elsewhere', ...noNetworkReason };
     if (mode === 'host') return { kind: 'host' };
@@ -114,6 +122,11 @@ export function* findCandidatesSliced(
     const networks = family === undefined ? [] : routedNetworksOf(facts, network, family);
     if (family !== undefined && networks.length > 0) return { kind: 'routed', networks, family };
     const bindings = pairBindings(reported);
+    if (isClusterPort(port) && !bindings.some(({ ipv4 }) => ipv4 !== undefined && !isLoopbackHost(ipv4.address))) {
+      if ('address' in bridge) return { kind: 'cluster' };
+      const reason = `it cannot have a cluster port, because ${bridge.reason}`;
+      if (bindings.length === 0) return { kind: 'unpublished', reason, hint: bridge.hint, set: [], meant: false };
+    }
     if (bindings.length === 0) return { kind: 'unpublished', ...whyUnpublished(facts, network, port) };
     const because = ownerRef === undefined ? 'published by Docker' : `published by ${containerName(network)}`;
     return { kind: 'published', bindings, because };
@@ -128,7 +141,10 @@ export function* findCandidatesSliced(
   // Published ports are listed first, so that ports that are only exposed are dropped first if `portsMax` is exceeded.
   const known = [
     ...new Map(
-      [...pausePorts, ...(facts.mesh ?? []), ...runtimeListed, ...exposed].map((port) => [port.text, port]),
+      [...clusterPorts, ...pausePorts, ...(facts.mesh ?? []), ...runtimeListed, ...exposed].map((port) => [
+        port.text,
+        port,
+      ]),
     ).values(),
   ];
   yield;
@@ -139,13 +155,19 @@ export function* findCandidatesSliced(
   const isBound = portMatcher(bound);
   const counts = (port: ContainerPort): boolean => bound.length === 0 || isBound(port) || portSettings.isNamed(port);
   const counted = yield* filterSliced(sortPorts([...bound, ...all]), counts);
-  const found = yield* mapSliced(counted, (port): Candidate => ({ ...port, reach: reachOf(port) }));
+  const found = yield* mapSliced(counted, (port): Candidate => {
+    const reach = reachOf(port);
+    return { ...port, reach, ...(reach.kind === 'cluster' && { declaredBy: { source: clusterLabel!.source } }) };
+  });
   const unbound = yield* mapSliced(
     all.filter((port) => !counts(port)),
     unboundPort,
   );
   const chosen = yield* chooseDeclaredSliced(found, portSettings, reachOf, (candidate) => {
-    return isBound(candidate) || (ownerRef === undefined && ['published', 'routed'].includes(candidate.reach.kind));
+    const { kind } = candidate.reach;
+    return (
+      isBound(candidate) || kind === 'cluster' || (ownerRef === undefined && ['published', 'routed'].includes(kind))
+    );
   });
   const isChosen = portMatcher(chosen.candidates);
   // A label that names a host port refers to the container port that is published there.
@@ -164,6 +186,11 @@ export function* findCandidatesSliced(
     excluded: [...unbound, ...chosen.excluded].filter(({ port }) => !additionalTexts.has(port)),
     notes: [
       ...chosen.notes,
+      ...(clusterLabel !== undefined && hasNoPrivatePorts
+        ? [
+            `${clusterLabel.source} opens no port, because the container is not on a bridge network; attach it to one, or set SERVICE_PORT to register a port that is open to all`,
+          ]
+        : []),
       ...(known.length > portsMax ? [`at most ${portsMax} ports of a container are read; the others are ignored`] : []),
     ],
     excludedSuffixCount: unbound.length + chosen.excludedSuffixCount,

@@ -36,7 +36,8 @@ export function registeredPorts(input: {
     for (const binding of candidate === undefined ? [undefined] : bindingsOf(candidate, applied, settings)) {
       const located = locate(facts, candidate, binding, applied, settings);
       if ('reason' in located) continue;
-      const usesHostPorts = binding !== undefined && !internalOf(applied, settings).value;
+      const isOnHost = binding !== undefined || candidate?.reach.kind === 'cluster';
+      const usesHostPorts = isOnHost && !internalOf(applied, settings).value;
       return { candidate, binding, address: located.address, port: located.port, usesHostPorts };
     }
     return undefined;

@@ -24,6 +24,8 @@ export type Reachability =
   | { readonly kind: 'direct' }
   /** The port is published on a routed bridge, which opens it at the container's own address. */
   | { readonly kind: 'routed'; readonly networks: readonly string[]; readonly family: 4 | 6 }
+  /** The port is not published, and `SERVICE_CLUSTER_PORTS` opens it on a cluster port. */
+  | { readonly kind: 'cluster' }
   /** The port is not reachable through the host. */
   | ({ readonly kind: 'unpublished' } & Omit<Skipped, 'port'>)
   /** The engine has no address for the container, but a label or the ECS agent can provide one. */

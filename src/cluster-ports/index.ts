@@ -1,0 +1,3 @@
+export { type ClusterPortGrant, type ClusterPortRequest, ClusterPorts } from './cluster-ports.ts';
+export { ContainerPortList } from './container-port-list.ts';
+export { OwnAddresses } from './own-addresses.ts';

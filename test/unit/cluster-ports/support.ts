@@ -1,0 +1,62 @@
+// Stand-ins for the host's loopback interface and the nftables table.
+import { ClusterPorts, ContainerPortList } from '../../../src/cluster-ports/index.ts';
+import type { ClusterPortTable, ContainerPort, Endpoint, FileStore } from '../../../src/interfaces/index.ts';
+import { silentLogger } from '../registrator/support.ts';
+
+export class FakeLoopback {
+  readonly listening = new Set<number>();
+  /** The ports that another program uses. */
+  readonly busy = new Set<number>();
+
+  async listen(local: Endpoint) {
+    if (local.address !== '127.0.0.1') throw new Error(`${local.address} is not the loopback address`);
+    if (this.busy.has(local.port) || this.listening.has(local.port)) throw new Error('address already in use');
+    this.listening.add(local.port);
+    return { local, close: async () => void this.listening.delete(local.port) };
+  }
+}
+
+export class FakeTable implements ClusterPortTable {
+  hasClusterPorts = true;
+  /** What the kernel has. It outlives an agent process. */
+  written: readonly ContainerPort[] = [];
+  /** Every list that was written. */
+  readonly history: (readonly ContainerPort[])[] = [];
+  /** Resolves when a write has reached the kernel. */
+  delay = async (): Promise<void> => {};
+  #writing = Promise.resolve();
+
+  follow(list: ContainerPortList): void {
+    list.useTable(this);
+    list.onChange(() => {
+      const ports = list.list()!;
+      this.#writing = this.#writing.then(async () => {
+        await this.delay();
+        this.written = ports;
+        this.history.push(ports);
+      });
+    });
+  }
+
+  onSupportChange(): void {}
+
+  flushed(): Promise<void> {
+    return this.#writing;
+  }
+}
+
+export function clusterPortsOf(
+  files: FileStore | undefined,
+  more: Partial<ConstructorParameters<typeof ClusterPorts>[0]> = {},
+): ClusterPorts {
+  return new ClusterPorts({
+    range: { min: 56_000, max: 60_999 },
+    files,
+    network: new FakeLoopback(),
+    list: new ContainerPortList([]),
+    logger: silentLogger,
+    registeredPorts: () => [],
+    onPortLost: () => {},
+    ...more,
+  });
+}
