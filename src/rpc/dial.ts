@@ -7,8 +7,8 @@ const dialTimeoutMs = 10_000;
 
 export interface RpcDialerOptions {
   readonly network: StreamNetwork;
-  /** The source address, by which a server may identify its clients. */
-  readonly from?: string;
+  /** Returns the source address, by which a server may identify its clients. By default, the kernel chooses one. */
+  readonly from?: (to: RpcServerAddress) => string | undefined;
   /** Null disables TLS. */
   readonly tls: {
     readonly client: TlsClient;
@@ -34,11 +34,12 @@ export type RpcDial = (to: RpcServerAddress, selector: Exclude<Selector, 3>, sig
 
 export function createRpcDialer({ network, from, tls }: RpcDialerOptions): RpcDial {
   return async (to, selector, signal) => {
+    const source = from?.(to);
     const connection = await network.connect(
       { address: to.address, port: to.port },
       {
         timeoutMs: dialTimeoutMs,
-        ...(from === undefined ? {} : { from }),
+        ...(source === undefined ? {} : { from: source }),
         ...(signal === undefined ? {} : { signal }),
       },
     );

@@ -11,6 +11,7 @@ import {
   type RpcDial,
   RpcPool,
 } from '../../rpc/index.ts';
+import { rpcSourceAddress } from '../rpc-source-address.ts';
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { serverNameOf } from '../security/server-name.ts';
 
@@ -31,6 +32,7 @@ export function createOutgoingRpc(
   const { tls, server } = config;
   const dialNow = createRpcDialer({
     network: deps.streams,
+    from: (to) => rpcSourceAddress(config, to),
     // Outgoing connections use TLS only with `verify_outgoing` or auto-encrypt, even if certificates are configured.
     tls:
       tls.verifyOutgoing || auto !== undefined

@@ -2,6 +2,7 @@
 import type { Config } from '../../config/index.ts';
 import type { Clock, StreamNetwork, TlsClient } from '../../interfaces/index.ts';
 import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../rpc/index.ts';
+import { rpcSourceAddress } from '../rpc-source-address.ts';
 import type { AutoEncryptOptions } from './auto-encrypt.ts';
 import { serverNameOf } from './server-name.ts';
 
@@ -16,7 +17,11 @@ export function createRemoteSigner(
   return async ({ address, port = config.ports.server }, request, { verify, verifyHostname, signal }) => {
     const serverName = (dc: string): string | null =>
       config.tls.verifyServerHostname || verifyHostname ? serverNameOf(config, dc) : null;
-    const dial = createRpcDialer({ network: deps.streams, tls: { client: deps.tls, verify, serverName } });
+    const dial = createRpcDialer({
+      network: deps.streams,
+      from: (server) => rpcSourceAddress(config, server),
+      tls: { client: deps.tls, verify, serverName },
+    });
     const to = { name: address, datacenter: config.datacenter, address, port };
     const stream = await dial(to, selectors.insecure, signal);
     const method = { name: 'AutoEncrypt.Sign', ...insecureMethods['AutoEncrypt.Sign'] };
