@@ -3,6 +3,7 @@ export { RetainedBytes, unpooled, unpooledCopy } from './buffer-retention.ts';
 export { ByteQueue } from './collections/byte-queue.ts';
 export { nodeTlsVersions, opensslCipherSuite } from './tls-name-mapping.ts';
 export { ChangeIndex, type Indexed } from './change-index.ts';
+export { DiscardedIndexes } from './discarded-indexes.ts';
 export { drainReason, isDrainReason, isObsoleteDrain } from './drain-reason.ts';
 export { editDistance } from './edit-distance.ts';
 export { isIssuedInFuture } from './future-certificate.ts';

@@ -6,7 +6,7 @@
  * non-blocking query needs no timer and no extra tick.
  */
 import type { Clock, Metrics, Random } from '../interfaces/index.ts';
-import { nsPerMs } from '../lib/index.ts';
+import { DiscardedIndexes, nsPerMs } from '../lib/index.ts';
 import { CallError, noClusterLeader, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { Consensus } from './log/command-log.ts';
@@ -41,7 +41,8 @@ type LogStatus = Pick<Consensus, 'isCurrent' | 'isLeader' | 'leaderAddress' | 'o
 export class BlockingQueries {
   readonly #store: StateStore;
   readonly #log: LogStatus;
-  readonly #unsubscribe: () => void;
+  readonly #subscriptions: readonly (() => void)[];
+  readonly #discarded = new DiscardedIndexes();
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #metrics: Metrics;
@@ -67,14 +68,18 @@ export class BlockingQueries {
     this.#metrics = options.metrics;
     this.#defaultQueryTimeMs = options.defaultQueryTimeMs;
     this.#maxQueryTimeMs = options.maxQueryTimeMs;
-    const { log } = options;
+    const { log, store, clock } = options;
     this.#log = log;
     let { isCurrent, leaderAddress } = log;
-    this.#unsubscribe = log.onLeadership(() => {
+    const onLeadership = (): void => {
       if (isCurrent === log.isCurrent && leaderAddress === log.leaderAddress) return;
       ({ isCurrent, leaderAddress } = log);
       this.#endAll(new QueryInterrupted());
-    });
+    };
+    this.#subscriptions = [
+      log.onLeadership(onLeadership),
+      store.onReplace((restored, former) => this.#discarded.record(restored, former, clock.monotonicMs())),
+    ];
   }
 
   /** The number of waiting queries. */
@@ -114,9 +119,7 @@ export class BlockingQueries {
     if (options.AllowStale !== true && !this.#log.isLeader) return Promise.reject(new QueryInterrupted());
     const watch: string[] = [];
     const reply = evaluate(watch);
-    // A restore between two requests of a watcher lowers the index without waking it.
-    const isRestored = reply.Index < minIndex && minIndex <= this.#store.replacedIndex;
-    if (reply.Index > minIndex || isRestored) return Promise.resolve(reply);
+    if (reply.Index > minIndex) return Promise.resolve(reply);
     if (signal?.aborted) return Promise.reject(signal.reason as Error);
     if (this.#waiting.size >= blockingQueriesMax) {
       return Promise.reject(
@@ -138,7 +141,7 @@ export class BlockingQueries {
 
   /** Rejects every waiting query with `reason`. */
   stop(reason: Error): void {
-    this.#unsubscribe();
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
     this.#endAll(reason);
   }
 
@@ -205,6 +208,7 @@ export class BlockingQueries {
   #waitMs(options: QueryOptions): number {
     const requestedMs = this.requestedWaitMs(options);
     const waitMs = this.#log.isCurrent ? requestedMs : Math.min(requestedMs, outdatedWaitMsMax);
-    return waitMs + this.#random.next() * waitMs * jitterFraction;
+    const limitMs = this.#discarded.waitMsMax(options.MinQueryIndex ?? 0, this.#clock.monotonicMs());
+    return Math.min(waitMs + this.#random.next() * waitMs * jitterFraction, limitMs);
   }
 }

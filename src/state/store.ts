@@ -107,7 +107,7 @@ export class StateStore {
   #tables: Tables = newTables();
   #lastIndex = 0;
   #replacements = 0;
-  #replacedIndex = 0;
+  readonly #replaceListeners = new Set<(restoredIndex: number, formerIndex: number) => void>();
   readonly #onChange: () => void;
   readonly #runDeferred: (work: Iterator<void, void>) => void;
   #isRunningDeferred = false;
@@ -226,24 +226,32 @@ export class StateStore {
     return this.#replacements;
   }
 
-  /** The highest index of the states that restores have replaced, or 0. */
-  get replacedIndex(): number {
-    return this.#replacedIndex;
+  /**
+   * Calls `listener` after each restore, with the last indexes of the restored and the replaced state.
+   * @returns a function that removes the listener.
+   */
+  onReplace(listener: (restoredIndex: number, formerIndex: number) => void): () => void {
+    this.#replaceListeners.add(listener);
+    return () => {
+      this.#replaceListeners.delete(listener);
+    };
   }
 
   /**
    * Replaces the state with one restored from a snapshot, and notifies all watchers. Session listeners receive an end
    * event for each old session and a start event for each restored session. The end events list no held keys, so they
    * cause no lock delay.
-   * @param lastIndex the index of the last command in the restored state.
+   * @param restoredIndex the index of the last command in the restored state.
+   * @param lastIndex the index after which commands continue.
    */
-  replace(tables: Tables, lastIndex: number): void {
+  replace(tables: Tables, restoredIndex: number, lastIndex = restoredIndex): void {
     const before = this.#sessions.list;
     this.#onChange();
     this.#tables = tables;
-    this.#replacedIndex = Math.max(this.#replacedIndex, this.#lastIndex);
+    const formerIndex = this.#lastIndex;
     this.#lastIndex = lastIndex;
     this.#replacements++;
+    for (const listener of this.#replaceListeners) listener(restoredIndex, formerIndex);
     this.#watches.fireAll();
     const changes: readonly SessionChange[] = [
       ...before.map((session): SessionChange => ({ kind: 'ended', session, heldKeys: [] })),

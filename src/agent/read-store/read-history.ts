@@ -3,6 +3,7 @@
  * their token, filter or consistency mode, so that none returns an older state than another has returned.
  */
 import type { Clock } from '../../interfaces/index.ts';
+import type { DiscardedIndexes } from '../../lib/index.ts';
 
 /** The number of entries that are updated when another lookup has superseded them. */
 const copiesMax = 4;
@@ -13,8 +14,8 @@ export class ReadHistory<E> {
   index = 0;
   /** The highest index that this agent has given to a result with local corrections, or 0. */
   localIndex = 0;
-  /** The highest index before the latest restore or rebuild that lowered it, or 0. */
-  replacedIndex = 0;
+  /** Set after a restore or a rebuild has lowered the index. */
+  discarded: DiscardedIndexes | undefined;
   /** The entries that were stored last. They must not stay superseded, because an outage would then expose them. */
   copies: readonly { readonly entry: E; readonly refresh: () => Promise<unknown> }[] = [];
   #isRefreshing = false;

@@ -4,7 +4,7 @@
  * entries, runs their blocking queries (watch-loop.ts), knows their age and keeps their indexes from going backwards.
  */
 import { type Clock, type Random, waitAtMost } from '../../interfaces/index.ts';
-import { BoundedMap, nsPerMs } from '../../lib/index.ts';
+import { BoundedMap, DiscardedIndexes, nsPerMs } from '../../lib/index.ts';
 import { CallError, noClusterLeader } from '../../model/index.ts';
 import type { CallName, CallReply, CallRequest, NamedCaller, QueryMeta, QueryOptions } from '../../model/index.ts';
 import type { Router } from '../../router/index.ts';
@@ -78,7 +78,8 @@ export class ReadStore implements NamedCaller {
         const consistent = { ...request, AllowStale: false, RequireConsistent: true, MinQueryIndex: undefined };
         return await this.call(method, consistent, signal, history);
       }
-      history.replacedIndex = Math.max(history.index, history.localIndex);
+      history.discarded ??= new DiscardedIndexes();
+      history.discarded.record(Index, Math.max(history.index, history.localIndex), clock.monotonicMs());
       history.index = history.localIndex = 0;
     }
     history.advance(Index, clock);
@@ -97,16 +98,20 @@ export class ReadStore implements NamedCaller {
   ): Promise<R> {
     const { clock, random, defaultQueryTimeMs, maxQueryTimeMs } = this.options;
     const waitMs = Math.min(MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : defaultQueryTimeMs, maxQueryTimeMs);
-    const deadlineMs = clock.monotonicMs() + waitMs * (1 + random.next() * waitJitterFraction);
+    let deadlineMs = clock.monotonicMs() + waitMs * (1 + random.next() * waitJitterFraction);
     let onChange: (() => void) | undefined;
     const unsubscribe = entry.subscribe(() => onChange?.());
     try {
       for (let previous: R | undefined; ;) {
         const changed = new Promise<void>((resolve) => (onChange = resolve));
         const result = await read(previous !== undefined);
-        const remainingMs = deadlineMs - clock.monotonicMs();
-        const seenIndex = previous?.Index ?? (MinQueryIndex <= entry.history.replacedIndex ? MinQueryIndex : 0);
-        const isReplaced = result.Index < seenIndex || entry.dropReason !== undefined;
+        const nowMs = clock.monotonicMs();
+        deadlineMs = Math.min(
+          deadlineMs,
+          nowMs + (entry.history.discarded?.waitMsMax(MinQueryIndex, nowMs) ?? Infinity),
+        );
+        const remainingMs = deadlineMs - nowMs;
+        const isReplaced = result.Index < (previous?.Index ?? 0) || entry.dropReason !== undefined;
         if (result.Index > MinQueryIndex || isReplaced || remainingMs <= 0) return result;
         previous = result;
         await waitAtMost(clock, remainingMs, changed, signal);

@@ -152,7 +152,8 @@ export class MemoryLog implements Consensus {
   async restore({ meta, chunks }: SavedState): Promise<void> {
     const restore = new SnapshotRestore((key) => this.#store.kvGet(key).result?.[0]);
     for await (const chunk of chunks()) restore.push(chunk);
-    this.#store.replace(restore.finish().tables, Math.max(this.lastIndex, meta.Index) + 1);
+    const { tables, lastIndex } = restore.finish();
+    this.#store.replace(tables, lastIndex, Math.max(this.lastIndex, meta.Index) + 1);
   }
 
   stats(): Readonly<Record<string, string>> {

@@ -114,8 +114,29 @@ describe('a standalone server', () => {
     const watch = async (MinQueryIndex: number) =>
       indexes.push((await single.call('KVS.Get', { Key, MinQueryIndex })).Index);
     void watch(seen.Index).then(() => watch(indexes[0]!));
-    await single.clock.advance(1000);
+    await single.clock.advance(6000);
     expect(indexes).toEqual([seen.Index - 1]);
+  });
+
+  test.each([
+    ['a discarded index gets one early response', true, 1],
+    ['an index that the restored state contains gets no early response', false, 0],
+  ])('after a restore, a watcher that keeps %s', async (_, isDiscarded, expected) => {
+    await put('before');
+    const Key = byteStringFromUtf8('k');
+    await single.call('KVS.Apply', { Op: 'set', DirEnt: { Key: byteStringFromUtf8('other') } });
+    const kept = single.server.store.lastIndex;
+    const archive = await saved();
+    await put('after');
+    const MinQueryIndex = isDiscarded ? (await single.call('KVS.Get', { Key })).Index : kept;
+    await restore(archive);
+    let responses = 0;
+    const watch = async (): Promise<void> => {
+      for (; responses < 10; responses++) await single.call('KVS.Get', { Key, MinQueryIndex });
+    };
+    watch().catch(() => undefined);
+    await single.clock.advance(60_000);
+    expect(responses).toBe(expected);
   });
 
   test.each([
