@@ -7,14 +7,10 @@
  */
 import type { Clock, ProblemReporter } from '../../interfaces/index.ts';
 import { isAclDenial, type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
+import { duplicateNodeNameProblem } from '../problems/duplicate-node-name.ts';
 
 /** The interval between catalog lookups during a conflict, in ms. */
 const lookupIntervalMs = 3_000;
-/**
- * The delay before a name conflict is reported, in ms. If the agent has only changed its address, gossip normally marks
- * the former address as failed within this time, which ends the conflict.
- */
-const moveGraceMs = 15_000;
 
 export interface NameConflictGuardOptions {
   readonly caller: NamedCaller;
@@ -57,18 +53,7 @@ export class NameConflictGuard {
       sync.resume();
       return;
     }
-    if (status === 'taken') {
-      problems.raise({
-        code: 'duplicate_node_name',
-        cause:
-          `The node name ${nodeName} belongs to the live agent at ${this.#otherAddress}, so this agent does not ` +
-          'register its services.',
-        remedy:
-          'Set a unique node_name and restart this agent. If its data directory was copied, also delete that ' +
-          'directory or at least its node-id file.',
-        graceMs: moveGraceMs,
-      });
-    }
+    if (status === 'taken') problems.raise(duplicateNodeNameProblem(nodeName, this.#otherAddress!));
     clock.after(lookupIntervalMs, () => void this.#check());
   }
 

@@ -401,6 +401,7 @@ export class AntiEntropy {
     const state = this.#state;
     // The node is sent first and with the agent token, because other tokens may lack permission to write it.
     if (!this.#nodeInfoInSync) await this.#syncNodeInfo();
+    this.#blocked.nodeAccepted();
     const items = this.#failedItems;
     items.beginRound();
     await this.#sendRemovals('service', state.removedServices);
@@ -460,7 +461,10 @@ export class AntiEntropy {
     const rejection = await this.#attempt(() => this.#register({}, token));
     // A rejection other than an ACL denial can mean that another node has this name. The sync is aborted, because
     // further registrations would be attached to that node.
-    if (rejection !== undefined && !isAclDenial(rejection)) throw rejection;
+    if (rejection !== undefined && !isAclDenial(rejection)) {
+      this.#blocked.nodeRejected(originalErrorText(rejection.message));
+      throw rejection;
+    }
     this.#nodeInfoInSync = version === this.#nodeVersion;
     if (rejection === undefined) this.#logSynced('node', 'Synced node info', {});
     else await this.#logRejected('node', 'Node info update', { node: this.#node().Node }, rejection, token);

@@ -1,10 +1,12 @@
 /** Reports the catalog updates that the servers reject, for as long as the catalog differs from the local state. */
 import type { ProblemReporter } from '../../interfaces/index.ts';
+import { duplicateNodeNameProblem } from '../problems/duplicate-node-name.ts';
 
 export class BlockedRegistrations {
   readonly #problems: ProblemReporter;
   /** The servers' error for each rejected item, and whether it was rejected again since the current full sync began. */
   readonly #blocked = new Map<string, { readonly error: string; isCurrent: boolean }>();
+  #isNameTaken = false;
 
   constructor(problems: ProblemReporter) {
     this.#problems = problems;
@@ -46,6 +48,19 @@ export class BlockedRegistrations {
   /** Reports that the servers have rejected an update for a reason other than ACLs. */
   invalid(item: string, error: string): void {
     this.#raise(item, error, '', 'Correct the definition and register it again, or deregister it.');
+  }
+
+  /** Reports a rejection of the node if another one has its name. Gossip misses names that differ only in case. */
+  nodeRejected(error: string): void {
+    const [, name, address] = /is reserved by node \S* with name (.+) \((.*)\)$/.exec(error) ?? [];
+    if (name === undefined || address === undefined) return;
+    this.#isNameTaken = true;
+    this.#problems.raise(duplicateNodeNameProblem(name, address));
+  }
+
+  nodeAccepted(): void {
+    if (this.#isNameTaken) this.#problems.clear('duplicate_node_name');
+    this.#isNameTaken = false;
   }
 
   #raise(item: string, error: string, token: string, remedy: string): void {
