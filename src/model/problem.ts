@@ -26,8 +26,9 @@ export function missingVotersTexts(
   const cause =
     `The cluster has ${available.length} of the ${expected} expected voters (${available.join(', ')}), so it tolerates ` +
     `fewer failures than intended.${failed.length === 0 ? '' : ` No server responds at ${failed.join(', ')}.`}`;
+  const removals = failed.map((address) => `"portolan operator raft remove-peer -address=${address}"`);
   const remedy =
-    'Start the missing servers, or replace them. If the cluster is meant to be smaller, remove failed servers with ' +
-    '"portolan force-leave", and lower bootstrap_expect on the others.';
+    'Start the missing servers, or replace them. If the cluster is meant to be smaller, ' +
+    `${removals.length === 0 ? '' : `run ${removals.join(' and ')}, and `}lower bootstrap_expect on the remaining servers.`;
   return { title: 'Too few voters', cause, remedy };
 }

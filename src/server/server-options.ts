@@ -61,8 +61,8 @@ export interface ServerOptions {
    * (`bootstrap`). The default, 0, waits to be added to an existing cluster.
    */
   readonly bootstrapExpect?: number;
-  /** The number of voters that autopilot keeps if `autopilot.min_quorum` is not set. The default is 0. */
-  readonly minQuorumDefault?: number;
+  /** Whether autopilot keeps a dead voter until it is replaced, if `autopilot.min_quorum` is not set. */
+  readonly awaitsReplacements?: boolean;
   /** How long calls wait for a leader, in ms (`performance.rpc_hold_timeout`). The default is 7 s. */
   readonly rpcHoldTimeoutMs?: number;
   /**

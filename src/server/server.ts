@@ -285,10 +285,7 @@ export function createServer(options: ServerOptions): Server {
     memory: options.memory,
     clock,
     logger,
-    onRestored: () => {
-      duties.markRestored();
-      leadership.reestablish();
-    },
+    onRestored: () => leadership.reestablish(),
   });
 
   const stop = (reason: CallError): void => {

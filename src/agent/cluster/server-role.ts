@@ -179,7 +179,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     bootstrapExpect: config.server.bootstrap || config.devMode ? 1 : config.server.bootstrapExpect,
     // If stopped servers were removed, a cluster whose hosts are shut down one after another could restart only with
     // those that stopped last. Clusters without a secret keep Consul's default.
-    minQuorumDefault: config.acl.initialTokens === undefined ? 0 : config.server.bootstrapExpect,
+    awaitsReplacements: config.acl.initialTokens !== undefined,
     rpcHoldTimeoutMs: config.performance.rpcHoldTimeoutMs,
     ...(config.autoEncrypt.allowTls
       ? {

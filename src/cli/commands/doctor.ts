@@ -9,6 +9,7 @@ import { command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
 import { printable } from '../host-view/index.ts';
 import { type AgentFindings, examineAgent } from '../shared/agent-problems.ts';
+import { bootstrapWarnings } from '../shared/bootstrap-warnings.ts';
 import { createContainerEngine } from '../shared/container-engine.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
@@ -117,6 +118,7 @@ function agentWarnings(findings: AgentFindings): DoctorReport['warnings'] {
             fix: 'start the agent there, or remove the member with "portolan force-leave -prune NAME"',
           },
         ]),
+    ...bootstrapWarnings(members),
   ];
 }
 

@@ -140,7 +140,7 @@ export const serverKeys = {
     default: 0,
     negative: 'ignored',
     max: countMax,
-    help: 'The minimum number of servers that must remain when failed servers are removed automatically. With a cluster secret, 0 stands for `bootstrap_expect`.',
+    help: 'The minimum number of servers that must remain when failed servers are removed automatically. With a cluster secret, 0 keeps a failed voter until it is replaced.',
   }),
   'autopilot.server_stabilization_time': duration('autopilot.serverStabilizationTimeMs', {
     default: '10s',

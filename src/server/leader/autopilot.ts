@@ -1,6 +1,6 @@
 /**
  * Implements autopilot. The leader monitors server health, promotes new servers to voters once they are stable, and
- * removes dead servers if the remaining ones keep a quorum.
+ * removes dead servers as far as {@link Autopilot.votersMin} allows.
  */
 import { GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import type { ConsulServer } from '../../gossip/index.ts';
@@ -14,7 +14,7 @@ import {
   type ServerHealth,
   type ServerStats,
 } from '../../model/index.ts';
-import { type Server as RaftServer, suffrage } from '../../raft/index.ts';
+import { type Server as RaftServer, suffrage, votersOf } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
@@ -29,6 +29,8 @@ export const healthIntervalMsDefault = 2_000;
 export const statsTimeoutMs = 1_000;
 /** The interval between scans for servers to promote or remove, in ms. */
 const promotionIntervalMs = 10_000;
+/** How long a promotion waits for an unhealthy voter to recover or to be declared dead, in ms. Gossip needs less. */
+const failureDetectionMs = 60_000;
 
 const healthyGauge: readonly string[] = ['autopilot', 'healthy'];
 const toleranceGauge: readonly string[] = ['autopilot', 'failure_tolerance'];
@@ -46,8 +48,8 @@ export interface AutopilotDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly healthIntervalMs: number;
-  /** Applies while the stored `MinQuorum` is 0. */
-  readonly minQuorumDefault: number;
+  /** Whether a dead voter stays until it is replaced. It applies while the stored `MinQuorum` is 0. */
+  readonly awaitsReplacements: boolean;
   /** Fetches a server's Raft statistics. */
   readonly statsOf: (server: ConsulServer) => Promise<ServerStats>;
   /** Marks a failed server as left. */
@@ -66,7 +68,8 @@ export class Autopilot {
   #promotionTimer: Timer | undefined;
   #isRunning = false;
   #isPolling = false;
-  #isRemoving = false;
+  /** The latest scan. Scans run one after another, because each decision depends on the number of voters. */
+  #scan: Promise<void> = Promise.resolve();
 
   constructor(deps: AutopilotDeps) {
     this.#deps = deps;
@@ -100,9 +103,26 @@ export class Autopilot {
     };
   }
 
-  /** The number of voters that must remain when a server is removed that has not left by itself. */
-  get minQuorum(): number {
-    return this.#settings.MinQuorum || this.#deps.minQuorumDefault;
+  /**
+   * The number of voters that must remain when a server is removed that has not left by itself.
+   *
+   * If dead voters await their replacements, it is the highest odd number that does not exceed the number of voters. A
+   * replacement makes that number even, so exactly one dead voter is removed for it, whichever of the two comes first.
+   * That removal raises the failure tolerance, and every majority of the former voters still has a quorum. The rule needs
+   * no stored size, so it also holds after a change of the leader or of the cluster's size.
+   */
+  get votersMin(): number {
+    if (!this.#awaitsReplacements) return this.#settings.MinQuorum;
+    const { length } = this.#voters;
+    return length % 2 === 0 ? length - 1 : length;
+  }
+
+  get #awaitsReplacements(): boolean {
+    return this.#deps.awaitsReplacements && this.#settings.MinQuorum === 0;
+  }
+
+  get #voters(): readonly RaftServer[] {
+    return votersOf(this.#deps.log.configuration);
   }
 
   get #settings(): AutopilotSettings {
@@ -184,81 +204,91 @@ export class Autopilot {
 
   #schedulePromotion(): void {
     this.#promotionTimer = this.#deps.clock.after(promotionIntervalMs, () => {
-      void this.#promote().then(() => this.removeDeadServers());
+      void this.#enqueue(() => this.#promoteAndRemove());
       this.#schedulePromotion();
     });
   }
 
-  async #promote(): Promise<void> {
-    const { log, clock, logger } = this.#deps;
-    const stableMs = this.#settings.ServerStabilizationTime / nsPerMs;
+  /** Removes servers that have failed or are not in the gossip pool, and that do not respond over RPC either. */
+  removeDeadServers(): Promise<void> {
+    return this.#enqueue(() => this.#removeDead());
+  }
+
+  #enqueue(scan: () => Promise<void>): Promise<void> {
+    this.#scan = this.#scan
+      .then(() => (this.#isRunning ? scan() : undefined))
+      .catch((error: unknown) => this.#deps.logger.error('failed to remove dead servers', { error }));
+    return this.#scan;
+  }
+
+  async #promoteAndRemove(): Promise<void> {
+    const { log, logger } = this.#deps;
+    await this.#removeDead();
     for (const { ID, Address, Suffrage } of log.configuration.Servers) {
-      const health = this.#health.get(ID);
-      if (!this.#isRunning || Suffrage === suffrage.voter || health === undefined || !health.Healthy) continue;
-      if (clock.monotonicMs() - this.#stableSinceMs.get(ID)! < stableMs) continue;
+      if (!this.#isRunning || Suffrage === suffrage.voter || !this.#mayPromote(ID)) continue;
       logger.info('promoting a server to voter', { id: ID, address: Address });
       try {
         await log.addVoter(ID, Address);
       } catch (error) {
         logger.error('failed to promote a server', { id: ID, error });
       }
+      await this.#removeDead();
     }
   }
 
-  /**
-   * Removes servers that have failed or are not in the gossip pool, and that do not respond over RPC either. It removes
-   * no voter if too few would remain for a quorum.
-   */
-  async removeDeadServers(): Promise<void> {
-    if (!this.#isRunning || this.#isRemoving || !this.#settings.CleanupDeadServers) return;
-    this.#isRemoving = true;
-    try {
-      await this.#removeDead();
-    } catch (error) {
-      this.#deps.logger.error('failed to remove dead servers', { error });
-    } finally {
-      this.#isRemoving = false;
-    }
+  #mayPromote(id: string): boolean {
+    const { CleanupDeadServers, ServerStabilizationTime } = this.#settings;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const stableMs = (serverId: string): number => nowMs - this.#stableSinceMs.get(serverId)!;
+    if (this.#health.get(id)?.Healthy !== true || stableMs(id) < ServerStabilizationTime / nsPerMs) return false;
+    if (!CleanupDeadServers || !this.#awaitsReplacements || this.#voters.length === this.votersMin) return true;
+    // The previous promotion may replace a voter whose failure gossip has not detected yet. Another one would make the
+    // number of voters odd again, so that the dead voter would stay.
+    return !this.#voters.some(({ ID }) => this.#health.get(ID)?.Healthy === false && stableMs(ID) < failureDetectionMs);
   }
 
   async #removeDead(): Promise<void> {
-    const { log, lan, logger, forceLeave, statusOf } = this.#deps;
-    const { Servers } = log.configuration;
-    const voters = Servers.filter(({ Suffrage }) => Suffrage === suffrage.voter);
-    const isAbsent = ({ ID, Address }: RaftServer): boolean => statusOf(ID, Address) === 'absent';
-    const stale = Servers.filter((entry) => lan.ofEntry(entry.ID, entry.Address) === undefined && isAbsent(entry));
-    const failed: ConsulServer[] = [];
-    for (const server of lan.all.filter(({ status }) => status === memberStatus.failed)) {
-      const configured = Servers.find(({ ID }) => ID === server.id || ID === raftAddress(server));
-      if (configured === undefined) continue;
-      if (lan.ofEntry(configured.ID, configured.Address)?.status === memberStatus.alive) {
-        logger.info('removing the old member entry of a renamed server', { server: server.name });
-        await forceLeave(server.name);
-      } else if (!isAbsent(configured)) continue;
-      else if (configured.Suffrage !== suffrage.voter) {
-        logger.info('removing a failed non-voting server', { server: server.name });
-        await forceLeave(server.name);
-      } else failed.push(server);
-    }
-    const dead = stale.length + failed.length;
-    if (dead === 0) return;
-    const { minQuorum } = this;
-    if (voters.length - dead < minQuorum || dead > (voters.length - 1) / 2) {
-      logger.debug('not removing failed servers, because too few voters would remain', {
-        dead,
-        voters: voters.length,
-        minQuorum,
-      });
-      return;
-    }
-    for (const { name } of failed) {
-      logger.info('removing a failed server', { server: name });
-      await forceLeave(name);
-    }
-    for (const { ID, Address } of stale) {
-      logger.info('removing a server that is not in the gossip pool', { id: ID, address: Address });
+    const { log, lan, logger, forceLeave } = this.#deps;
+    if (!this.#settings.CleanupDeadServers) return;
+    await this.#removeFormerNames();
+    // A server that has left comes first, because it is removed in any case.
+    const hasLeft = ({ ID, Address }: RaftServer): number =>
+      Number(lan.ofEntry(ID, Address)?.status === memberStatus.left);
+    for (const entry of log.configuration.Servers.toSorted((a, b) => hasLeft(b) - hasLeft(a))) {
+      if (!this.#isRunning || !this.#isDead(entry)) continue;
+      const { ID, Address, Suffrage } = entry;
+      if (Suffrage === suffrage.voter && !this.#mayRemoveVoter()) {
+        logger.debug('not removing a dead server, because too few voters would remain', { id: ID, address: Address });
+        continue;
+      }
+      const server = lan.ofEntry(ID, Address);
+      logger.info('removing a failed server', { server: server?.name ?? '', id: ID, address: Address });
       await log.removeServer(ID);
+      if (server?.status === memberStatus.failed) await forceLeave(server.name);
     }
+  }
+
+  async #removeFormerNames(): Promise<void> {
+    const { log, lan, logger, forceLeave } = this.#deps;
+    for (const server of lan.all.filter(({ status }) => status === memberStatus.failed)) {
+      const entry = log.configuration.Servers.find(({ ID }) => ID === server.id || ID === raftAddress(server));
+      if (entry === undefined || lan.ofEntry(entry.ID, entry.Address)?.status !== memberStatus.alive) continue;
+      logger.info('removing the old member entry of a renamed server', { server: server.name });
+      await forceLeave(server.name);
+    }
+  }
+
+  #isDead({ ID, Address }: RaftServer): boolean {
+    const { lan, statusOf } = this.#deps;
+    const status = lan.ofEntry(ID, Address)?.status ?? memberStatus.failed;
+    return (status === memberStatus.failed || status === memberStatus.left) && statusOf(ID, Address) === 'absent';
+  }
+
+  #mayRemoveVoter(): boolean {
+    const voters = this.#voters;
+    // Without a live majority, this leader is about to step down and could not commit the change.
+    const dead = voters.filter((voter) => this.#isDead(voter)).length;
+    return voters.length > this.votersMin && dead < voters.length / 2;
   }
 }
 

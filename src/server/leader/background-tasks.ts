@@ -18,7 +18,10 @@ import type { ServerStatusOf } from './server-verifier.ts';
 import { SessionTimers } from './session-timers.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
 
-/** How long the nodes of a restored snapshot have to rejoin the gossip pool before they are deregistered, in ms. */
+/**
+ * How long after an election or a restore the catalog's nodes have to appear in the gossip pool, in ms. A leader that has
+ * just started knows no members yet. Agents try to reach a lost server every 30 s.
+ */
 const rejoinMs = 60_000;
 
 interface BackgroundTasksDeps {
@@ -42,8 +45,8 @@ export class BackgroundTasks implements Duties<MemberChange> {
   readonly #tombstoneGc: TombstoneGc;
   readonly #federationState: FederationStatePublisher;
   readonly #reconciler: MemberReconciler;
-  /** The time of the last snapshot restore, in monotonic ms. */
-  #restoredMs = Number.NEGATIVE_INFINITY;
+  /** When the duties were started after the last election or restore, in monotonic ms. */
+  #establishedMs = Number.POSITIVE_INFINITY;
 
   constructor(options: ServerOptions, deps: BackgroundTasksDeps) {
     const { datacenter, nodeName, nodeId, store, log, clock, metrics } = options;
@@ -68,7 +71,9 @@ export class BackgroundTasks implements Duties<MemberChange> {
       lan,
       statusOf: deps.statusOf,
       mayAdd: (server) => deps.foreignServers.mayAdd(server),
-      minQuorum: () => this.autopilot.minQuorum,
+      members: deps.members,
+      awaitsRejoins: () => clock.monotonicMs() - this.#establishedMs < rejoinMs,
+      votersMin: () => this.autopilot.votersMin,
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
   }
@@ -90,6 +95,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
     const { endpoint, connectCa, replication } = this.#deps;
     // Only the primary creates the config entries. A secondary replicates them.
     const isPrimary = endpoint.primary.isLocal;
+    this.#establishedMs = this.#options.clock.monotonicMs();
     if (acl?.enabled === true) this.#tokenReaper.start();
     this.#tombstoneGc.start();
     this.sessionTimers.start();
@@ -102,6 +108,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
   }
 
   revoke(): void {
+    this.#establishedMs = Number.POSITIVE_INFINITY;
     this.#deps.replication.stop();
     this.#tokenReaper.stop();
     this.#tombstoneGc.stop();
@@ -114,17 +121,11 @@ export class BackgroundTasks implements Duties<MemberChange> {
   async reconcileAll(signal: AbortSignal): Promise<void> {
     const { lan, members } = this.#deps;
     lan.replace(members());
-    const awaitsRejoins = this.#options.clock.monotonicMs() - this.#restoredMs < rejoinMs;
-    await this.#reconciler.reconcileAll(members, signal, awaitsRejoins);
+    await this.#reconciler.reconcileAll(signal);
   }
 
   reconcileOne(change: MemberChange): Promise<void> {
     return this.#reconciler.reconcileOne(change);
-  }
-
-  /** Starts the period in which the nodes of a restored snapshot can rejoin. */
-  markRestored(): void {
-    this.#restoredMs = this.#options.clock.monotonicMs();
   }
 
   async #writeAutopilotConfig(settings: NonNullable<ServerOptions['autopilot']>): Promise<void> {
@@ -160,6 +161,6 @@ function createAutopilot(
         : callServer(server, 'Status.RaftStats', null, { timeoutMs: statsTimeoutMs }),
     forceLeave: async (name) => await cluster?.forceLeave(name),
     healthIntervalMs: options.serverHealthIntervalMs ?? healthIntervalMsDefault,
-    minQuorumDefault: options.minQuorumDefault ?? 0,
+    awaitsReplacements: options.awaitsReplacements ?? false,
   });
 }

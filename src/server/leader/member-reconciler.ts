@@ -31,7 +31,9 @@ export class MemberReconciler {
   readonly #logger: Logger;
   readonly #statusOf: ServerStatusOf;
   readonly #mayAdd: (server: ConsulServer) => Promise<boolean>;
-  readonly #minQuorum: () => number;
+  readonly #members: () => readonly Member[];
+  readonly #awaitsRejoins: () => boolean;
+  readonly #votersMin: () => number;
   readonly #onServerAdded: () => void;
 
   constructor(deps: {
@@ -46,8 +48,12 @@ export class MemberReconciler {
     readonly statusOf: ServerStatusOf;
     /** Returns false for a server that may belong to another cluster. */
     readonly mayAdd: (server: ConsulServer) => Promise<boolean>;
+    /** Returns the current members of the LAN pool. */
+    readonly members: () => readonly Member[];
+    /** Returns true while a node that is missing from the pool may just not have been heard of yet. */
+    readonly awaitsRejoins: () => boolean;
     /** Returns the number of voters that autopilot keeps. */
-    readonly minQuorum: () => number;
+    readonly votersMin: () => number;
     /** Called when a server is added, because it may replace a dead server. */
     readonly onServerAdded: () => void;
   }) {
@@ -61,18 +67,16 @@ export class MemberReconciler {
     this.#lan = deps.lan;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
-    this.#minQuorum = deps.minQuorum;
+    this.#members = deps.members;
+    this.#awaitsRejoins = deps.awaitsRejoins;
+    this.#votersMin = deps.votersMin;
     this.#onServerAdded = deps.onServerAdded;
   }
 
-  /**
-   * Reconciles every gossip member, and deregisters the nodes that are no longer members.
-   * @param members Returns the current members, which can change during the pass.
-   * @param awaitsRejoins If true, the missing nodes stay registered, because they may still rejoin.
-   */
-  async reconcileAll(members: () => readonly Member[], signal: AbortSignal, awaitsRejoins = false): Promise<void> {
+  /** Reconciles every gossip member, and deregisters the nodes that are no longer members. */
+  async reconcileAll(signal: AbortSignal): Promise<void> {
     const yieldIfDue = pacer(this.#clock);
-    const all = members();
+    const all = this.#members();
     for (const member of all) {
       if (signal.aborted) return;
       await this.reconcileOne({ member, isReaped: false }).catch((error: unknown) =>
@@ -80,10 +84,10 @@ export class MemberReconciler {
       );
       await yieldIfDue();
     }
-    if (awaitsRejoins) return;
+    if (this.#awaitsRejoins()) return;
     const formerMembers = await this.#nodesWithout(all);
     if (formerMembers.length === 0) return;
-    const currentNames = namesOf(members());
+    const currentNames = namesOf(this.#members());
     for (const node of formerMembers) {
       if (signal.aborted) return;
       if (currentNames.has(node.Node.toLowerCase())) continue;
@@ -115,8 +119,9 @@ export class MemberReconciler {
     if (isReaped || Status === memberStatus.left) {
       // The leader does not deregister itself when it leaves. The next leader does that.
       if (member.Name === this.#nodeName) return;
-      if (server !== undefined) await this.#removeFromRaft(server.id);
-      await this.#deregister(member.Name, member.Addr);
+      const keepsVote = Status === memberStatus.failed && !this.#hasSpareVoter();
+      if (server !== undefined && !keepsVote) await this.#removeFromRaft(server.id);
+      if (!this.#belongsToAnother(member)) await this.#deregister(member.Name, member.Addr);
       return;
     }
     if (Status !== memberStatus.alive && Status !== memberStatus.failed) return;
@@ -126,18 +131,38 @@ export class MemberReconciler {
     }
     if (this.#impersonatesServer(member, server)) return;
     const reconciled = reconciledMember(member, server);
+    const replacesNode = this.#replacesNode(reconciled);
+    const isCurrent = !replacesNode && reconcileMember(this.#store, this.#datacenter, reconciled) === undefined;
+    if (isCurrent || this.#belongsToAnother(member)) return;
     // The catalog gives a name to a new ID only after the former node has failed.
-    if (this.#replacesNode(reconciled)) await this.#write({ ...reconciled, status: 'failed' });
+    if (replacesNode) await this.#write({ ...reconciled, status: 'failed' });
     await this.#write(reconciled);
   }
 
   /**
-   * Returns whether the catalog has the member's name under another ID. Gossip has one member per name, so that ID
-   * belongs to a former agent, as after the loss of a data directory or a restore into a new cluster.
+   * Returns whether the catalog has the member's name under another ID, as after the loss of a data directory or a
+   * restore into a new cluster.
    */
   #replacesNode({ name, id }: ReconciledMember): boolean {
     const storedId = this.#store.node(name)?.ID ?? '';
     return id !== '' && storedId !== '' && storedId.toLowerCase() !== id.toLowerCase();
+  }
+
+  /**
+   * Returns whether the catalog node with the member's name belongs to another member that may be running. Gossip has
+   * one member per name, but it distinguishes letter case, and the catalog does not.
+   */
+  #belongsToAnother(member: Member): boolean {
+    const node = this.#store.node(member.Name);
+    if (node === undefined) return false;
+    const isOwner = ({ Name, Tags }: Member): boolean =>
+      node.ID === '' || !Tags['id'] ? Name === node.Node : Tags['id'].toLowerCase() === node.ID.toLowerCase();
+    const name = member.Name.toLowerCase();
+    const owners = this.#members().filter(
+      (other) => other.Name !== member.Name && other.Name.toLowerCase() === name && isOwner(other),
+    );
+    if (owners.length > 0) return owners.some(({ Status }) => Status === memberStatus.alive);
+    return !isOwner(member) && node.Node !== member.Name && this.#awaitsRejoins();
   }
 
   /** Returns whether a member has the name or the ID of a running server, but is not that server. */
@@ -162,18 +187,24 @@ export class MemberReconciler {
     await (command.type === 'Deregister'
       ? deregister(this.#store, this.#log, command.request)
       : this.#log.propose(command));
+    // A former server may also need a new address or health status.
+    if (command.type === 'Deregister' && member.status === 'alive') await this.#write(member);
   }
 
   /** Removes a catalog node that is no longer in the gossip pool. */
   async #removeFormerMember(name: string, address: string): Promise<void> {
     const service = this.#store.nodeService(name, consulServiceId);
     // After a restart of all servers, one that is still switched off is not in the pool either.
-    if (service !== undefined && votersOf(this.#log.configuration).length > this.#minQuorum()) {
+    if (service !== undefined && this.#hasSpareVoter()) {
       const at = raftAddress({ address, port: service.Port });
       const configured = this.#log.configuration.Servers.find(({ Address }) => Address === at);
       if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);
     }
     await this.#deregister(name, address);
+  }
+
+  #hasSpareVoter(): boolean {
+    return votersOf(this.#log.configuration).length > this.#votersMin();
   }
 
   /**

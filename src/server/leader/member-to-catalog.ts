@@ -61,7 +61,7 @@ function serverMeta(member: Member, server: ConsulServer): Readonly<Record<strin
   };
 }
 
-/** Returns the command that updates the catalog to match the member, or undefined if it already matches. */
+/** Returns the next command that updates the catalog to match the member, or undefined if it already matches. */
 export function reconcileMember(store: StateStore, datacenter: string, member: ReconciledMember): Command | undefined {
   const row = store.node(member.name);
   if (member.status === 'left') {
@@ -71,6 +71,11 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
   const status = alive ? 'passing' : 'critical';
   if (row === undefined && !alive) return undefined;
   const { server } = member;
+  const stored = store.nodeService(member.name, consulServiceId);
+  // A server has become a client agent. The metadata shows that the leader, and not a user, has registered the service.
+  if (alive && server === undefined && stored?.Meta?.['raft_version'] !== undefined) {
+    return { type: 'Deregister', request: { Datacenter: datacenter, Node: member.name, ServiceID: consulServiceId } };
+  }
   // `SkipNodeUpdate` is set unless the stored node is outdated, so the command creates a missing node but does not
   // overwrite an existing one. The agent may register itself between this read and the write, and overwriting would
   // erase its node metadata until its next full sync, as happens in Consul.
@@ -80,7 +85,7 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
     isLocal &&
     row.Address === member.address &&
     store.nodeCheck(member.name, serfHealthCheckId)?.Status === status &&
-    (!alive || server === undefined || sameMeta(store.nodeService(member.name, consulServiceId)?.Meta, server.meta));
+    (!alive || server === undefined || sameMeta(stored?.Meta, server.meta));
   if (unchanged) return undefined;
   const request: RegisterRequest = {
     Datacenter: datacenter,

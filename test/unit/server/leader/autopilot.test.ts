@@ -21,7 +21,7 @@ let fetchStats: (name: string) => Promise<ServerStats>;
 let responding: Set<string>;
 let actions: string[];
 let autopilot: Autopilot;
-let createAutopilot: (healthIntervalMs: number, minQuorumDefault?: number) => Autopilot;
+let createAutopilot: (healthIntervalMs: number, awaitsReplacements?: boolean) => Autopilot;
 
 const healthyStats: ServerStats = { LastContact: '12.5ms', LastTerm: 3, LastIndex: 1000 };
 
@@ -55,7 +55,7 @@ beforeEach(() => {
       servers = servers.filter(({ ID }) => ID !== id);
     },
   } as unknown as Consensus;
-  createAutopilot = (healthIntervalMs, minQuorumDefault = 0) =>
+  createAutopilot = (healthIntervalMs, awaitsReplacements = false) =>
     new Autopilot({
       store,
       log,
@@ -64,7 +64,7 @@ beforeEach(() => {
       logger: silentLogger,
       metrics: { count() {}, gauge() {}, sample() {} },
       healthIntervalMs,
-      minQuorumDefault,
+      awaitsReplacements,
       statusOf: (id, address) => (responding.has(id) ? 'running' : statusFromGossip(lan)(id, address)),
       statsOf: ({ name }) => fetchStats(name),
       forceLeave: async (name) => void actions.push(`force-leave ${name}`),
@@ -231,6 +231,7 @@ describe('promotion', () => {
 
 describe('dead servers', () => {
   const fail = (number: number) => lan.update(serverMember(number, { Status: memberStatus.failed }));
+  const removal = (number: number) => [`remove ${idOf(number)}`, `force-leave s${number}`];
   const runCleanup = async (): Promise<string[]> => {
     autopilot.start();
     await autopilot.removeDeadServers();
@@ -239,7 +240,7 @@ describe('dead servers', () => {
 
   test('dead servers are removed if the others keep a quorum', async () => {
     fail(2);
-    expect(await runCleanup()).toEqual(['force-leave s2']);
+    expect(await runCleanup()).toEqual(removal(2));
   });
 
   test('dead servers are removed from Raft if they are not in the gossip pool', async () => {
@@ -267,13 +268,42 @@ describe('dead servers', () => {
 
   test.each([
     ['is kept while it has no replacement', () => undefined, []],
-    ['is removed once its replacement votes', () => add(4), ['force-leave s2']],
-    ['is removed if the stored MinQuorum allows it', () => settings({ MinQuorum: 1 }), ['force-leave s2']],
-  ])('with a default of three voters, a dead server %s', async (_, prepare, expected) => {
-    autopilot = createAutopilot(healthIntervalMs, 3);
+    ['is removed once its replacement votes', () => add(4), removal(2)],
+    ['is removed if the stored MinQuorum allows it', () => settings({ MinQuorum: 1 }), removal(2)],
+  ])('if replacements are awaited, a dead voter %s', async (_, prepare, expected) => {
+    autopilot = createAutopilot(healthIntervalMs, true);
     prepare();
     fail(2);
     expect(await runCleanup()).toEqual(expected);
+  });
+
+  test.each([
+    ['replacements are awaited', () => (autopilot = createAutopilot(healthIntervalMs, true))],
+    ['MinQuorum is 5', () => settings({ MinQuorum: 5 })],
+  ])('if %s, each replacement removes one of two dead voters', async (_, prepare) => {
+    prepare();
+    for (const number of [4, 5]) add(number);
+    for (const number of [6, 7]) add(number, suffrage.nonvoter);
+    fail(2);
+    fail(3);
+    autopilot.start();
+    await clock.advance(20_000);
+    expect(actions).toEqual([`promote ${idOf(6)}`, ...removal(2), `promote ${idOf(7)}`, ...removal(3)]);
+  });
+
+  test.each([
+    ['is declared dead', () => fail(2), [...removal(2), `promote ${idOf(5)}`]],
+    ['has been unhealthy for a minute', () => clock.advance(40_000), [`promote ${idOf(5)}`]],
+  ])('a second promotion waits until an unhealthy voter %s', async (_, proceed, expected) => {
+    autopilot = createAutopilot(healthIntervalMs, true);
+    for (const number of [4, 5]) add(number, suffrage.nonvoter);
+    stats.set('s2', new Error('connection refused'));
+    autopilot.start();
+    await clock.advance(25_000);
+    expect(actions.splice(0)).toEqual([`promote ${idOf(4)}`]);
+    await proceed();
+    await clock.advance(10_000);
+    expect(actions).toEqual(expected);
   });
 
   test('dead servers are always removed if they are non-voters', async () => {
@@ -281,7 +311,7 @@ describe('dead servers', () => {
     fail(4);
     fail(2);
     fail(3);
-    expect(await runCleanup()).toEqual(['force-leave s4']);
+    expect(await runCleanup()).toEqual(removal(4));
   });
 
   test('dead servers are ignored if they are not in the Raft configuration', async () => {
@@ -301,6 +331,6 @@ describe('dead servers', () => {
     await clock.advance(9_999);
     expect(actions).toEqual([]);
     await clock.advance(1);
-    expect(actions).toEqual(['force-leave s2']);
+    expect(actions).toEqual(removal(2));
   });
 });

@@ -18,7 +18,9 @@ let actions: string[];
 let clock: BusyClock;
 let reconciler: MemberReconciler;
 let added = 0;
-let minQuorum = 0;
+let votersMin = 0;
+let awaitsRejoins = false;
+let members: () => readonly Member[];
 
 beforeEach(() => {
   store = new StateStore();
@@ -26,7 +28,9 @@ beforeEach(() => {
   servers = [1, 2, 3].map((number) => configured(number));
   actions = [];
   added = 0;
-  minQuorum = 0;
+  votersMin = 0;
+  awaitsRejoins = false;
+  members = () => [];
   clock = new BusyClock();
   const metrics = { count() {}, gauge() {}, sample() {} };
   const memory = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics });
@@ -50,7 +54,9 @@ beforeEach(() => {
     lan,
     clock,
     logger: silentLogger,
-    minQuorum: () => minQuorum,
+    members: () => members(),
+    awaitsRejoins: () => awaitsRejoins,
+    votersMin: () => votersMin,
     onServerAdded: () => added++,
   });
 });
@@ -63,6 +69,11 @@ async function reconcile(member: Member, isReaped = false): Promise<void> {
   if (isReaped) lan.remove(member.Name);
   else lan.update(member);
   await reconciler.reconcileOne({ member, isReaped });
+}
+
+function reconcileAll(current: () => readonly Member[]): Promise<void> {
+  members = current;
+  return reconciler.reconcileAll(never);
 }
 
 const statusOf = (node: string) => store.nodeCheck(node, 'serfHealth')?.Status;
@@ -125,11 +136,58 @@ describe('the catalog', () => {
       type: 'Register',
       request: { Datacenter: 'dc1', Node: 'external', Address: '192.0.2.1' },
     });
-    await reconciler.reconcileAll(() => [clientMember(2), clientMember(3)], never);
+    await reconcileAll(() => [clientMember(2), clientMember(3)]);
     expect(store.nodes().result.map(({ Node }) => Node)).toEqual(['c2', 'c3', 'external']);
     const { lastIndex } = store;
-    await reconciler.reconcileAll(() => [clientMember(2), clientMember(3)], never);
+    await reconcileAll(() => [clientMember(2), clientMember(3)]);
     expect(store.lastIndex).toBe(lastIndex);
+  });
+
+  test('a node that the leader has not heard of stays while rejoins are awaited', async () => {
+    await reconcile(clientMember(1));
+    awaitsRejoins = true;
+    await reconcileAll(() => []);
+    expect(statusOf('c1')).toBe('passing');
+  });
+
+  test('a server that becomes a client agent loses the consul service', async () => {
+    await reconcile(serverMember(2));
+    const client = clientMember(2);
+    await reconcile({ ...client, Name: 's2', Tags: { ...client.Tags, id: idOf(2) } });
+    expect([store.node('s2')?.Address, store.serviceHealth('consul').result]).toEqual([client.Addr, []]);
+  });
+
+  describe('with names that differ only in case', () => {
+    const named = (Name: string, number: number, Status: Member['Status'] = memberStatus.alive): Member => {
+      const client = clientMember(number, { Status });
+      return { ...client, Name, Tags: { ...client.Tags, id: idOf(number) } };
+    };
+    const owner = named('WEB', 7);
+    const { alive, failed, left } = memberStatus;
+    beforeEach(() => reconcile(owner));
+
+    test.each([
+      ['a second host that is alive', named('web', 8, alive)],
+      ['a second host that has failed', named('web', 8, failed)],
+      ['a second host that has left', named('web', 8, left)],
+      ['its own failed former name', named('web', 7, failed)],
+      ['its own former name that has left', named('web', 7, left)],
+    ])('a live node is not changed by %s', async (_, other) => {
+      const { lastIndex } = store;
+      await reconcileAll(() => [owner, other]);
+      expect(store.lastIndex).toBe(lastIndex);
+    });
+
+    test('a second host gets the name only when the first has failed or has not rejoined in time', async () => {
+      awaitsRejoins = true;
+      await reconcileAll(() => [named('web', 8)]);
+      expect(store.node('web')?.ID).toBe(idOf(7));
+      await reconcileAll(() => [named('WEB', 7, failed), named('web', 8)]);
+      expect([store.node('web')?.ID, statusOf('web')]).toEqual([idOf(8), 'passing']);
+      awaitsRejoins = false;
+      await reconcileAll(() => [named('Web', 9)]);
+      expect(store.node('web')?.ID).toBe(idOf(9));
+    });
   });
 
   describe('with many nodes', () => {
@@ -141,16 +199,17 @@ describe('the catalog', () => {
         const request = { Datacenter: 'dc1', Node: `n${at}`, Address: '192.0.2.1' };
         store.apply(at + 1, { type: 'Register', request });
       }
-      await reconciler.reconcileAll(() => [], never);
+      await reconcileAll(() => []);
       expect(clock.yields).toBeGreaterThan(3);
       expect(store.nodes().result).toHaveLength(many);
     });
 
     test('many gossip members are reconciled with the catalog in time slices', async () => {
-      const members = Array.from({ length: many }, (_, at) => clientMember(at));
-      await reconciler.reconcileAll(() => members, never);
+      const all = Array.from({ length: many }, (_, at) => clientMember(at));
+      await reconcileAll(() => all);
       const before = clock.yields;
-      await reconciler.reconcileAll(() => members, never, true);
+      awaitsRejoins = true;
+      await reconcileAll(() => all);
       expect(clock.yields - before).toBeGreaterThan(3);
     });
 
@@ -158,7 +217,7 @@ describe('the catalog', () => {
       await reconcile(clientMember(1));
       await reconcile(clientMember(2));
       const memberLists = [[], [clientMember(1)]];
-      await reconciler.reconcileAll(() => memberLists.shift()!, never);
+      await reconcileAll(() => memberLists.shift()!);
       expect(store.nodes().result.map(({ Node }) => Node)).toEqual(['c1']);
     });
   });
@@ -170,7 +229,7 @@ describe('the catalog', () => {
       Name: 'thief',
       Tags: { ...clientMember(7).Tags, id: 'no uuid' },
     };
-    await reconciler.reconcileAll(() => [serverMember(2), invalidMember, clientMember(3)], never);
+    await reconcileAll(() => [serverMember(2), invalidMember, clientMember(3)]);
     expect(store.nodes().result.map(({ Node }) => Node)).toContain('c3');
   });
 });
@@ -221,7 +280,7 @@ describe('the Raft configuration', () => {
     await reconcile(serverMember(2));
     await reconciler.reconcileOne({ member: serverMember(9, { nodeId: idOf(2) }), isReaped: true });
     lan.update(serverMember(9, { nodeId: idOf(2) }));
-    await reconciler.reconcileAll(() => [serverMember(9, { nodeId: idOf(2) }), serverMember(2)], never);
+    await reconcileAll(() => [serverMember(9, { nodeId: idOf(2) }), serverMember(2)]);
     expect(actions).toEqual([]);
   });
 
@@ -254,18 +313,27 @@ describe('the Raft configuration', () => {
   });
 
   test('a server that is no longer in the gossip pool keeps its vote if too few voters would remain', async () => {
-    minQuorum = 3;
+    votersMin = 3;
     await reconcile(serverMember(2));
     lan.remove('s2');
-    await reconciler.reconcileAll(() => [serverMember(1)], never);
+    await reconcileAll(() => [serverMember(1)]);
     expect(actions).toEqual([]);
     expect(store.node('s2')).toBeUndefined();
+  });
+
+  test.each([
+    ['keeps its vote after a failure', memberStatus.failed, []],
+    ['loses its vote after force-leave', memberStatus.left, [`remove ${idOf(2)}`]],
+  ])('if too few voters would remain, a server that gossip forgets %s', async (_, Status, expected) => {
+    votersMin = 3;
+    await reconcile(serverMember(2, { Status }), true);
+    expect(actions).toEqual(expected);
   });
 
   test('a server that is in the catalog but no longer in the gossip pool is removed from the catalog and from Raft', async () => {
     await reconcile(serverMember(2));
     lan.remove('s2');
-    await reconciler.reconcileAll(() => [serverMember(1)], never);
+    await reconcileAll(() => [serverMember(1)]);
     expect(actions).toEqual([`remove ${idOf(2)}`]);
     expect(store.node('s2')).toBeUndefined();
   });
