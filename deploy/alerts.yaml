@@ -25,6 +25,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.instance }} cannot reach another server"
           description: "`portolan doctor` on this server names the other server and the error."
+      - alert: PortolanServerBehind
+        expr: consul_agent_problems{code="server_behind"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} reports a server that does not keep up with the leader"
+          description: "The cluster tolerates fewer failures than intended. `portolan doctor` on the leader names the server and the error."
       - alert: PortolanVotersMissing
         expr: consul_agent_problems{code="voters_missing"} > 0
         for: 5m

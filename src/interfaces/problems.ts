@@ -4,6 +4,8 @@ export type ProblemCode =
   | 'no_leader'
   /** A server cannot reach another server. The subject is the other server's name or address. */
   | 'peer_unreachable'
+  /** A server does not keep up with the leader. On the leader, the subject is that server's name. */
+  | 'server_behind'
   /** The cluster has fewer voters than `bootstrap_expect`. This problem has no subject. */
   | 'voters_missing'
   /** The disk is full, hung, failing or missing. The subject is the directory. */

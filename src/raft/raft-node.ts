@@ -67,6 +67,8 @@ export interface RaftHealth {
   readonly snapshotFailure: DiskFailure | undefined;
   /** The servers that this leader or candidate cannot reach, by ID. */
   readonly peerFailures: ReadonlyMap<string, PeerFailure>;
+  /** How far this leader has replicated its log to each follower, and the error of the last transfer, if it failed. */
+  readonly followers: readonly { readonly id: string; readonly matchIndex: number; readonly error: unknown }[];
   /** The last request from a leader whose log conflicts with committed entries. `atMs` is monotonic. */
   readonly conflict: { readonly leader: string; readonly error: string; readonly atMs: number } | undefined;
 }
@@ -126,7 +128,7 @@ export class RaftNode {
     });
     this.#freshness = new StateFreshness(core, this.#applier, options.clock.monotonicMs());
     const emit = (event: RaftEvent): void => this.#step(event);
-    this.#sender = new Sender({ ...options, emit });
+    this.#sender = new Sender({ ...options, openSnapshot: () => this.#snapshotter.open(), emit });
     this.#snapshotter = new Snapshotter({ ...options, core, applier: this.#applier, futures: this.#futures, emit });
   }
 
@@ -226,6 +228,11 @@ export class RaftNode {
       diskFailure: this.diskFailure,
       snapshotFailure: this.#snapshotter.diskFailure,
       peerFailures: new Map(failures.filter(([id]) => Servers.some(({ ID }) => ID === id))),
+      followers: [...this.#core.matchIndexes].map(([id, matchIndex]) => ({
+        id,
+        matchIndex,
+        error: this.#sender.transferErrors.get(id),
+      })),
       conflict: this.#conflict,
     };
   }
@@ -635,6 +642,7 @@ export class RaftNode {
       this.#flush();
     }
     if (leadership.role === 'follower' && leadership.leader !== '') this.#sender.failures.clear();
+    this.#sender.transferErrors.clear();
     this.#options.logger.info(`entering ${leadership.role} state`, {
       term: leadership.term,
       leader: leadership.leader,

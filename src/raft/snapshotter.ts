@@ -102,11 +102,48 @@ export class Snapshotter {
    * Takes a snapshot.
    * @throws RaftError `nothing-new` if nothing was applied since the last snapshot.
    */
-  async take(): Promise<SnapshotMeta> {
+  take(): Promise<SnapshotMeta> {
+    return this.#take(this.#options.core.snapshot.index);
+  }
+
+  /**
+   * Opens the snapshot that the log continues, for a follower. If it is missing or damaged, this transfer fails, and a
+   * new snapshot is taken for the next attempt.
+   */
+  async open(): Promise<{ readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> }> {
+    const { snapshots, core } = this.#options;
+    // The position is read first, because the list may lack a snapshot that is stored meanwhile.
+    const { index, term } = core.snapshot;
+    try {
+      const meta = (await snapshots.list()).find(({ Index, Term }) => Index === index && Term === term);
+      if (meta === undefined) throw new Error(`the snapshot at index ${index} is missing from the data directory`);
+      return { meta, chunks: this.#read(meta) };
+    } catch (error) {
+      this.#replaceUnreadable(error);
+      throw error;
+    }
+  }
+
+  async *#read(meta: SnapshotMeta): AsyncGenerator<Uint8Array> {
+    try {
+      yield* this.#options.snapshots.read(meta);
+    } catch (error) {
+      this.#replaceUnreadable(error);
+      throw error;
+    }
+  }
+
+  #replaceUnreadable(error: unknown): void {
+    if (this.#isTaking || this.#isStopped) return;
+    this.#options.logger.error('cannot read the stored snapshot, taking a new one', { error });
+    this.#takeInBackground(0);
+  }
+
+  async #take(afterIndex: number): Promise<SnapshotMeta> {
     if (this.#isTaking) throw new RaftError('snapshot-in-progress', 'another snapshot is in progress');
     this.#isTaking = true;
     try {
-      const { point, chunks } = await this.capture(this.#options.core.snapshot.index);
+      const { point, chunks } = await this.capture(afterIndex);
       const meta = await this.#store(point, (sink) => this.#writeSliced(chunks, sink));
       const excessIndex = this.#options.timing.trailingLogs === unlimited ? 0 : this.#logSize.excessIndex;
       this.#options.emit({ kind: 'snapshotTaken', position: point, excessIndex });
@@ -181,9 +218,9 @@ export class Snapshotter {
     }
   }
 
-  #takeInBackground(): void {
+  #takeInBackground(afterIndex = this.#options.core.snapshot.index): void {
     if (this.#isTaking) return;
-    this.take().catch((error: unknown) => {
+    this.#take(afterIndex).catch((error: unknown) => {
       if (!this.#isStopped) this.#options.logger.error('failed to take a snapshot, will retry', { error });
     });
   }

@@ -25,6 +25,7 @@ export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'titl
   virtual_addresses_limited: { title: 'Virtual addresses work only in part', severity: 'warning' },
   last_known_results: { title: 'Lookups return last known results', severity: 'warning' },
   peer_unreachable: { title: 'Server is unreachable', severity: 'warning' },
+  server_behind: { title: 'Server is behind the leader', severity: 'warning' },
   voters_missing: { title: 'Too few voters', severity: 'warning' },
   certificate_expiring: { title: 'TLS certificate expires soon', severity: 'warning' },
   token_expiring: { title: 'ACL token expires soon', severity: 'warning' },

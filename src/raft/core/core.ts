@@ -237,6 +237,10 @@ export class RaftCore {
   get leaderCommit(): LeaderCommit | undefined {
     return this.#leaderCommit;
   }
+  /** The last index that each follower has stored, by ID. It is empty unless this server is the leader. */
+  get matchIndexes(): ReadonlyMap<string, number> {
+    return new Map([...(this.#leadership?.followers ?? [])].map(([id, { matchIndex }]) => [id, matchIndex]));
+  }
   /** Returns the term of an entry, or undefined if it is not in the log. */
   termOf(index: number): number | undefined {
     return this.#terms.term(index);

@@ -7,7 +7,7 @@ import { encodeConfiguration, encodePeers } from '../configuration.ts';
 import type { Outgoing, RaftEvent } from '../core/actions.ts';
 import { entryBytes, type LogEntry } from '../log-entry.ts';
 import { type InstallSnapshotRequest, protocolVersion, type RaftRequest } from '../messages.ts';
-import type { LogStore, SnapshotStore } from '../storage/store-interfaces.ts';
+import type { LogStore, SnapshotMeta } from '../storage/store-interfaces.ts';
 import { type RaftPeer, type RaftTransport, UnsupportedRequest } from './transport.ts';
 
 /**
@@ -20,7 +20,8 @@ export interface SenderOptions {
   /** The advertised `ip:port` of this server. */
   readonly address: string;
   readonly log: LogStore;
-  readonly snapshots: SnapshotStore;
+  /** Opens the snapshot for a server that needs entries which the log no longer has. */
+  readonly openSnapshot: () => Promise<{ readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> }>;
   readonly transport: RaftTransport;
   readonly logger: Logger;
   /** Returns a server's current address, or undefined if it has none. The default is its configured address. */
@@ -38,6 +39,8 @@ export interface PeerFailure {
 export class Sender {
   /** The servers that are unreachable, by ID. */
   readonly failures = new Map<string, PeerFailure>();
+  /** The error of the last transfer of entries or of a snapshot to each server, unless a later one has succeeded. */
+  readonly transferErrors = new Map<string, unknown>();
   readonly #options: SenderOptions;
   /**
    * Keeps the entries for each server in order. It holds the server's latest request that reads entries from the log,
@@ -60,7 +63,8 @@ export class Sender {
       // Failed transfers of entries and snapshots do not mark a server as unreachable, because its heartbeats may still
       // succeed.
       const isControl = message.rpc === 'appendEntries' ? message.heartbeat : message.rpc !== 'installSnapshot';
-      if (isControl && !unsupported) this.failures.set(to.id, { address: to.address, error });
+      if (!isControl) this.transferErrors.set(to.id, error);
+      else if (!unsupported) this.failures.set(to.id, { address: to.address, error });
       emit({ kind: 'failed', requestId, unsupported });
     };
     if (address === undefined) {
@@ -149,14 +153,14 @@ export class Sender {
       .call(to, { rpc, request: { ...request, RecipientID: to.id } } as RaftRequest)
       .then((message) => {
         this.failures.delete(to.id);
+        if (sentIndex !== undefined) this.transferErrors.delete(to.id);
         this.#options.emit({ kind: 'response', requestId, message, sentIndex });
       }, failed);
   }
 
   async #sendSnapshot(requestId: number, to: RaftPeer, term: number): Promise<void> {
-    const { snapshots, transport, logger } = this.#options;
-    const [meta] = await snapshots.list();
-    if (meta === undefined) throw new Error('there is no snapshot to send');
+    const { openSnapshot, transport, logger } = this.#options;
+    const { meta, chunks } = await openSnapshot();
     logger.info('sending a snapshot', { peer: to.id, address: to.address, index: meta.Index, bytes: meta.Size });
     const request: InstallSnapshotRequest = {
       Configuration: encodeConfiguration(meta.Configuration),
@@ -171,8 +175,8 @@ export class Sender {
       SnapshotVersion: meta.Version,
       Term: term,
     };
-    const body = { size: meta.Size, chunks: snapshots.read(meta) };
-    const message = await transport.call(to, { rpc: 'installSnapshot', request }, body);
+    const message = await transport.call(to, { rpc: 'installSnapshot', request }, { size: meta.Size, chunks });
+    this.transferErrors.delete(to.id);
     this.#options.emit({ kind: 'response', requestId, message, sentIndex: meta.Index });
   }
 }

@@ -1,4 +1,4 @@
-/** Explains the health of the Raft node to the operator: a missing leader, missing peers and disk failures. */
+/** Explains the health of the Raft node to the operator: a missing leader, missing or lagging peers and disk failures. */
 import {
   type Clock,
   type ProblemReport,
@@ -23,17 +23,26 @@ const electionGraceMsMax = 15_000;
  * within it.
  */
 const peerGraceMs = 5_000;
+/** The grace period before a server that is behind is reported, in ms. It covers the leader's longest retry delay. */
+const lagGraceMs = 15_000;
 /**
  * How long a leader with a conflicting Raft history is reported after its last request, in ms. Such a leader repeats
  * its request at least every 10 s.
  */
 const conflictExpiryMs = 30_000;
 
+const lagRemedy =
+  'A server that is receiving a large snapshot needs only time. Otherwise check its disk, its CPU load and its ' +
+  'connection to the leader. Stop no other server until it has caught up.';
+
 const fullDiskCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 const missingFileCodes: ReadonlySet<string> = new Set(['ENOENT', 'ESTALE']);
 
 export interface RaftProblemsOptions {
-  readonly node: Pick<RaftNode, 'health' | 'leaderAddress' | 'configuration' | 'onLeadership'>;
+  readonly node: Pick<
+    RaftNode,
+    'health' | 'isCurrent' | 'commitIndex' | 'leaderAddress' | 'configuration' | 'onLeadership'
+  >;
   readonly nodeId: string;
   readonly lan: LanServers;
   readonly dataDir: string;
@@ -51,6 +60,8 @@ type Explanation = Pick<ProblemReport, 'cause' | 'remedy'>;
 export class RaftProblems {
   readonly #options: RaftProblemsOptions;
   readonly #reported: ReportedProblems;
+  /** The commit index that each follower must reach next. A follower that keeps up reaches it between two updates. */
+  #lagTargets: ReadonlyMap<string, number> = new Map();
   #timer: Timer | undefined;
   #unsubscribe: (() => void) | undefined;
 
@@ -72,10 +83,11 @@ export class RaftProblems {
   #update(): void {
     const { node, clock } = this.#options;
     const { health } = node;
+    const faults = [...this.#diskProblems(health), ...this.#conflictProblems(health)];
     this.#reported.replace([
-      ...this.#diskProblems(health),
+      ...(faults.length > 0 ? faults : this.#ownLagProblems()),
       ...this.#peerProblems(health),
-      ...this.#conflictProblems(health),
+      ...this.#followerLagProblems(health),
       ...this.#leaderProblems(health),
       ...this.#voterProblems(),
     ]);
@@ -99,8 +111,44 @@ export class RaftProblems {
       const reason = this.#options.describeError(error);
       const subject = this.#nameOf(id);
       const cause = `Raft requests to the server ${subject} at ${address} fail: ${reason}.`;
-      return { code: 'peer_unreachable', subject, cause, remedy: peerRemedy(reason, address), graceMs: peerGraceMs };
+      const remedy = peerRemedy(reason, address, this.#removalAdvice(id));
+      return { code: 'peer_unreachable', subject, cause, remedy, graceMs: peerGraceMs };
     });
+  }
+
+  #removalAdvice(id: string): string {
+    // Only a leader can change the configuration. The remedy of `no_leader` covers the other case.
+    if (this.#options.node.leaderAddress === '') return '';
+    return ` If the server is permanently lost, replace it, or run "portolan operator raft remove-peer -id=${id}".`;
+  }
+
+  #ownLagProblems(): readonly ProblemReport[] {
+    const { isCurrent, leaderAddress } = this.#options.node;
+    if (isCurrent || leaderAddress === '') return [];
+    const cause = `This server does not keep up with the writes that the leader at ${leaderAddress} commits.`;
+    const remedy = `Run "portolan doctor" on the leader, which names the error of a failed transfer. ${lagRemedy}`;
+    return [{ code: 'server_behind', cause, remedy, graceMs: lagGraceMs }];
+  }
+
+  #followerLagProblems({ followers, peerFailures }: RaftHealth): readonly ProblemReport[] {
+    const { node, describeError } = this.#options;
+    const before = this.#lagTargets;
+    const behind = followers.filter(({ id, matchIndex }) => matchIndex < (before.get(id) ?? 0));
+    this.#lagTargets = new Map(
+      followers.map((each) => [each.id, behind.includes(each) ? before.get(each.id)! : node.commitIndex]),
+    );
+    return behind
+      .filter(({ id }) => !peerFailures.has(id))
+      .map(({ id, error }) => {
+        const subject = this.#nameOf(id);
+        const cause =
+          `The server ${subject} responds, but does not keep up with the leader's log, so it cannot help to commit writes.` +
+          (error === undefined ? '' : ` The last transfer failed: ${describeError(error)}.`);
+        const remedy =
+          `Check the problems that ${subject} reports. If the leader cannot read its own files, run ` +
+          `"portolan operator raft transfer-leader". ${lagRemedy}`;
+        return { code: 'server_behind', subject, cause, remedy, graceMs: lagGraceMs };
+      });
   }
 
   #voterProblems(): readonly ProblemReport[] {
@@ -233,13 +281,13 @@ function diskRemedy({ code }: DiskFailure): string {
   return 'Check the volume and the kernel log. The server resumes by itself when the disk works again.';
 }
 
-function peerRemedy(reason: string, address: string): string {
+function peerRemedy(reason: string, address: string, removalAdvice: string): string {
   if (/cannot write to its disk/.test(reason)) return 'Fix the disk problem that the other server reports.';
   if (/certificate|x509|tls/i.test(reason)) {
     return 'Check the certificates, the CA and the clocks of both servers. Run "portolan reload" after replacing a certificate.';
   }
   return (
     `Check that the server is running, that TCP connections to ${address} are allowed and that both servers have the ` +
-    'same TLS settings. If the server is permanently lost, remove it with "portolan force-leave".'
+    `same TLS settings.${removalAdvice}`
   );
 }

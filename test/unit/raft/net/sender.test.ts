@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { RaftEvent } from '../../../../src/raft/core/actions.ts';
-import type { LogStore, RaftRequest, RaftResponse, SnapshotStore } from '../../../../src/raft/index.ts';
+import type { LogStore, RaftRequest, RaftResponse } from '../../../../src/raft/index.ts';
 import { Sender } from '../../../../src/raft/net/sender.ts';
 import { command, disconnectedTransport, quietLogger } from '../support.ts';
 
@@ -13,10 +13,10 @@ test('a batch of large entries is limited to a request size that a follower acce
     return { rpc: 'appendEntries', response: { Success: true } } as RaftResponse;
   };
   const event = await new Promise<RaftEvent>((emit) => {
-    const stores = { log: log as LogStore, snapshots: {} as SnapshotStore };
     new Sender({
       address: 'a:8300',
-      ...stores,
+      log: log as LogStore,
+      openSnapshot: () => Promise.reject(new Error('no snapshot is needed')),
       transport: { ...disconnectedTransport, call },
       logger: quietLogger,
       emit,
