@@ -198,6 +198,7 @@ configure_agent() {
   cat >/etc/portolan/00-instance.hcl <<END
 node_name = "$name"
 leave_on_terminate = true
+ui = true
 recursors = [${recursors%,}]
 registrator {
   name_from          = "$PORTOLAN_NAME_FROM"
@@ -258,7 +259,7 @@ define_container() {
     agent+=(-cluster-secret-file /portolan/secret/cluster.secret)
   fi
   if $by_name; then
-    run+=(--user 0 --entrypoint portolan-drop-root --cap-add={NET_ADMIN,NET_BIND_SERVICE,SETUID,SETGID})
+    run+=(--user 0 --entrypoint portolan-drop-root --cap-add={NET_ADMIN,NET_RAW,NET_BIND_SERVICE,SETUID,SETGID})
     agent+=(-virtual-addresses -container-dns)
   fi
   if [ "$PORTOLAN_NETWORK" = host ]; then

@@ -196,6 +196,12 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     );
   });
 
+  test('servers and client agents serve the web UI on the port that Session Manager forwards', async () => {
+    for (const instance of [server, first]) {
+      expect(await instance.exec('curl', '-sSf', '--noproxy', '*', 'http://127.0.0.1:8500/ui/')).toContain('<title>');
+    }
+  });
+
   test('the cluster is secure by default, and its secrets appear in no log or container setting', async () => {
     expect(await first.api('kv/key', '-X', 'PUT', '-d', 'value')).toContain('Permission denied');
     expect(JSON.parse(await first.api('agent/self', ...asAdmin()))).toMatchObject({
