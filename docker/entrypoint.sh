@@ -5,6 +5,11 @@
 #   PORTOLAN_LOCAL_CONFIG       JSON or HCL, applied after all files and flags
 #   PORTOLAN_BIND_INTERFACE     the network interface for cluster traffic
 #   PORTOLAN_CLIENT_INTERFACE   the network interface for HTTP and DNS, in addition to loopback
+#
+# These variables have no second name. compose/host sets both to `true`.
+#
+#   PORTOLAN_KEEP_LOOPBACK          HTTP stays on loopback when the configuration names other addresses
+#   PORTOLAN_STAY_OUT_AFTER_LEAVE   after `portolan leave`, a restart of the container does not rejoin the cluster
 set -eu
 
 # Prints a template that the agent expands to the IPv4 address of an interface.
@@ -14,6 +19,18 @@ interface_address() {
     exit 1
   }
   printf '{{ GetInterfaceIP "%s" }}' "$1"
+}
+
+# The file's name has the container's ID, so that a new container on the same volume joins again. Docker and Podman mount
+# /etc/hostname from a directory with that name. The container waits, because its restart policy would repeat an exit.
+stay_out_after_leave() {
+  id=$(sed -n 's|.*/\([0-9a-f]\{64\}\)/[^ ]* /etc/hostname .*|\1|p' /proc/self/mountinfo)
+  export PORTOLAN_LEAVE_FILE="/portolan/data/left-$id"
+  if [ -e "$PORTOLAN_LEAVE_FILE" ]; then
+    echo '==> This agent has left its cluster. To join again, run: docker compose up -d --force-recreate' >&2
+    exec sleep infinity
+  fi
+  rm -f /portolan/data/left-*
 }
 
 # The command line of gliderlabs/registrator is `[options] URI`. The registrator itself rejects unsupported backends.
@@ -46,6 +63,8 @@ esac
 
 if [ "${1:-}" = agent ]; then
   shift
+  [ "${PORTOLAN_STAY_OUT_AFTER_LEAVE:-}" != true ] || stay_out_after_leave
+  [ "${PORTOLAN_KEEP_LOOPBACK:-}" != true ] || set -- -hcl 'addresses { keep_loopback = true }' "$@"
   bind="${PORTOLAN_BIND_INTERFACE:-${CONSUL_BIND_INTERFACE:-}}"
   client="${PORTOLAN_CLIENT_INTERFACE:-${CONSUL_CLIENT_INTERFACE:-}}"
   if [ -n "$client" ]; then

@@ -1,5 +1,6 @@
-# Runs the agent of one production host. docs/tutorial-cluster.md sets up three of them. Put the host's secret next to
-# this file as cluster.secret. With server.secret, the agent is a server, and with any other secret a client agent.
+# Runs the agent of one production host. deploy/cluster.sh installs it over SSH (docs/tutorial-cluster.md). To start it
+# yourself, put the host's secret next to this file as cluster.secret. With server.secret, the agent is a server, and
+# with any other secret a client agent.
 #
 #   docker compose up -d --wait
 #
@@ -28,10 +29,13 @@ services:
       # hosts wait 10 s instead of 4 s before they declare it failed.
       - -hcl=leave_on_terminate = false
       - -hcl=gossip_lan { suspicion_mult = 10 }
+      - -hcl=telemetry { prometheus_retention_time = "10m" }
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_CLUSTER_SECRET_FILE: /run/secrets/cluster.secret
       PORTOLAN_EXIT_ZERO_ON_STOP: always
+      PORTOLAN_KEEP_LOOPBACK: "true" # The CLI and the health check keep working if you set addresses.http.
+      PORTOLAN_STAY_OUT_AFTER_LEAVE: "true" # The restart policy does not undo `portolan leave`.
       PORTOLAN_ADVERTISE_ADDR:
       PORTOLAN_LOCAL_CONFIG:
     secrets: [cluster.secret]
@@ -42,6 +46,7 @@ services:
       # Container DNS forwards to the host's resolvers. Docker's copy of this file does not follow changes.
       - /etc/resolv.conf:/host/etc/resolv.conf:ro
       - data:/portolan/data
+    healthcheck: { interval: 30s } # Each check starts a process through Docker, which takes CPU time.
     labels:
       SERVICE_IGNORE: "true"
     logging:

@@ -24,6 +24,7 @@ import { assembleLocal, type LocalComponents } from './assembly/local.ts';
 import { isSecondaryServer, httpOptions, logLevelOf } from './component-options.ts';
 import { logCrashes } from './crash-log.ts';
 import { requireLogLevel, CurrentConfig } from './current-config.ts';
+import { createLeaveFile } from './leave-file.ts';
 import { AgentLifecycle, type Components } from './lifecycle.ts';
 import { setHealthGauges } from './problems/health-metrics.ts';
 import { SignalHandler, installSignalHandlers, signalPolicyOf } from './signals.ts';
@@ -220,6 +221,7 @@ class RunningAgent {
     const apis = assembleApis(context, cluster, local, {
       reload: () => this.#lifecycle.reload(components),
       leave: async () => {
+        await createLeaveFile(this.#io.env, logger);
         signals.leave();
         // The handler of the leave request waits until the leave has been announced to the cluster. The client still
         // gets its response, because the HTTP server finishes open requests before it closes.

@@ -44,12 +44,18 @@ export function buildAddresses(
     advertiseWanIpv6: advertised('advertise_addr_wan_ipv6'),
     client,
     dns: listeners('dns'),
-    http: listeners('http'),
+    http: settings['addresses.keep_loopback'] === true ? withLoopback(listeners('http')) : listeners('http'),
     https: listeners('https'),
     grpc: listeners('grpc'),
     serfLan: problems.oneAddress('serf_lan', settings.serf_lan) ?? bind,
     serfWan: problems.oneAddress('serf_wan', settings.serf_wan) ?? bind,
   };
+}
+
+/** A wildcard address includes loopback, and the port cannot be bound twice. */
+function withLoopback(addresses: readonly string[]): readonly string[] {
+  const isCovered = addresses.some((address) => ['127.0.0.1', '0.0.0.0', '::'].includes(address));
+  return isCovered ? addresses : ['127.0.0.1', ...addresses];
 }
 
 /**

@@ -58,6 +58,9 @@ export const identityKeys = {
   'addresses.http': computed('addresses.http', 'string', {
     help: 'Overrides `client_addr` for HTTP. Also accepts `unix:///path`.',
   }),
+  'addresses.keep_loopback': computed('addresses.http', 'bool', {
+    help: 'Serves HTTP on 127.0.0.1 even if `addresses.http` or `client_addr` omits it, so that the CLI keeps working.',
+  }),
   'addresses.https': computed('addresses.https', 'string', { help: 'Overrides `client_addr` for HTTPS.' }),
   'addresses.grpc': computed('addresses.grpc', 'string', { help: 'Overrides `client_addr` for gRPC.' }),
   'unix_sockets.mode': text('unixSockets.mode', { help: 'The file permissions of Unix sockets, such as `"0660"`.' }),

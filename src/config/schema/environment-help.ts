@@ -26,6 +26,8 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
       'A file that contains such a secret. `-cluster-secret-file` overrides both variables.',
     PORTOLAN_EXIT_ZERO_ON_STOP:
       'Whether the exit code is 0 instead of 1 when a signal stops the agent without a leave: `never` (default), `always`, or `unless-configured`, which applies to SIGTERM if `leave_on_terminate` is not set. In the image, the default is `unless-configured`.',
+    PORTOLAN_LEAVE_FILE:
+      'A file that the agent creates when `portolan leave` or the HTTP API tells it to leave. A supervisor can then keep it stopped.',
     'HOST_IP, NODE_IP': "The host's address. The agent uses it only when it runs in a container.",
     POD_IP: "The pod's address. An agent in a container advertises it if `HOST_IP` and `NODE_IP` are not set.",
     NODE_OPTIONS: 'Options for Node.js. `--max-old-space-size=MB` replaces the heap limit that the agent would choose.',
@@ -86,6 +88,9 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     'PORTOLAN_BIND_INTERFACE, CONSUL_BIND_INTERFACE': 'The network interface for cluster traffic, such as `eth0`.',
     'PORTOLAN_CLIENT_INTERFACE, CONSUL_CLIENT_INTERFACE':
       'The network interface for HTTP and DNS, in addition to loopback.',
+    PORTOLAN_KEEP_LOOPBACK: 'With `true`, as in `compose/host`, the agent has the setting `addresses.keep_loopback`.',
+    PORTOLAN_STAY_OUT_AFTER_LEAVE:
+      'With `true`, as in `compose/host`, a container whose agent was told to leave starts no agent until it is recreated.',
   },
   'ECS user data script': {
     PORTOLAN_IMAGE: "The agent's image. The default is `portolan`.",

@@ -29,6 +29,18 @@ function load(argv: readonly string[], files: Files = {}, on: Partial<ConfigHost
 const dev = (files: Files = {}, ...argv: string[]): Config => load(['-dev', ...argv], files).config;
 const devJson = (settings: object): Config => dev({ 'c.json': JSON.stringify(settings) });
 
+test.each([
+  [{ addresses: { http: '10.0.0.5' } }, ['127.0.0.1', '10.0.0.5']],
+  [{ addresses: { http: 'unix:///run/agent.sock' } }, ['127.0.0.1', 'unix:///run/agent.sock']],
+  [{ client_addr: '10.0.0.5' }, ['127.0.0.1', '10.0.0.5']],
+  [{ addresses: { http: '10.0.0.5 127.0.0.1' } }, ['10.0.0.5', '127.0.0.1']],
+  [{ client_addr: '0.0.0.0' }, ['0.0.0.0']],
+  [{ client_addr: '::' }, ['::']],
+])('with addresses.keep_loopback, %j serves HTTP on %j', (settings, expected) => {
+  const config = dev({ 'c.json': JSON.stringify(settings) }, '-hcl=addresses { keep_loopback = true }');
+  expect(config.addresses.http).toEqual(expected);
+});
+
 describe('empty strings', () => {
   test.each([
     { node_name: '' },
