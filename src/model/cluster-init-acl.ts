@@ -101,3 +101,14 @@ export function invitedServicesPolicy(
 export function isInvitedServicesPolicy(name: string): boolean {
   return name.startsWith(`${initialPolicies.services.Name}-`);
 }
+
+/**
+ * Returns the role that records the revocation of a host's secret. It grants nothing. The mark in the node's metadata is
+ * not enough, because the catalog forgets a node that leaves the cluster.
+ */
+export function revocationRole(datacenter: string, node: string): Readonly<Record<'Name' | 'Description', string>> {
+  return {
+    Name: `portolan-revoked-${datacenter}-${node.toLowerCase()}`,
+    Description: `Records that the secret of the node ${node} was revoked. "portolan cluster invite" deletes it.`,
+  };
+}

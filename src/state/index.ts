@@ -21,6 +21,7 @@ export {
 } from './tables/gateway-queries.ts';
 export { joinKey } from './composite-key.ts';
 export { templateSizeProblem } from './query-template.ts';
+export { requireQuerySession } from './tables/prepared-query.ts';
 export { ReplicatedState } from './replicated-state.ts';
 export { OrderedMap } from './storage/ordered-map.ts';
 export { readSnapshotIndex, SnapshotError, SnapshotRestore, writeSnapshot } from './snapshot/index.ts';

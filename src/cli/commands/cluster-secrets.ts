@@ -10,6 +10,7 @@ import {
   invitedServicesPolicy,
   isInvitedServicesPolicy,
 } from '../../model/index.ts';
+import { count } from '../../views/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../shared-flags.ts';
 import { issueCertificate, readAuthority } from '../shared/certificate-issuance.ts';
@@ -22,6 +23,7 @@ import {
   requireNewFiles,
   usesAdminToken,
 } from '../shared/cluster-init-directory.ts';
+import { RevokedNodes } from '../shared/revoked-nodes.ts';
 import { serverCertificateDays, startInstructions } from './cluster-init.ts';
 import type { KeyringPool } from './keyring.ts';
 
@@ -74,6 +76,12 @@ const invite = command({
       if (policy !== undefined) createdPaths.push(`/v1/acl/policy/${(await create<ACLPolicy>('policy', policy)).ID}`);
       const { AccessorID: accessor, SecretID: secret } = await create<ACLToken>('token', token);
       createdPaths.push(`/v1/acl/token/${accessor}`);
+      if (nodeName !== '') {
+        await attempt(
+          'Error ending an earlier revocation',
+          new RevokedNodes(agent, datacenter, headers).remove(nodeName),
+        );
+      }
       const fields = { datacenter, domain, gossipKey, ca, join: joinEntries, token: { accessor, secret }, nodeName };
       saveSecret(directory, file, { kind: 'host', ...fields });
     } catch (error) {
@@ -91,13 +99,13 @@ const revoke = command({
   operands: 'DIRECTORY NAME',
   summary: 'Revoke a host secret',
   description: [
-    'Deletes the token of DIRECTORY/NAME.secret, and the policy that -service created for it. Hosts that use the secret can no longer change the catalog or obtain a certificate. They still know the gossip key, so rotate it with "portolan keyring" after you have disconnected them.',
+    'Deletes the token of DIRECTORY/NAME.secret, and the policy that -service created for it. Hosts that use the secret can no longer change the catalog or obtain a certificate. If the secret names a node, the command also removes the services of that node, and marks it as revoked until it is invited again. The hosts still know the gossip key, so rotate it with "portolan keyring" after you have disconnected them.',
     usesAdminToken,
   ],
   flags: clientFlags,
   async run({ io, values, args, out, client }) {
     const { directory, file } = parseOperands(args);
-    const { token } = readSecret(join(directory, file), 'host');
+    const { token, datacenter, nodeName } = readSecret(join(directory, file), 'host');
     const headers = adminHeaders(directory, io.env, values);
     const agent = client();
     const path = `/v1/acl/token/${token.accessor}`;
@@ -108,7 +116,10 @@ const revoke = command({
       if (!isInvitedServicesPolicy(Name)) continue;
       await attempt(`Error deleting the policy ${Name}`, agent.ok('DELETE', `/v1/acl/policy/${ID}`, { headers }));
     }
+    const nodes = new RevokedNodes(agent, datacenter, headers);
+    const outcome = await attempt('Error removing the services of the host', excludeNode(nodes, nodeName));
     out(`Revoked ${file}. The hosts that used it still know the gossip key: disconnect them, and rotate the key.`);
+    out(outcome);
     return 0;
   },
 });
@@ -148,6 +159,18 @@ const renew = command({
     return 0;
   },
 });
+
+/** Excludes the node that a revoked secret names, and returns the outcome for the user. */
+async function excludeNode(nodes: RevokedNodes, name: string): Promise<string> {
+  if (name === '') {
+    return (
+      'The secret names no node, so the services of its hosts stay registered and receive calls. Give each host a new ' +
+      'secret, or stop it and run "portolan force-leave -prune NODE".'
+    );
+  }
+  if (await nodes.isInUse(name)) return `The node ${name} keeps its services, because it has another secret.`;
+  return `Removed ${count(await nodes.add(name), 'service')} of the node ${name} from the catalog.`;
+}
 
 /** Parses the DIRECTORY and NAME arguments. NAME may include the `.secret` extension. @throws CliError */
 function parseOperands(args: readonly string[]): Readonly<Record<'directory' | 'name' | 'file', string>> {

@@ -16,7 +16,7 @@ import {
 import { type IndexedResult, meshNodes } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 import { deregister } from './node-removal.ts';
-import { validatedRegister } from './register-validation.ts';
+import { changesNode, validatedRegister } from './register-validation.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
 import { mergeServiceTags } from './filtered-service-names.ts';
 import { sortNear } from './sort-by-distance.ts';
@@ -46,6 +46,8 @@ function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catal
     'Catalog.Register': async (request) => {
       requireDatacenter(endpoint, request);
       const valid = validatedRegister(request);
+      // A registration that changes nothing needs no permission, so it must not reach the log.
+      if (!valid.Service && !valid.Checks?.length && !changesNode(store.node(valid.Node), valid)) return null;
       return await timed(endpoint, registerSample, () => log.propose({ type: 'Register', request: valid }));
     },
     'Catalog.Deregister': async (request) => {

@@ -16,7 +16,7 @@ import {
   type QuerySource,
   type ServiceQuery,
 } from '../../model/index.ts';
-import { meshHealth, templateSizeProblem } from '../../state/index.ts';
+import { meshHealth, requireQuerySession, templateSizeProblem } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 import { failOver, type OtherDatacenters } from './query-failover.ts';
 import { hasPairs, metaPairs } from './result-filter.ts';
@@ -98,6 +98,8 @@ export function preparedQueryHandlers(
       }
       const problem = Op === 'delete' ? null : queryProblem(Query);
       if (problem !== null) throw new CallError(`Invalid prepared query: ${problem}`);
+      // A query without a name needs no permission, so one with an invalid session must not reach the log.
+      if (Op !== 'delete' && Query.Name === '') requireQuerySession(Query, (id) => store.session(id).result !== null);
       await timed(endpoint, applySample, () => log.propose({ type: 'PreparedQuery', request: { ...request, Query } }));
       return Query.ID;
     },

@@ -10,6 +10,7 @@ import {
   type HealthCheck,
   isAnyAddress,
   kindProblems,
+  type Node,
   type NodeService,
   portsProblem,
   type RegisterRequest,
@@ -37,6 +38,28 @@ export function validatedRegister(request: RegisterRequest): RegisterRequest {
     Check: null,
     Checks: checks.map((check) => completedCheck(check, request.Node)),
   };
+}
+
+/** Returns whether the request creates the node or changes its stored record. */
+export function changesNode(node: Node | undefined, request: RegisterRequest): boolean {
+  if (node === undefined) return true;
+  if (request.SkipNodeUpdate === true) return false;
+  const same = (
+    a: Readonly<Record<string, string>> | null,
+    b: Readonly<Record<string, string>> | null | undefined,
+  ): boolean => {
+    const left = Object.entries(a ?? {});
+    const right = b ?? {};
+    return left.length === Object.keys(right).length && left.every(([name, value]) => right[name] === value);
+  };
+  return (
+    node.ID !== (request.ID ?? '') ||
+    node.Node !== request.Node ||
+    node.Address !== request.Address ||
+    node.Datacenter !== request.Datacenter ||
+    !same(node.TaggedAddresses, request.TaggedAddresses) ||
+    !same(node.Meta, request.NodeMeta)
+  );
 }
 
 /** @throws CallError if the node has no name or an invalid ID. */

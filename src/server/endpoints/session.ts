@@ -28,6 +28,8 @@ export function sessionHandlers(
     'Session.Apply': async (request) => {
       requireDatacenter(endpoint, request);
       const valid = validated(request, duties.ttlMinMs);
+      // Destroying an unknown session needs no permission, so it must not reach the log.
+      if (valid.Op === 'destroy' && store.session(valid.Session.ID!).result === null) return '';
       // The leader generates the ID, so that applying the log entry is deterministic.
       const Session = valid.Op === 'create' ? { ...valid.Session, ID: unusedId() } : valid.Session;
       const command = { type: 'Session', request: { ...valid, Session } } as const;
@@ -85,6 +87,7 @@ function idOf(request: SessionSpecificRequest): string {
 /** @throws CallError with Consul's message. */
 function validated(request: SessionRequest, ttlMinMs: number): SessionRequest {
   const { Op, Session } = request;
+  if (Op !== 'create' && Op !== 'destroy') throw new CallError(`Invalid Session operation '${Op as string}'`);
   if (Op === 'destroy' && !Session.ID) throw new CallError('Must provide ID');
   if (Op === 'create' && !Session.Node) throw new CallError('Must provide Node');
   const Behavior = Session.Behavior || 'release';

@@ -16,6 +16,8 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
       return await timed(endpoint, applySample, async () => {
         const { ops, errors } = validateOps(endpoint, request.Ops ?? []);
         if (errors.length > 0) return { Results: null, Errors: errors };
+        // Reads need no write permission, so they must not reach the log.
+        if (ops.every(isTxnRead)) return store.readTxn(ops);
         return await log.propose({ type: 'Txn', request: { ...request, Ops: ops } });
       });
     },

@@ -11,9 +11,11 @@ import {
   emptyProxy,
   type HealthCheck,
   type Member,
+  memberMetaKeys,
   memberStatus,
   type NodeService,
   type RegisterRequest,
+  revocationRole,
   serfHealthAliveOutput,
   serfHealthCheckId,
   serfHealthCheckName,
@@ -87,6 +89,10 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
     store.nodeCheck(member.name, serfHealthCheckId)?.Status === status &&
     (!alive || server === undefined || sameMeta(stored?.Meta, server.meta));
   if (unchanged) return undefined;
+  // The node of a revoked host is marked again when it is created, as after a restart of its agent.
+  const revocation = store.acl.roleByName(revocationRole(datacenter, member.name).Name).result;
+  const isRevoked = server === undefined && revocation !== null;
+  const meta = isRevoked ? { ...row?.Meta, [memberMetaKeys.revoked]: 'true' } : row?.Meta;
   const request: RegisterRequest = {
     Datacenter: datacenter,
     Node: member.name,
@@ -95,7 +101,7 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
     // The tagged addresses and node metadata that the agent registered are preserved. For a failed member, only the
     // check is written.
     TaggedAddresses: (alive && row?.TaggedAddresses) || null,
-    NodeMeta: (alive && row?.Meta) || null,
+    NodeMeta: (alive && meta) || null,
     Service: alive && server !== undefined ? consulService(server) : null,
     Check: serfHealth(member.name, status, alive ? serfHealthAliveOutput : serfHealthFailedOutput),
     SkipNodeUpdate: !alive || isNodeCurrent,

@@ -95,12 +95,7 @@ export class PreparedQueryTable {
     if (requested.ID === '') throw new CallError('Missing Query ID');
     const before = this.get(requested.ID).result;
     this.#requireFreeName(requested);
-    if (requested.Session !== '' && !isUuid(requested.Session)) {
-      throw new CallError('invalid session: index error: UUID must be 36 characters');
-    }
-    if (requested.Session !== '' && sessions.get(requested.Session) === undefined) {
-      throw new CallError(`invalid session ${JSON.stringify(requested.Session)}`);
-    }
+    requireQuerySession(requested, (id) => sessions.get(id) !== undefined);
     const query = Object.freeze({ ...requested, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index });
     if (isTemplate(query)) {
       try {
@@ -149,4 +144,11 @@ export function applyPreparedQuery(
 ): null {
   queries.apply(tx, request, sessions);
   return null;
+}
+
+/** @throws CallError if the query is bound to a session that does not exist. */
+export function requireQuerySession({ Session }: PreparedQuery, exists: (id: string) => boolean): void {
+  if (Session === '') return;
+  if (!isUuid(Session)) throw new CallError('invalid session: index error: UUID must be 36 characters');
+  if (!exists(Session)) throw new CallError(`invalid session ${JSON.stringify(Session)}`);
 }

@@ -8,13 +8,14 @@ import {
   type HealthCheck,
   initialPolicies,
   isInvitedServicesPolicy,
-  type Node,
+  memberMetaKeys,
   type NodeService,
   type RegisterRequest,
   type TxnOp,
   type Unindexed,
 } from '../../../model/index.ts';
 import type { StateStore } from '../../../state/index.ts';
+import { changesNode } from '../../endpoints/register-validation.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
 import { authorizeRegistration, type RegistrationChange, type RegistrationView } from './registration-authorization.ts';
 
@@ -42,7 +43,10 @@ function allows(caller: CatalogCaller, changes: Iterable<RegistrationChange>): b
 
 function* authorizeEach(caller: CatalogCaller, changes: Iterable<RegistrationChange>): Generator<boolean, void> {
   const { authorizer, store } = caller;
-  const needsNodeWrite = isInvitedHost(caller);
+  const isInvited = isInvitedHost(caller);
+  // The containers of a revoked host can have tokens of their own, which must not bring its services back.
+  const needsNodeWrite = (node: string): boolean =>
+    isInvited || store.node(node)?.Meta?.[memberMetaKeys.revoked] === 'true';
   for (const missing of authorizeRegistration(authorizer, catalogView(store), changes, { needsNodeWrite })) {
     yield missing === undefined;
   }
@@ -71,9 +75,8 @@ export function mayRegister(caller: CatalogCaller, request: RegisterRequest): bo
 
 function* registerChanges(store: StateStore, request: RegisterRequest): Generator<RegistrationChange, void> {
   const { Node: node, Service } = request;
-  const stored = store.node(node);
   // The node record needs authorization only if the request creates or changes it. Checks are authorized separately.
-  if (stored === undefined || changesNode(stored, request)) yield { kind: 'set-node', node, nodeId: request.ID ?? '' };
+  if (changesNode(store.node(node), request)) yield { kind: 'set-node', node, nodeId: request.ID ?? '' };
   if (Service) yield setService(node, Service);
   for (const check of [...(request.Check ? [request.Check] : []), ...(request.Checks ?? [])]) {
     // A null check is skipped here, because the handler rejects the whole request for it.
@@ -98,26 +101,6 @@ function setService(node: string, service: Unindexed<NodeService>): Registration
 function setCheck(node: string, check: Unindexed<HealthCheck>): Extract<RegistrationChange, { kind: 'set-check' }> {
   const checkId = check.CheckID || check.Name || '';
   return { kind: 'set-check', node, checkId, serviceId: check.ServiceID ?? '', serviceName: check.ServiceName ?? '' };
-}
-
-function changesNode(node: Node, request: RegisterRequest): boolean {
-  if (request.SkipNodeUpdate === true) return false;
-  const same = (
-    a: Readonly<Record<string, string>> | null,
-    b: Readonly<Record<string, string>> | null | undefined,
-  ): boolean => {
-    const left = Object.entries(a ?? {});
-    const right = b ?? {};
-    return left.length === Object.keys(right).length && left.every(([name, value]) => right[name] === value);
-  };
-  return (
-    node.ID !== (request.ID ?? '') ||
-    node.Node !== request.Node ||
-    node.Address !== request.Address ||
-    node.Datacenter !== request.Datacenter ||
-    !same(node.TaggedAddresses, request.TaggedAddresses) ||
-    !same(node.Meta, request.NodeMeta)
-  );
 }
 
 /**

@@ -52,13 +52,13 @@ export interface RequiredPermission {
 /**
  * Authorizes the changes of one request. For each change, it yields the first missing permission, or undefined if the
  * change is allowed. The order matters, because a check can belong to a service that an earlier change creates.
- * @param options.needsNodeWrite makes every change also require write access to its node.
+ * @param options.needsNodeWrite returns whether every change on a node also requires write access to that node.
  */
 export function* authorizeRegistration(
   authorizer: Authorizer,
   view: RegistrationView,
   changes: Iterable<RegistrationChange>,
-  options: { readonly needsNodeWrite?: boolean } = {},
+  options: { readonly needsNodeWrite?: (node: string) => boolean } = {},
 ): Generator<RequiredPermission | undefined, void> {
   const created = new Map<string, readonly string[]>();
   const keyOf = (node: string, serviceId: string): string => JSON.stringify([node, serviceId]).toLowerCase();
@@ -67,7 +67,7 @@ export function* authorizeRegistration(
     serviceNames: (node, id) => created.get(keyOf(node, id)) ?? view.serviceNames(node, id),
   });
   for (const change of changes) {
-    const ofNode = options.needsNodeWrite === true ? [writeNode(change.node)] : [];
+    const ofNode = options.needsNodeWrite?.(change.node) === true ? [writeNode(change.node)] : [];
     const missing = [...requirements.of(change), ...ofNode].find(({ right, name }) => !authorizer.may(right, name));
     if (missing === undefined && change.kind === 'set-service') {
       created.set(keyOf(change.node, change.service.ID), [change.service.Service]);
