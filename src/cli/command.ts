@@ -8,7 +8,7 @@ import { FlagError, type FlagKind, type FlagTable, type FlagValues, parseFlags }
 import type { Clock, Terminal } from '../interfaces/index.ts';
 import { examples } from './help-examples.ts';
 import { suggestion } from './typo-suggestion.ts';
-import { wrap } from './text-formatting.ts';
+import { escapeControls, wrap } from './text-formatting.ts';
 
 interface CliOutput {
   /** Returns false if the data is buffered because the reader is slow. */
@@ -59,7 +59,7 @@ export interface VersionInfo {
   readonly consul: string;
 }
 
-/** Ends a command with an error. The message is printed to stderr unchanged. */
+/** Ends a command with an error. The message is printed to stderr without a prefix. */
 export class CliError extends Error {
   readonly exitCode: number;
   /** Whether to print the command's help after the message. */
@@ -101,9 +101,11 @@ interface CommandContext<S extends FlagSpecs> {
   readonly help: string;
   /** Whether to colour stdout. */
   readonly color: boolean;
-  /** Writes a line to stdout. */
+  /** Writes a line to stdout, with its control characters escaped. */
   readonly out: (line: string) => void;
-  /** Writes a line to stderr. */
+  /** Writes a line with colour codes to stdout. The caller must have made the text between them printable. */
+  readonly outStyled: (line: string) => void;
+  /** Writes a line to stderr, with its control characters escaped. */
   readonly warn: (line: string) => void;
   /** Returns the API client that the flags and the environment configure. It is closed when the command ends. */
   readonly client: () => AgentClient;
@@ -207,8 +209,9 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
             return help();
           },
           color: io.isTTY && !io.env.NO_COLOR && io.env.TERM !== 'dumb',
-          out: (line) => void io.stdout.write(`${line}\n`),
-          warn: (line) => void io.stderr.write(`${line}\n`),
+          out: (line) => void io.stdout.write(`${escapeControls(line)}\n`),
+          outStyled: (line) => void io.stdout.write(`${line}\n`),
+          warn: (line) => void io.stderr.write(`${escapeControls(line)}\n`),
           client: () => (client ??= openClient(io, definition, values)),
         });
         return withTokenHint(exitCode);
@@ -218,7 +221,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
           return usageExitCode;
         }
         if (!(error instanceof CliError)) throw error;
-        io.stderr.write(`${error.message}\n${error.usage ? `\n${help()}\n` : ''}`);
+        io.stderr.write(`${escapeControls(error.message)}\n${error.usage ? `\n${help()}\n` : ''}`);
         return withTokenHint(error.exitCode);
       } finally {
         clearInterval(keepAliveTimer);

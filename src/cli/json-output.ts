@@ -1,9 +1,10 @@
 import { encodeGoJson } from '../codec/index.ts';
 import type { CliIo } from './command.ts';
+import { escapeControls } from './text-formatting.ts';
 
 /** Prints `value` as indented JSON, with 64-bit integers in full precision. */
 export function writeJson(io: CliIo, value: unknown): void {
-  io.stdout.write(encodeGoJson(value, { pretty: true }));
+  io.stdout.write(escapeControls(encodeGoJson(value, { pretty: true })));
 }
 
 /** Formats `value` as JSON with a custom indentation and without a trailing newline. */

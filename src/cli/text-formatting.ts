@@ -6,6 +6,23 @@ const lineWidth = 80;
 // oxlint-disable-next-line no-control-regex
 const escapes = /\u001b\[\d+m/g;
 
+/** The control characters other than tabs and line ends, and the characters that reverse the direction of text. */
+// oxlint-disable-next-line no-control-regex -- finding control characters is the purpose
+const controls = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]|\r(?!\n)/g;
+
+/**
+ * Replaces the characters that a terminal would execute with escapes such as `\u001b`. Names, tags and errors can come
+ * from a container's image. In JSON, the result has the same value.
+ */
+export function escapeControls(text: string): string {
+  return text.replaceAll(controls, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** Like {@link escapeControls}, for text that must also stay on one line. */
+export function escapeLine(text: string): string {
+  return escapeControls(text.replaceAll('\n', '\\n'));
+}
+
 /** Returns the number of characters in `text`, excluding colour codes. */
 function widthOf(text: string): number {
   return Array.from(text.replaceAll(escapes, '')).length;

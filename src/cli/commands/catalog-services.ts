@@ -2,7 +2,7 @@ import type { NodeService } from '../../model/index.ts';
 import { attempt, command, expectNoArgs } from '../command.ts';
 import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { byBytes, formatTable } from '../text-formatting.ts';
+import { byBytes, escapeLine, formatTable } from '../text-formatting.ts';
 import { nodeMetaQuery } from './catalog-nodes.ts';
 
 /**
@@ -57,11 +57,11 @@ export const catalogServices = command({
     else if (values.tags) {
       out(
         formatTable(
-          names.map((name) => [name, tagsOf(name).join(',')]),
+          names.map((name) => [name, tagsOf(name).join(',')].map(escapeLine)),
           tagsGap,
         ).trimEnd(),
       );
-    } else for (const name of names) out(name);
+    } else for (const name of names) out(escapeLine(name));
     return 0;
   },
 });

@@ -49,7 +49,7 @@ export const compare = command({
       help: 'Compare every -resync seconds until interrupted, and report each difference once. With -format=json, each difference is one line.',
     },
   },
-  async run({ io, values, args, color, client, out, warn }) {
+  async run({ io, values, args, color, client, out, outStyled, warn }) {
     const stop = new AbortController();
     const removeHandler = io.onSignal(() => stop.abort(new Error('interrupted')));
     const clock = new SystemClock();
@@ -90,7 +90,7 @@ export const compare = command({
       const first = await compareConfirmed();
       if (values.watch !== true) {
         if (json) writeJson(io, { agent: agent.name, engine: context.engine.endpoint, ...toJson(first) });
-        else for (const line of report(first, agent.name, color)) out(line);
+        else for (const line of report(first, agent.name, color)) outStyled(line);
         return first.differences.length === 0 ? exitCodes.same : exitCodes.different;
       }
 
@@ -102,10 +102,10 @@ export const compare = command({
         const at = new Date(clock.wallMs()).toISOString();
         for (const cause of newCauses) {
           if (json) out(JSON.stringify({ at, ...cause }));
-          else for (const line of ['', at, ...causeText(cause, color)]) out(line);
+          else for (const line of ['', at, ...causeText(cause, color)]) outStyled(line);
         }
       };
-      if (!json) out(summaryLine(first, agent.name, color));
+      if (!json) outStyled(summaryLine(first, agent.name, color));
       reportNew(first);
       let isDisconnected = false;
       while (!stop.signal.aborted) {

@@ -5,7 +5,7 @@ import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
 import type { DatacenterState } from '../shared/datacenter-status.ts';
-import { byBytes, formatTable, paint } from '../text-formatting.ts';
+import { byBytes, escapeLine, formatTable, paint } from '../text-formatting.ts';
 
 /** The exit code when no member matches. Scripts repeat the command while it returns this code to wait for a member. */
 const noneExitCode = 2;
@@ -36,7 +36,7 @@ export const members = command({
     },
     segment: { kind: 'string', value: 'NAME', help: 'List only members in this network segment. Default: all.' },
   },
-  async run({ io, values, out, warn, color, client }) {
+  async run({ io, values, outStyled, warn, color, client }) {
     const json = wantsJson(values.format);
     const matchesStatus = values.status === undefined ? () => true : await statusFilter(values.status);
     const listed = await attempt(
@@ -76,33 +76,24 @@ export const members = command({
       );
       return 0;
     }
-    const common = rows.map(({ Name, Addr, Port, status }) => [
-      Name,
-      hostPort(Addr, Port),
-      paint(status, statusColors[status] ?? 'yellow', color),
+    const columnsOf = (member: (typeof rows)[number]): readonly string[] => {
+      if (!values.detailed) return describe(member.Tags);
+      const tags = Object.entries(member.Tags).sort(([a], [b]) => byBytes(a, b));
+      return [
+        tags.map(([key, value]) => `${key}=${value}`).join(','),
+        ...(states ? [stateOf(member)?.replicationStatus ?? ''] : []),
+      ];
+    };
+    const titles = values.detailed
+      ? ['Tags', ...(states ? ['Replication'] : [])]
+      : ['Type', 'Build', 'Protocol', 'DC', 'Segment'];
+    const cells = rows.map((member) => [
+      escapeLine(member.Name),
+      hostPort(member.Addr, member.Port),
+      paint(member.status, statusColors[member.status] ?? 'yellow', color),
+      ...columnsOf(member).map(escapeLine),
     ]);
-    if (values.detailed) {
-      out(
-        formatTable([
-          ['Node', 'Address', 'Status', 'Tags', ...(states ? ['Replication'] : [])],
-          ...rows.map((member, i) => [
-            ...common[i]!,
-            Object.entries(member.Tags)
-              .sort(([a], [b]) => byBytes(a, b))
-              .map(([key, value]) => `${key}=${value}`)
-              .join(','),
-            ...(states ? [stateOf(member)?.replicationStatus ?? ''] : []),
-          ]),
-        ]),
-      );
-      return 0;
-    }
-    out(
-      formatTable([
-        ['Node', 'Address', 'Status', 'Type', 'Build', 'Protocol', 'DC', 'Segment'],
-        ...rows.map(({ Tags }, i) => [...common[i]!, ...describe(Tags)]),
-      ]),
-    );
+    outStyled(formatTable([['Node', 'Address', 'Status', ...titles], ...cells]));
     return 0;
   },
 });

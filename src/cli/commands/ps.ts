@@ -33,7 +33,7 @@ export const ps = command({
   ],
   flags: { ...clientFlags, ...formatFlag },
   usageExitCode: exitCodes.error,
-  async run({ io, values, args, client, color, out, warn }) {
+  async run({ io, values, args, client, color, outStyled, warn }) {
     const failed = (message: string, cause?: unknown): CliError =>
       new CliError(message, { exitCode: exitCodes.error, cause });
     const orFailed = <T>(read: () => T): T => {
@@ -70,7 +70,7 @@ export const ps = command({
     } else {
       const cluster = target === undefined ? [] : await clusterAvailability(client(), lines);
       for (const line of [...problems, ...page, ...(cluster.length > 0 ? [[], ...cluster] : [])])
-        out(toAnsi(line, color));
+        outStyled(toAnsi(line, color));
     }
     if (host.engineErrors.length > 0) return exitCodes.error;
     return allPassing(host, target) ? exitCodes.passing : exitCodes.failing;

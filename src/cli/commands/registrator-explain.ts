@@ -13,6 +13,7 @@ import { attempt, CliError, type CliIo, command, type ValuesOf } from '../comman
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
 import { mappingFlags, noMetrics, createRegistratorContext } from '../shared/registrator-flags.ts';
+import { escapeControls } from '../text-formatting.ts';
 
 /** The timeout for querying the agent, in ms. It is long because listing thousands of containers takes time. */
 const agentTimeoutMs = 20_000;
@@ -48,7 +49,7 @@ export const registratorExplain = command({
       typeof agentResult === 'string'
         ? `Dry run with the given flags (${agentResult}):`
         : `Reported by the agent at ${agentResult.agent} (registrator: ${agentResult.settings || 'default settings'}):`;
-    io.stdout.write(`${source}\n\n${explanations.map(formatExplanation).join('\n')}`);
+    io.stdout.write(escapeControls(`${source}\n\n${explanations.map(formatExplanation).join('\n')}`));
     return 0;
   },
 });

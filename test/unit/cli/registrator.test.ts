@@ -154,6 +154,16 @@ describe('registrator explain with a running agent', () => {
     return agent;
   }
 
+  test.each([['pretty'], ['json']])('registrator explain -format=%s escapes control characters', async (format) => {
+    const container = { ...explanation, image: 'a\u001b]0;title\u0007\u009b2J\rb' };
+    const agent = await agentWith({
+      'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [engineOf(container)] } },
+    });
+    const { stdout } = await agent.run(['registrator', 'explain', `-format=${format}`, 'web1']);
+    expect(stdout).toContain(String.raw`a\u001b]0;title\u0007\u009b2J`);
+    expect(stdout).not.toMatch(/[^\P{Cc}\n]/u);
+  });
+
   test("registrator explain with a running agent uses the agent's settings instead of the command line defaults", async () => {
     const agent = await agentWith({
       'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [engineOf(explanation)] } },
