@@ -1,9 +1,10 @@
 /** Maps the agent's configuration to the options of each component. */
 import type { Config } from '../config/index.ts';
 import type { DnsAddress, DnsOptions } from '../dns/index.ts';
-import type { HttpListener, HttpOptions } from '../http/index.ts';
+import { type HttpListener, httpOptionDefaults, type HttpOptions } from '../http/index.ts';
 import type { LogLevel } from '../interfaces/index.ts';
 import { isUnspecified, portolanVersion } from '../lib/index.ts';
+import { openFilesMax } from '../platform/runtime/open-file-limit.ts';
 import {
   type HostAddress,
   optionsOfSettings,
@@ -12,6 +13,9 @@ import {
 } from '../registrator/index.ts';
 import type { LocalStateOptions } from './local/local-state.ts';
 import { readTlsFiles } from './security/tls-files.ts';
+
+/** The default limit of HTTP connections from loopback. It bounds the memory of their blocking queries. */
+const loopbackConnectionsMax = 2048;
 
 export function dnsOptions(config: Config): DnsOptions {
   const { dns } = config;
@@ -43,6 +47,12 @@ export function dnsAddresses(config: Config): readonly DnsAddress[] {
   return config.addresses.dns.map((host) => ({ host, port: config.ports.dns }));
 }
 
+/** A limit that the operator has chosen also applies to loopback. Half of the file descriptors stay free for other uses. */
+function loopbackLimitOf({ limits }: Config): number {
+  if (limits.httpMaxConnsPerClient !== httpOptionDefaults.maxConnsPerClient) return 0;
+  return Math.max(limits.httpMaxConnsPerClient, Math.min(loopbackConnectionsMax, Math.floor(openFilesMax() / 2)));
+}
+
 /**
  * @param uiDirectory the directory of the built-in web UI.
  * @throws ConfigError if the certificates are unusable.
@@ -59,6 +69,7 @@ export function httpOptions(config: Config, uiDirectory: string, isInContainer =
     allowedOrigins: config.http.allowedOrigins,
     useCache: config.http.useCache,
     maxConnsPerClient: config.limits.httpMaxConnsPerClient,
+    maxLoopbackConns: loopbackLimitOf(config),
     kvMaxValueSize: config.limits.kvMaxValueBytes,
     txnMaxRequestSize: config.limits.txnMaxBytes,
     discoveryMaxStaleMs: config.discoveryMaxStaleMs,

@@ -39,6 +39,11 @@ export interface HttpOptions {
   readonly useCache: boolean;
   /** `limits.http_max_conns_per_client`, or 0 for no limit. After a reload it applies to new connections. */
   readonly maxConnsPerClient: number;
+  /**
+   * The limit for all connections from loopback, at which the oldest one is closed. It replaces `maxConnsPerClient` for
+   * them, unless it is 0.
+   */
+  readonly maxLoopbackConns: number;
   /** `limits.kv_max_value_size`, bytes. */
   readonly kvMaxValueSize: number;
   /** `limits.txn_max_req_len`, in bytes. `kvMaxValueSize` applies instead if it is larger. */
@@ -78,6 +83,7 @@ export const httpOptionDefaults: Omit<HttpOptions, 'datacenter'> = {
   allowedOrigins: [],
   useCache: true,
   maxConnsPerClient: 200,
+  maxLoopbackConns: 0,
   kvMaxValueSize: 512 * 1024,
   txnMaxRequestSize: 512 * 1024,
   discoveryMaxStaleMs: 0,

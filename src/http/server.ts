@@ -77,6 +77,7 @@ class FastifyHttpServer implements HttpServer {
     const api: EndpointContext = { ...deps, options: () => this.#options };
     const connections = new Connections({
       perClientMax: () => this.#options.maxConnsPerClient,
+      loopbackMax: () => this.#options.maxLoopbackConns,
       clock,
       logger,
     });

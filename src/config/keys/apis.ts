@@ -80,7 +80,7 @@ export const limitKeys = {
   'limits.http_max_conns_per_client': int('limits.httpMaxConnsPerClient', {
     default: 200,
     reloadable: true,
-    help: 'The maximum number of HTTP connections from one IP address. 0 means unlimited.',
+    help: 'The maximum number of HTTP connections from one IP address. 0 means unlimited. The default does not apply to loopback, which has [its own limit](limits.md#connections).',
   }),
   'limits.https_handshake_timeout': duration('limits.httpsHandshakeTimeoutMs', {
     default: '5s',

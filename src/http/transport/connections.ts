@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { ConnectionLimit, hostPort, unmappedAddress } from '../../lib/index.ts';
+import { ConnectionLimit, hostPort, isLoopback, unmappedAddress } from '../../lib/index.ts';
 
 /** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;
@@ -45,6 +45,9 @@ export class Connections {
   readonly #logger: Logger;
   /** The maximum number of connections per address, or 0 for no limit. After a reload it applies to new connections. */
   readonly perClientMax: () => number;
+  readonly #loopbackMax: () => number;
+  readonly #loopback: ConnectionLimit;
+  #loopbackWarnedAtMs = -Infinity;
   readonly #clients = new Map<string, Client>();
   readonly #total = new ConnectionLimit({ total: connectionsMax, perAddress: Infinity });
   /**
@@ -55,8 +58,21 @@ export class Connections {
   readonly #callbacksBySocket = new Map<Socket, Set<() => void>>();
   #ended = false;
 
-  constructor(deps: { readonly perClientMax: () => number; readonly clock: Clock; readonly logger: Logger }) {
+  constructor(deps: {
+    readonly perClientMax: () => number;
+    /** Returns the limit that replaces `perClientMax` for all of loopback, or 0. */
+    readonly loopbackMax: () => number;
+    readonly clock: Clock;
+    readonly logger: Logger;
+  }) {
     this.perClientMax = deps.perClientMax;
+    this.#loopbackMax = deps.loopbackMax;
+    this.#loopback = new ConnectionLimit({
+      get total() {
+        return deps.loopbackMax();
+      },
+      perAddress: Infinity,
+    });
     this.#clock = deps.clock;
     this.#logger = deps.logger;
   }
@@ -65,6 +81,7 @@ export class Connections {
   admit(socket: Socket): void {
     const address = addressOf(socket);
     if (address === '') return;
+    if (this.#loopbackMax() > 0 && isLoopback(address)) return this.#admitLoopback(socket, address);
     let client = this.#clients.get(address);
     if (client === undefined) this.#clients.set(address, (client = { open: 0, warnedAtMs: -Infinity }));
     const max = this.perClientMax();
@@ -75,6 +92,22 @@ export class Connections {
       release?.();
       if (--client.open === 0) this.#clients.delete(address);
     });
+  }
+
+  /** All programs of the host share this address, so refusing new connections would let one lock out the others. */
+  #admitLoopback(socket: Socket, address: string): void {
+    const release = this.#loopback.admit(address, () => {
+      const now = this.#clock.monotonicMs();
+      if (now - this.#loopbackWarnedAtMs >= warningIntervalMs) {
+        this.#loopbackWarnedAtMs = now;
+        this.#logger.warn('Closed the oldest connection because programs on this host have too many open connections', {
+          from: remoteEndpointOf(socket),
+          limit: this.#loopbackMax(),
+        });
+      }
+      socket.destroy();
+    });
+    socket.once('close', release);
   }
 
   #refuse(socket: Socket, client: Client, max: number): void {

@@ -301,6 +301,19 @@ test('a connection over the per-client limit gets a 429, and the warning is logg
   );
 });
 
+test('at the limit for loopback, the oldest connection is closed and the new one is served', async () => {
+  const harness = await listen({ 'Status.Leader': () => '' }, { maxConnsPerClient: 1, maxLoopbackConns: 2 });
+  const oldest = open(harness);
+  await once(oldest.socket, 'connect');
+  const closed = once(oldest.socket, 'close');
+  const newer = open(harness);
+  await once(newer.socket, 'connect');
+  expect((await harness.get('/v1/status/leader')).status).toBe(200);
+  await closed;
+  expect(newer.socket.destroyed).toBe(false);
+  expect(harness.lines.filter((line) => line.startsWith('WARN'))).toEqual([expect.stringContaining('limit=2')]);
+});
+
 test('a large body is written completely and in time slices', async () => {
   // Each call to the clock advances it by a whole time slice, so the writer yields at every opportunity.
   const clock = new BusyClock(sliceMsMax);
