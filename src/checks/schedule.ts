@@ -22,7 +22,11 @@ const eagerWaitsMs: readonly number[] = [0, 250, 1000, 2000, 4000];
  * The length of a time slot, in ms. Periodic runs start only at the beginning of a slot. On a host with many checks,
  * the process then wakes up once for several runs, which saves CPU time.
  */
-const slotMs = 100;
+const shortSlotMs = 100;
+/** The slot length for intervals of at least {@link longSlotsMin} such slots, in ms. */
+const longSlotMs = 1000;
+/** With fewer slots per interval, too many checks would run at the same time. */
+const longSlotsMin = 10;
 /**
  * The tolerance for a timer that fires early, in ms. Without it, rounding down would move the next run one slot
  * earlier.
@@ -35,12 +39,17 @@ export function effectiveIntervalMs(intervalMs: number): number {
 
 export class Schedule {
   readonly #intervalMs: number;
+  readonly #slotMs: number;
+  readonly #runsEagerly: boolean;
   readonly #random: Random;
   #eagerWaits: readonly number[];
   #isStaggered = false;
 
   constructor(options: { readonly intervalMs: number; readonly runsEagerly: boolean; readonly random: Random }) {
     this.#intervalMs = options.intervalMs;
+    const hasLongSlots = options.intervalMs >= longSlotsMin * longSlotMs && options.intervalMs % longSlotMs === 0;
+    this.#slotMs = hasLongSlots ? longSlotMs : shortSlotMs;
+    this.#runsEagerly = options.runsEagerly;
     this.#random = options.random;
     this.#eagerWaits = options.runsEagerly ? eagerWaitsMs.filter((waitMs) => waitMs < options.intervalMs) : [];
   }
@@ -59,7 +68,9 @@ export class Schedule {
       return Math.max(this.#align(this.#intervalMs - tookMs, nowMs), this.#intervalMs * pauseFractionMin);
     }
     this.#isStaggered = true;
-    return Math.max(this.#align(this.#random.next() * this.#intervalMs, nowMs), 0);
+    const delayMs = this.#align(this.#random.next() * this.#intervalMs, nowMs);
+    // An eager check has just run, so it skips the slot that has already begun.
+    return delayMs <= 0 && this.#runsEagerly ? delayMs + this.#slotMs : Math.max(delayMs, 0);
   }
 
   /**
@@ -67,6 +78,7 @@ export class Schedule {
    * the delay is unchanged, because rounding would alter the interval.
    */
   #align(delayMs: number, nowMs: number): number {
+    const slotMs = this.#slotMs;
     if (this.#intervalMs % slotMs !== 0) return delayMs;
     return Math.floor((nowMs + delayMs + timerErrorMs) / slotMs) * slotMs - nowMs;
   }

@@ -16,9 +16,13 @@ function dueTimes(intervalMs: number, errorMs: number, seed: number): number[] {
 const gapsOf = (times: readonly number[]): Set<number> =>
   new Set(times.slice(1).map((time, at) => Math.round(time - times[at]!)));
 
-test('the runs of a thousand checks with a 10 s interval are grouped into 100 start times per interval', () => {
-  const phases = Array.from({ length: 1000 }, (_, seed) => dueTimes(10_000, 2, seed).at(-1)! % 10_000);
-  expect(new Set(phases).size).toBe(100);
+test.each([
+  [10_000, 10],
+  [9000, 90],
+  [10_500, 105],
+])('the runs of 2,000 checks with an interval of %i ms are grouped into %i start times', (intervalMs, groups) => {
+  const phases = Array.from({ length: 2000 }, (_, seed) => dueTimes(intervalMs, 2, seed).at(-1)! % intervalMs);
+  expect(new Set(phases).size).toBe(groups);
 });
 
 test.each([-1, 0, 30])('runs stay one interval apart even if timers fire %i ms after their due time', (errorMs) => {
