@@ -182,6 +182,8 @@ export class AgentLifecycle {
     const config = this.#settings.config;
     const logger = this.#logger;
     const steps: readonly (() => Promise<void> | void)[] = [
+      // Port 53 opens first and closes last, because containers can resolve no name while it is closed.
+      () => components.containerDns?.start(),
       () => tokens.load(),
       () => components.certificates.check(),
       () => components.tokenMonitor.start(),
@@ -206,7 +208,7 @@ export class AgentLifecycle {
         this.#pidFile = config.pidFile;
       },
       () => components.virtualAddresses?.start(),
-      () => components.containerDns?.start(),
+      () => components.containerDns?.markReady(),
       async () => {
         for (const { host, port } of await dns.start(dnsAddresses(config))) {
           for (const network of ['udp', 'tcp']) {
@@ -255,6 +257,7 @@ export class AgentLifecycle {
     const { registry, dns, http, membership, cache, role, telemetry } = components;
     this.#stopping = true;
     this.#logger.info('Requesting shutdown');
+    components.containerDns?.markStopping();
     await (this.#leaving ??= this.#stopTasksAndLeave(components, mode));
     components.virtualAddresses?.stop();
     // These components stop concurrently, because a process supervisor would not wait for the sum of their timeouts.
@@ -262,7 +265,6 @@ export class AgentLifecycle {
       registry.stop(),
       components.clusterPorts.stop(),
       dns.stop(),
-      components.containerDns?.stop(),
       http.stop(),
       membership.shutdown(),
     ]);
@@ -270,6 +272,7 @@ export class AgentLifecycle {
     components.certificates.stop();
     components.tokenMonitor.stop();
     await role.stop();
+    await components.containerDns?.stop();
     this.#logger.info('shutdown complete');
     telemetry.stop();
     if (this.#pidFile !== undefined) await rm(this.#pidFile, { force: true });

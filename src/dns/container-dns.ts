@@ -3,22 +3,30 @@
  * because forwarding to the host's resolvers would make the agent's ordinary DNS addresses open resolvers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type ProblemReporter, sleep } from '../interfaces/index.ts';
+import { type ProblemReport, type ProblemReporter, sleep, waitAtMost } from '../interfaces/index.ts';
 import { messageOf } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { HostResolvers, type HostResolversOptions } from './recursion/host-resolvers.ts';
+import { RestartGate } from './restart-gate.ts';
 import { createDnsServer, type DnsServer, type DnsServerDependencies } from './server.ts';
-import type { ShortNames } from './zones/short-names.ts';
+import type { ShortNameDependencies } from './zones/short-names.ts';
 
-const port = 53;
+const defaultPort = 53;
+const code = 'container_dns_failure';
 /** The interval at which the gateway, the options and the host's resolvers are checked, in ms. */
 const checkIntervalMs = 2000;
 /** The interval between probes for a forwarding loop, in ms. */
 const probeIntervalMs = 60_000;
 /** Docker may start after the agent, and creates its bridge within this time, in ms. */
 const missingBridgeGraceMs = 30_000;
+/** Resolvers that are silent for less than this are not reported, in ms. A slow one counts as silent for a moment. */
+const silenceGraceMs = 10_000;
 
-export interface ContainerDnsOptions extends Omit<DnsServerDependencies, 'options' | 'admits'>, HostResolversOptions {
+export interface ContainerDnsOptions
+  extends
+    Omit<DnsServerDependencies, 'options' | 'admits' | 'containers'>,
+    HostResolversOptions,
+    ShortNameDependencies {
   readonly options: () => DnsOptions;
   /** Returns the host's address on the default bridge, or undefined if there is no such bridge. */
   readonly gateway: () => string | undefined;
@@ -29,14 +37,16 @@ export interface ContainerDnsOptions extends Omit<DnsServerDependencies, 'option
   readonly isLocalClient: (address: string) => boolean | Promise<boolean>;
   /** Is awaited before the socket at `address` is closed. It must not reject. */
   readonly beforeClose?: ((address: string) => Promise<void>) | undefined;
-  /** Undefined unless virtual addresses are enabled. */
-  readonly shortNames?: ShortNames | undefined;
+  /** Containers can use only the default, which is 53. */
+  readonly port?: number;
   readonly problems: ProblemReporter;
 }
 
 export class ContainerDns {
   readonly #deps: ContainerDnsOptions;
   readonly #resolvers: HostResolvers;
+  readonly #gate: RestartGate;
+  readonly #port: number;
   readonly #stop = new AbortController();
   #listening: { readonly server: DnsServer; readonly address: string; options: DnsOptions } | undefined;
   #probedAtMs = Number.NEGATIVE_INFINITY;
@@ -45,6 +55,8 @@ export class ContainerDns {
   constructor(deps: ContainerDnsOptions) {
     this.#deps = deps;
     this.#resolvers = new HostResolvers(deps);
+    this.#gate = new RestartGate(deps.clock);
+    this.#port = deps.port ?? defaultPort;
   }
 
   /** The address that containers use as their resolver, if the server is listening. */
@@ -52,18 +64,33 @@ export class ContainerDns {
     return this.#listening?.address;
   }
 
-  /** Makes the first attempt to listen. A failure is reported as a problem, and the attempt is repeated. */
+  /**
+   * Makes the first attempt to listen. A failure is reported as a problem, and the attempt is repeated. Outside names
+   * resolve at once, and other queries wait for {@link markReady}.
+   */
   async start(): Promise<void> {
-    await this.#update();
-    this.#running = this.#run();
+    const first = this.#update();
+    this.#running = first.then(() => this.#run());
+    await first;
+  }
+
+  /** Call this when the catalog and the virtual addresses can be read. */
+  markReady(): void {
+    this.#gate.markReady();
+  }
+
+  /** Call this before other components stop. A lookup that then fails gets no response, so that the client retries. */
+  markStopping(): void {
+    this.#gate.markStopping();
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
     await this.#running;
-    if (this.#listening === undefined) return;
-    await this.#deps.beforeClose?.(this.#listening.address);
-    await this.#listening.server.stop();
+    const listening = this.#listening;
+    if (listening === undefined) return;
+    await this.#deps.beforeClose?.(listening.address);
+    await listening.server.stop();
   }
 
   async #run(): Promise<void> {
@@ -72,7 +99,10 @@ export class ContainerDns {
     while (!signal.aborted) {
       if (this.#listening !== undefined && clock.monotonicMs() - this.#probedAtMs > probeIntervalMs) {
         this.#probedAtMs = clock.monotonicMs();
-        if (this.#deps.options().recursors.length === 0) await this.#resolvers.probe(this.#listening.address);
+        if (this.#deps.options().recursors.length === 0)
+          await waitAtMost(clock, probeIntervalMs, this.#resolvers.probe(this.#listening.address), signal).catch(
+            () => undefined,
+          );
       } else await sleep(clock, checkIntervalMs, signal).catch(() => undefined);
       if (!signal.aborted) await this.#update();
     }
@@ -80,7 +110,6 @@ export class ContainerDns {
 
   async #update(): Promise<void> {
     const { gateway, problems, logger } = this.#deps;
-    const code = 'container_dns_failure';
     // The server keeps listening while the bridge is missing, because Docker creates it again with the same address.
     const address = gateway() ?? this.address;
     if (address === undefined) {
@@ -90,7 +119,9 @@ export class ContainerDns {
       return;
     }
     const configured = this.#deps.options();
-    const recursors = configured.recursors.length > 0 ? configured.recursors : await this.#resolvers.usable(address);
+    const unresponsive = this.#listening?.server.unresponsiveRecursors() ?? [];
+    const recursors =
+      configured.recursors.length > 0 ? configured.recursors : await this.#resolvers.usable(address, unresponsive);
     const options = { ...configured, recursors };
     try {
       if (this.#listening?.address !== address) {
@@ -105,32 +136,49 @@ export class ContainerDns {
     } catch (error) {
       problems.raise({
         code,
-        cause: `The agent cannot serve DNS on ${address}:${port} (${messageOf(error)}).`,
+        cause: `The agent cannot serve DNS on ${address}:${this.#port} (${messageOf(error)}).`,
         remedy: remedyOf(error),
       });
       return;
     }
-    if (recursors.length > 0) {
-      problems.clear(code);
-      return;
-    }
+    if (recursors.some((recursor) => !unresponsive.includes(recursor))) problems.clear(code);
+    else problems.raise(this.#describeMissingResolver(options, configured.recursors.length > 0));
+  }
+
+  /** @param isConfigured whether the recursors come from the configuration instead of the host's files. */
+  #describeMissingResolver({ recursors, domain }: DnsOptions, isConfigured: boolean): ProblemReport {
     const { looping } = this.#resolvers;
-    const reason =
-      looping.length > 0
-        ? `The host's resolver ${looping.join(', ')} forwards its queries back to this agent`
-        : '/etc/resolv.conf lists no resolver other than this agent';
-    problems.raise({
+    const effect = `so containers cannot resolve names outside ${domain}`;
+    const setRecursors = 'Set recursors to the DNS servers of your network, and reload or restart the agent.';
+    if (recursors.length > 0) {
+      const remedy = isConfigured
+        ? 'Check that these servers are reachable from this host, or correct the setting recursors.'
+        : "Check the host's /etc/resolv.conf. If it lists other servers, restart the agent's container, which does not see a file that was replaced.";
+      return {
+        code,
+        cause: `No resolver responds (${recursors.join(', ')}), ${effect}`,
+        remedy,
+        graceMs: silenceGraceMs,
+      };
+    }
+    if (looping.length > 0) {
+      const cause = `The host's resolver ${looping.join(', ')} forwards its queries back to this agent, ${effect}`;
+      return { code, cause, remedy: setRecursors };
+    }
+    return {
       code,
-      cause: `${reason}, so containers cannot resolve names outside ${options.domain}`,
-      remedy: 'Set recursors to the DNS servers of your network, and run "portolan reload".',
-    });
+      cause: `The agent's /etc/resolv.conf lists no resolver other than this agent, ${effect}`,
+      remedy: `${setRecursors} If it runs in a container, you can instead mount the host's /etc/resolv.conf at /host/etc/resolv.conf.`,
+    };
   }
 
   async #listen(address: string, options: DnsOptions): Promise<void> {
     const admits = (client: string, packet?: Buffer): boolean | Promise<boolean> =>
       (packet === undefined || !this.#resolvers.isProbe(packet)) && this.#deps.isLocalClient(client);
-    const server = createDnsServer({ ...this.#deps, options, admits });
-    await server.start([{ host: address, port }]);
+    const { shortNames, projectOf } = this.#deps;
+    const containers = { gate: this.#gate, shortNames, projectOf };
+    const server = createDnsServer({ ...this.#deps, options, admits, containers });
+    await server.start([{ host: address, port: this.#port }]);
     await this.#listening?.server.stop();
     this.#listening = { server, address, options };
     this.#probedAtMs = Number.NEGATIVE_INFINITY;

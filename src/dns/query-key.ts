@@ -66,6 +66,15 @@ export function queryKeyOf(packet: Buffer, nameEnd: number, ignoresCase: boolean
   return scratch.toString('latin1', 0, end);
 }
 
+/** Returns a copy of a query without the cookie that its key omits. */
+export function withoutCookie(packet: Buffer, nameEnd: number): Buffer {
+  const optStart = nameEnd + questionTailBytes;
+  if (!hasOnlyCookie(packet, optStart)) return Buffer.from(packet);
+  const copy = Buffer.from(packet.subarray(0, optStart + optHeadBytes));
+  copy.writeUInt16BE(0, copy.length - 2);
+  return copy;
+}
+
 /**
  * Returns whether the rest of the packet, from `start`, is one OPT record with a DNS cookie as its only option. The
  * agent ignores cookies.

@@ -4,9 +4,11 @@
  */
 import { formatGoDurationMs } from '../codec/index.ts';
 import type { Clock, Logger, Metrics } from '../interfaces/index.ts';
+import { type ContainerResponderDependencies, respondToContainer } from './container-responder.ts';
 import type { DnsOptions } from './options.ts';
-import { type Domains, domainsOf, lookupLabels, lookupOf, zoneOf } from './parse-query-name.ts';
+import { type Domains, domainsOf, lookupLabels, lookupOf, type Zone, zoneOf } from './parse-query-name.ts';
 import { Forwarder, type ForwarderDependencies } from './recursion/forwarder.ts';
+import { ForwardingCache } from './recursion/forwarding-cache.ts';
 import type { Recursor } from './recursion/recursor-client.ts';
 import { DnsResponseCache, type DnsResponseCacheDependencies } from './response-cache.ts';
 import { type DnsResponse, emptyResponse } from './response.ts';
@@ -24,12 +26,16 @@ import { ReverseZone } from './zones/reverse-zone.ts';
 export type ResponderDependencies = CatalogDependencies &
   ForwarderDependencies &
   DnsResponseCacheDependencies &
-  Pick<ConsulZoneDependencies, 'virtual'>;
+  Pick<ConsulZoneDependencies, 'virtual'> & {
+    /** It is set only for container DNS. */
+    readonly containers?: Omit<ContainerResponderDependencies, 'logger'> | undefined;
+  };
 
 const domainQueryMetric: readonly string[] = ['dns', 'domain_query'];
 
 export class Responder {
   readonly #forwarder: Forwarder;
+  readonly #containers: (ContainerResponderDependencies & { readonly cache: ForwardingCache }) | undefined;
   readonly #authority: Authority;
   readonly #consulZone: ConsulZone;
   readonly #reverseZone: ReverseZone;
@@ -42,12 +48,17 @@ export class Responder {
   readonly #metricLabels: readonly [{ readonly name: string; readonly value: string }];
 
   constructor(dependencies: ResponderDependencies, options: DnsOptions, recursors: readonly Recursor[]) {
-    const { clock, random, logger, metrics, virtual } = dependencies;
+    const { clock, random, logger, metrics, virtual, containers } = dependencies;
     const catalog = new Catalog(dependencies, options);
     const domains = domainsOf(options.domain, options.altDomain, virtual !== undefined);
-    const forwarder = new Forwarder(dependencies, options, recursors);
+    const forwarder = new Forwarder(
+      { ...dependencies, acceptsLateResponses: containers !== undefined },
+      options,
+      recursors,
+    );
     const authority = new Authority(dependencies, options, catalog, domains);
     this.#forwarder = forwarder;
+    this.#containers = containers && { ...containers, logger, cache: new ForwardingCache(dependencies, forwarder) };
     this.#authority = authority;
     this.#consulZone = new ConsulZone(
       { clock, random, logger, catalog, authority, forwarder, virtual },
@@ -82,27 +93,43 @@ export class Responder {
       if (received.kind === 'ignore') return null;
       if (received.kind === 'reject') return received.reply;
       query = received.query;
-      const labels = lookupLabels(query.name);
-      switch (zoneOf(labels, this.#domains)) {
-        case 'consul':
-          return await this.#respondConsul(query, labels, transport, client);
-        case 'reverse':
-          return await this.#respondReverse(query, labels, transport, client);
-        case 'other':
-          return this.#forwarder.available
-            ? await this.#forward(query, transport, client)
-            : this.#write(query, emptyResponse(responseCode.REFUSED), {
-                authoritative: false,
-                recursionAvailable: false,
-                edns: null,
-              });
-      }
+      return await this.#respondTo(query, transport, client);
     } catch (error) {
       this.#logger.warn('failed to respond', { error: String(error) });
       if (query === undefined) return null;
       const header = { authoritative: false, recursionAvailable: this.#forwarder.available, edns: query.edns };
       return this.#write(query, emptyResponse(responseCode.SERVFAIL), header);
     }
+  }
+
+  #respondTo(query: Query, transport: Transport, client: string): Promise<Buffer | null> {
+    const labels = lookupLabels(query.name);
+    const zone = zoneOf(labels, this.#domains);
+    if (this.#containers === undefined) return this.#respondInZone(zone, query, labels, transport, client);
+    return respondToContainer(this.#containers, {
+      labels,
+      zone,
+      type: query.type,
+      caller: addressOf(client),
+      respondOrdinarily: () => this.#respondInZone(zone, query, labels, transport, client),
+      // These responses claim no authority, because no zone contains a short name.
+      encode: (response) =>
+        this.#write(query, response, { authoritative: false, recursionAvailable: true, edns: query.edns }),
+    });
+  }
+
+  #respondInZone(
+    zone: Zone,
+    query: Query,
+    labels: readonly string[],
+    transport: Transport,
+    client: string,
+  ): Promise<Buffer> {
+    if (zone === 'consul') return this.#respondConsul(query, labels, transport, client);
+    if (zone === 'reverse') return this.#respondReverse(query, labels, transport, client);
+    if (this.#forwarder.available) return this.#forward(query, transport, client);
+    const header = { authoritative: false, recursionAvailable: false, edns: null };
+    return Promise.resolve(this.#write(query, emptyResponse(responseCode.REFUSED), header));
   }
 
   async #respondConsul(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Buffer> {
@@ -133,7 +160,7 @@ export class Responder {
     labels: readonly string[],
     transport: Transport,
     client: string,
-  ): Promise<Buffer | null> {
+  ): Promise<Buffer> {
     const startedMs = this.#clock.monotonicMs();
     const target = await this.#reverseZone.record(labels);
     if (target === 'unknown') {
@@ -169,7 +196,8 @@ export class Responder {
   /** Forwards the query. Returns SERVFAIL if no recursor is configured or none has a usable response. */
   async #forward(query: Query, transport: Transport, client: string): Promise<Buffer> {
     const startedMs = this.#clock.monotonicMs();
-    const reply = await this.#forwarder.forward(query, transport);
+    const reply = await (this.#containers?.cache.forward(query, transport, addressOf(client)) ??
+      this.#forwarder.forward(query, transport));
     if (reply === null) {
       this.#logger.error('all resolvers failed for question from client', {
         question: query.name.text,
@@ -204,4 +232,9 @@ export class Responder {
     const opt = header.edns === null ? null : optRecord(header.edns, response.dependsOnClient ?? false);
     return writeMessage(query.id, flags, query, response, { compress: this.#compress, opt });
   }
+}
+
+/** Returns the IP address of a client, which the listeners give as `ADDRESS:PORT`. */
+function addressOf(client: string): string {
+  return client.slice(0, client.lastIndexOf(':'));
 }

@@ -35,6 +35,8 @@ const recordHeadBytes = 12;
 /** The size of the objects of an entry, and of those that hold one of its strings, in bytes. */
 const entryOverheadBytes = 320;
 const stringOverheadBytes = 48;
+/** How long a virtual address is cached, in ms. The next lookup marks its name as used and checks the kernel's rules. */
+const virtualLifetimeMs = 60_000;
 
 interface CachedReply {
   /**
@@ -63,7 +65,7 @@ interface CacheEntry {
   readonly hasDuplicates: boolean;
 }
 
-export type DnsCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofService' | 'ofView'>;
+export type DnsCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofService' | 'ofView' | 'ofSettings'>;
 
 export interface DnsResponseCacheDependencies {
   /** If this is omitted, caching is disabled. */
@@ -107,8 +109,14 @@ export class DnsResponseCache {
 
   /** Call this before reading any data for a response. Returns undefined if the response will not be cached. */
   begin(lookup: Lookup): Generation | undefined {
-    const { cacheGeneration, token } = this.#dependencies;
+    const { cacheGeneration, token, clock } = this.#dependencies;
     if (cacheGeneration === undefined || !this.#isEnabled()) return undefined;
+    if (lookup.kind === 'virtual') {
+      // The address does not depend on the instances. If a name loses its address, all generations end.
+      const settings = cacheGeneration.ofSettings();
+      const expiresMs = clock.monotonicMs() + virtualLifetimeMs;
+      return settings && { isCurrent: () => clock.monotonicMs() < expiresMs && settings.isCurrent() };
+    }
     const { allowStale, useCache, datacenter } = this.#options;
     const maxStaleMs = staleLimitMs(this.#options);
     const isService = lookup.kind === 'service' && !lookup.connect && !lookup.ingress;

@@ -23,7 +23,8 @@ export interface DnsResponse extends MutableSections {
    */
   readonly dependsOnClient?: boolean;
   /**
-   * Whether the response depends only on this datacenter's replicated state, so it can be cached until that changes.
+   * Whether the response depends only on this datacenter's replicated state or on a virtual address, so it can be
+   * cached until that changes.
    */
   isCacheable?: boolean;
   /**

@@ -5,7 +5,7 @@ import { messageOf } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor-client.ts';
 import type { DnsCacheGeneration } from './response-cache.ts';
-import { Responder } from './responder.ts';
+import { Responder, type ResponderDependencies } from './responder.ts';
 import { listenTcp } from './transport/tcp-listener.ts';
 import { type Listener, type ListenerDependencies, listenUdp } from './transport/udp-listener.ts';
 import type { CatalogDependencies } from './zones/catalog.ts';
@@ -23,6 +23,8 @@ export interface DnsServerDependencies extends CatalogDependencies {
   /** Undefined unless virtual addresses are enabled. */
   readonly virtual?: VirtualZone | undefined;
   readonly admits?: ListenerDependencies['admits'];
+  /** It is set only for container DNS. */
+  readonly containers?: ResponderDependencies['containers'];
   /** Determines how long cached responses are valid. If it is omitted, caching is disabled. */
   readonly cacheGeneration?: DnsCacheGeneration;
   readonly clock: Clock;
@@ -46,6 +48,8 @@ export interface DnsServer {
    * @returns a function that activates the options, except for `domain` and `altDomain`.
    */
   prepareReload(options: DnsOptions): Promise<() => void>;
+  /** Returns the recursors that do not respond, as they were configured. */
+  unresponsiveRecursors(): readonly string[];
 }
 
 export function createDnsServer(dependencies: DnsServerDependencies): DnsServer {
@@ -75,6 +79,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
 
   return {
     stop,
+    unresponsiveRecursors: () => recursorClient.unresponsive().map(({ text }) => text),
     async start(addresses) {
       apply(options, await resolveRecursors(options.recursors));
       const listenerDeps: ListenerDependencies = {
@@ -84,6 +89,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
         respond: (packet, transport, client) => responder.respond(packet, transport, client),
         cache: () => responder,
         admits: dependencies.admits,
+        isFair: dependencies.containers !== undefined,
       };
       const bound: DnsAddress[] = [];
       try {

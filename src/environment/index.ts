@@ -32,4 +32,5 @@ export { collectStartupFacts } from './startup-facts.ts';
 export type { HttpRequest, ProbeDeps } from './probe-dependencies.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';
 export { type JoinDeps, resolveJoinAddresses } from './cloud-join.ts';
+export { ContainerProjects } from './container-projects.ts';
 export { ContainerNetworks, defaultBridges } from './container-networks.ts';

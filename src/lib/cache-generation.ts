@@ -98,6 +98,13 @@ export class CacheGeneration {
     };
   }
 
+  /** Returns the generation for responses that stay valid until {@link allChanged} is called. */
+  ofSettings(): Generation | undefined {
+    const { isEnabled } = this.#sources;
+    const settings = this.#settingsChanges;
+    return isEnabled() ? { isCurrent: () => settings === this.#settingsChanges && isEnabled() } : undefined;
+  }
+
   /** Returns the generation for responses about this agent's local registrations. */
   ofAgent(): Generation | undefined {
     const changes = this.#agentChanges;

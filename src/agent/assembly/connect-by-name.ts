@@ -1,9 +1,9 @@
 /** Creates the components with which containers connect to services by name: virtual addresses and container DNS. */
 import { effectiveConfig } from '../../config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
-import { ContainerNetworks, defaultBridges } from '../../environment/index.ts';
+import { ContainerNetworks, ContainerProjects, defaultBridges } from '../../environment/index.ts';
 import { parseCidr } from '../../lib/index.ts';
-import { interfacesOnRoutes, readRouteTable } from '../../platform/net/no-carrier-interfaces.ts';
+import { interfacesOnRoutes, readInterfaceIndexes, readRouteTable } from '../../platform/net/no-carrier-interfaces.ts';
 import { VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -52,6 +52,7 @@ export function assembleConnectByName(
           (await probes.readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1',
       })
     : undefined;
+  const projects = new ContainerProjects({ ...context, interfaces: probes.interfaces, readInterfaceIndexes });
   const containerDns = config.containerDns
     ? new ContainerDns({
         ...dns,
@@ -59,6 +60,7 @@ export function assembleConnectByName(
         options,
         problems,
         readFile: probes.readFile,
+        projectOf: (address) => projects.projectOf(address),
         gateway: () => {
           const interfaces = interfacesOnRoutes();
           const names = [...defaultBridges, ...config.containerInterfaces];

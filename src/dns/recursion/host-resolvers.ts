@@ -3,14 +3,27 @@ import { Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Random } from '../../interfaces/index.ts';
 
-/** The second file lists the servers behind the stub of systemd-resolved. It is used if the first has no usable one. */
-const resolverFiles = ['/etc/resolv.conf', '/run/systemd/resolve/resolv.conf'];
+/**
+ * The files that list resolvers, in order of preference. A containerized agent finds the host's files under `/host`. Its
+ * own `/etc/resolv.conf` is a copy that Docker never updates, and to which the daemon's `dns` setting applies.
+ */
+const resolverFiles = [
+  '/host/etc/resolv.conf',
+  '/etc/resolv.conf',
+  // These list the servers behind the stub of systemd-resolved.
+  '/run/systemd/resolve/resolv.conf',
+  '/host/run/systemd/resolve/resolv.conf',
+  // This one stays current when NetworkManager replaces the file that is mounted.
+  '/host/run/NetworkManager/resolv.conf',
+];
 /** How long a probe may take to return to this agent, in ms. */
 const probeTimeoutMs = 1000;
 
 export interface HostResolversOptions {
   readonly readFile: (path: string) => Promise<string | undefined>;
   readonly random: Random;
+  /** Sends a query to a resolver, and settles when it has responded or timed out. The default uses port 53. */
+  readonly sendProbe?: (resolver: string, name: string) => Promise<unknown>;
 }
 
 export class HostResolvers {
@@ -29,17 +42,23 @@ export class HostResolvers {
   }
 
   /**
-   * Returns the resolvers to use, by the results of the last probes.
+   * Returns the resolvers of the first file that has a usable one. While none of them responds, those of the next file
+   * are added, because the first may be outdated.
    * @param own the address of this agent's listener, which a host may list as its resolver.
    */
-  async usable(own: string): Promise<readonly string[]> {
-    const lists = (await this.#lists(own)).map((list) => list.filter((address) => !this.#looping.includes(address)));
-    return lists.find((list) => list.length > 0) ?? [];
+  async usable(own: string, unresponsive: readonly string[]): Promise<readonly string[]> {
+    const found = new Set<string>();
+    for (const path of resolverFiles) {
+      for (const address of await this.#read(path, own)) if (!this.#looping.includes(address)) found.add(address);
+      if ([...found].some((address) => !unresponsive.includes(address))) break;
+    }
+    return [...found];
   }
 
   /** Asks each resolver for a random name, and records whether the query arrives at this agent. */
   async probe(own: string): Promise<void> {
-    const addresses = [...new Set((await this.#lists(own)).flat())];
+    const lists = await Promise.all(resolverFiles.map((path) => this.#read(path, own)));
+    const addresses = [...new Set(lists.flat())];
     const loops = await Promise.all(addresses.map((address) => this.#loops(address)));
     this.#looping = addresses.filter((_, at) => loops[at]);
   }
@@ -54,23 +73,19 @@ export class HostResolvers {
     return label !== undefined;
   }
 
-  async #lists(own: string): Promise<readonly (readonly string[])[]> {
-    const texts = await Promise.all(resolverFiles.map((path) => this.#options.readFile(path)));
-    return texts.map((text = '') =>
-      [...text.matchAll(/^[ \t]*nameserver[ \t]+([^\s#;]+)/gm)]
-        .map(([, address = '']) => address)
-        .filter((address) => isIP(address) !== 0 && ![own, '0.0.0.0', '::'].includes(address)),
-    );
+  async #read(path: string, own: string): Promise<readonly string[]> {
+    const text = (await this.#options.readFile(path)) ?? '';
+    return [...text.matchAll(/^[ \t]*nameserver[ \t]+([^\s#;]+)/gm)]
+      .map(([, address = '']) => address)
+      .filter((address) => isIP(address) !== 0 && ![own, '0.0.0.0', '::'].includes(address));
   }
 
   async #loops(address: string): Promise<boolean> {
     const label = Buffer.from(this.#options.random.bytes(12)).toString('hex');
     this.#probes.set(label, false);
     try {
-      const resolver = new Resolver({ timeout: probeTimeoutMs, tries: 1 });
-      resolver.setServers([address]);
       // The name has two labels, because resolvers do not forward single labels or the reserved top-level domains.
-      await resolver.resolveTxt(`loop-probe.${label}.`);
+      await (this.#options.sendProbe ?? sendProbe)(address, `loop-probe.${label}.`);
     } catch {
       // The name does not exist. Only the arrival of the query matters.
     }
@@ -78,4 +93,10 @@ export class HostResolvers {
     this.#probes.delete(label);
     return hasArrived;
   }
+}
+
+function sendProbe(address: string, name: string): Promise<unknown> {
+  const resolver = new Resolver({ timeout: probeTimeoutMs, tries: 1 });
+  resolver.setServers([address]);
+  return resolver.resolveTxt(name);
 }

@@ -18,8 +18,8 @@ const stoppedReason = 'the DNS server has stopped';
 /** The limit on concurrent exchanges with one recursor over one transport. Each holds a file descriptor. */
 const exchangesMax = 1024;
 /**
- * The minimum age at which a pending exchange can be evicted, in ms. At the concurrency limit, a new exchange cancels
- * the oldest one if that one has reached this age. Otherwise the new exchange fails. Eviction keeps queries for an
+ * The minimum age at which a client's exchange can be evicted by its own new one, in ms. At the concurrency limit, a new
+ * exchange cancels the oldest one of the client that has the most, or else fails. Eviction keeps queries for an
  * unresponsive zone from blocking queries for other names.
  */
 const evictionAgeMs = 250;
@@ -37,6 +37,16 @@ export interface OutgoingQuery {
   readonly packet: Buffer;
   /** The offset at which the question section ends. */
   readonly questionEnd: number;
+  /** The IP address of the client whose share of the concurrency limit the query uses. By default, all share one. */
+  readonly client?: string | undefined;
+}
+
+/** Keeps an exchange open after its timeout. A query over UDP is sent once more at the timeout. */
+export interface LateResponse {
+  /** The time from the start of the exchange until it fails, in ms. It must exceed the timeout. */
+  readonly deadlineMs: number;
+  /** Is called at the timeout. */
+  readonly onOverdue: () => void;
 }
 
 /** The reason why an exchange failed. It is never shown to DNS clients. */
@@ -97,8 +107,9 @@ interface Exchange {
  */
 interface Upstream {
   readonly recursor: Recursor;
-  /** The exchanges in progress, oldest first. */
-  readonly open: Set<Exchange>;
+  /** The exchanges in progress by client, oldest first. */
+  readonly open: Map<string | undefined, Set<Exchange>>;
+  openCount: number;
   readonly health: RecursorHealth<OutgoingQuery>;
 }
 
@@ -132,24 +143,51 @@ export class RecursorClient {
    * @returns the response, of which only the header and the question have been checked.
    * @throws RecursorError on a timeout or network error, or if the concurrency limit is reached.
    */
-  async exchange(recursor: Recursor, query: OutgoingQuery, transport: Transport, timeoutMs: number): Promise<Buffer> {
+  async exchange(
+    recursor: Recursor,
+    query: OutgoingQuery,
+    transport: Transport,
+    timeoutMs: number,
+    late?: LateResponse,
+  ): Promise<Buffer> {
     if (this.#closed) throw new RecursorError(stoppedReason);
-    const { open, health } = this.#upstream(recursor, transport);
+    const upstream = this.#upstream(recursor, transport);
     const sentMs = this.#clock.monotonicMs();
-    if (open.size >= exchangesMax) {
+    if (upstream.openCount >= exchangesMax) {
       const reason = `${exchangesMax} queries are already waiting`;
-      const oldest = open.values().next().value!;
-      if (sentMs - oldest.sentMs < evictionAgeMs) throw failureOf(recursor, reason);
+      const [client, exchanges] = [...upstream.open].reduce((a, b) => (b[1].size > a[1].size ? b : a));
+      const oldest = exchanges.values().next().value!;
+      if (client === query.client && sentMs - oldest.sentMs < evictionAgeMs) throw failureOf(recursor, reason);
       oldest.fail(reason);
     }
+    let hasFailed = false;
+    const recordFailure = (): void => {
+      if (!hasFailed && this.#isConfigured(recursor)) upstream.health.recordFailure(query, sentMs);
+      hasFailed = true;
+    };
+    const { response, resend } = this.#send(upstream, query, transport, late?.deadlineMs ?? timeoutMs);
+    const overdue =
+      late &&
+      this.#clock.after(timeoutMs, () => {
+        recordFailure();
+        resend();
+        late.onOverdue();
+      });
     try {
-      const response = await this.#send(recursor, query, transport, timeoutMs, open);
-      health.recordResponse(query);
-      return response;
+      const message = await response;
+      upstream.health.recordResponse(query);
+      return message;
     } catch (error) {
-      if (this.#isConfigured(recursor)) health.recordFailure(query, sentMs);
+      recordFailure();
       throw error;
+    } finally {
+      overdue?.cancel();
     }
+  }
+
+  /** Returns the configured recursors that do not respond over UDP. */
+  unresponsive(): readonly Recursor[] {
+    return this.#configured.filter((recursor) => this.#upstream(recursor, 'udp').health.isUnresponsive);
   }
 
   /** Sets the configured recursors, and stops probing all others. */
@@ -162,7 +200,8 @@ export class RecursorClient {
   close(): void {
     this.#closed = true;
     this.configure([]);
-    for (const { open } of this.#upstreams.values()) for (const exchange of open) exchange.fail(stoppedReason);
+    const open = [...this.#upstreams.values()].flatMap((upstream) => [...upstream.open.values()]);
+    for (const exchanges of open) for (const exchange of exchanges) exchange.fail(stoppedReason);
   }
 
   #isConfigured({ host, port }: Recursor): boolean {
@@ -176,31 +215,37 @@ export class RecursorClient {
       const fields = { recursor: recursor.text, network: transport };
       const probe = (query: OutgoingQuery): void =>
         void this.exchange(recursor, query, transport, probeTimeoutMs).catch(() => undefined);
-      upstream = { recursor, open: new Set(), health: new RecursorHealth(this.#clock, this.#logger, fields, probe) };
+      const health = new RecursorHealth(this.#clock, this.#logger, fields, probe);
+      upstream = { recursor, open: new Map(), openCount: 0, health };
       this.#upstreams.set(key, upstream);
     }
     return upstream;
   }
 
   #send(
-    recursor: Recursor,
+    upstream: Upstream,
     query: OutgoingQuery,
     transport: Transport,
     timeoutMs: number,
-    open: Set<Exchange>,
-  ): Promise<Buffer> {
-    return new Promise((resolve, reject) => {
-      let close = (): void => {};
+  ): { readonly response: Promise<Buffer>; readonly resend: () => void } {
+    const { recursor } = upstream;
+    const open = upstream.open.get(query.client) ?? new Set<Exchange>();
+    let channel: Channel | undefined;
+    const response = new Promise<Buffer>((resolve, reject) => {
       const finish = (outcome: () => void): void => {
         if (!open.delete(exchange)) return;
+        if (open.size === 0) upstream.open.delete(query.client);
+        upstream.openCount--;
         timer.cancel();
-        close();
+        channel?.close();
+        channel = undefined;
         outcome();
       };
       const fail = (reason: string, cause?: unknown): void => finish(() => reject(failureOf(recursor, reason, cause)));
       const exchange: Exchange = { sentMs: this.#clock.monotonicMs(), fail };
       const timer = this.#clock.after(timeoutMs, () => fail('i/o timeout'));
-      open.add(exchange);
+      upstream.open.set(query.client, open.add(exchange));
+      upstream.openCount++;
       const onMessage = (packet: Buffer): void => {
         if (packet.length < headerBytes || packet.readUInt16BE(0) !== query.packet.readUInt16BE(0) || packet[2]! < 0x80)
           return;
@@ -209,11 +254,12 @@ export class RecursorClient {
         // A response without a question section is accepted, because some resolvers omit it.
         else if (questions === 0 || repeatsQuestion(packet, query)) finish(() => resolve(packet));
       };
-      close =
+      channel =
         transport === 'udp'
           ? exchangeUdp(recursor, query.packet, onMessage, fail)
           : exchangeTcp(recursor, query.packet, onMessage, fail);
     });
+    return { response, resend: () => channel?.resend?.() };
   }
 }
 
@@ -221,27 +267,42 @@ function failureOf({ host, port }: Recursor, reason: string, cause?: unknown): R
   return new RecursorError(`${host}:${port}: ${reason}`, { cause });
 }
 
+/** The socket of one exchange. */
+interface Channel {
+  resend?(): void;
+  close(): void;
+}
+
 type OnMessage = (packet: Buffer) => void;
 type OnFail = (reason: string, cause: unknown) => void;
 
-function exchangeUdp({ host, port }: Recursor, query: Buffer, onMessage: OnMessage, onFail: OnFail): () => void {
+function exchangeUdp({ host, port }: Recursor, query: Buffer, onMessage: OnMessage, onFail: OnFail): Channel {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
   const onError = (error: Error): void => onFail(error.message, error);
   socket.on('error', onError);
   socket.on('message', onMessage);
-  socket.on('connect', () => {
+  let isConnected = false;
+  const send = (): void => {
+    if (!isConnected) return;
     socket.send(query, (error) => {
       if (error) onError(error);
     });
+  };
+  socket.on('connect', () => {
+    isConnected = true;
+    send();
   });
   socket.connect(port, host);
-  return () => {
-    socket.removeListener('message', onMessage);
-    socket.close();
+  return {
+    resend: send,
+    close() {
+      socket.removeListener('message', onMessage);
+      socket.close();
+    },
   };
 }
 
-function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessage, onFail: OnFail): () => void {
+function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessage, onFail: OnFail): Channel {
   const socket = connect({ host, port });
   let received = Buffer.alloc(0);
   socket.on('error', (error) => onFail(error.message, error));
@@ -263,9 +324,11 @@ function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessa
     // length prefix.
     if (received.length > messageBytesMax + 2) onFail('response too long', undefined);
   });
-  return () => {
-    socket.removeAllListeners('data');
-    socket.destroy();
+  return {
+    close() {
+      socket.removeAllListeners('data');
+      socket.destroy();
+    },
   };
 }
 

@@ -3,11 +3,13 @@ import type { RemoteInfo } from 'node:dgram';
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 import { isUnspecified } from '../../lib/index.ts';
 import type { Transport } from '../wire/truncate.ts';
+import { FairQueue } from './fair-queue.ts';
 import { openHostSockets } from './host-sockets.ts';
 import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts';
 
 /** The limit on concurrent queries. Further queries are dropped and counted, and clients retry them. */
 const queriesMax = 4096;
+const droppedMetric: readonly string[] = ['dns', 'udp_dropped'];
 
 /** Returns the response to one packet, or null to send nothing. Never rejects. */
 type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
@@ -28,6 +30,8 @@ export interface ListenerDependencies {
    * delays the query, and must not reject.
    */
   readonly admits?: ((client: string, packet?: Buffer) => boolean | Promise<boolean>) | undefined;
+  /** Whether each client gets only its share. That does not suit a listener whose only client is another resolver. */
+  readonly isFair?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -42,7 +46,15 @@ export interface Listener {
 /** Rejects when the address cannot be bound. */
 export async function listenUdp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
   const { respond, cache, admits, clock, logger, metrics } = dependencies;
+  const queue = dependencies.isFair === true ? new FairQueue(queriesMax) : undefined;
   let waiting = 0;
+  /** Starts a task at once, unless too many are running. */
+  const start = (task: () => Promise<void>): boolean => {
+    if (waiting >= queriesMax) return false;
+    waiting++;
+    void task().then(() => waiting--);
+    return true;
+  };
   /** The cached responses of this event loop tick. Sending them as a batch is cheaper. */
   let ready: { readonly reply: Buffer; readonly to: RemoteInfo; readonly via: ReplySender }[] = [];
   let readySinceMs = 0;
@@ -61,25 +73,20 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
       }
       return;
     }
-    if (waiting >= queriesMax) {
-      metrics.count(['dns', 'udp_dropped']);
-      return;
-    }
-    waiting++;
-    void respond(packet, 'udp', `${from.address}:${from.port}`).then((reply) => {
-      waiting--;
-      if (reply !== null) via.send(reply, from);
-    });
+    const task = async (): Promise<void> => {
+      const response = await respond(packet, 'udp', `${from.address}:${from.port}`);
+      if (response !== null) via.send(response, from);
+    };
+    if (!(queue?.add(from.address, task) ?? start(task))) metrics.count(droppedMetric);
   };
   const onPacket: OnPacket = (packet, from, via) => {
     const admission = admits?.(from.address, packet) ?? true;
     if (admission === true) serve(packet, from, via);
-    else if (admission !== false && waiting < queriesMax) {
-      waiting++;
-      void admission.then((isAdmitted) => {
-        waiting--;
-        if (isAdmitted) serve(packet, from, via);
-      });
+    else if (admission !== false) {
+      const task = async (): Promise<void> => {
+        if (await admission) serve(packet, from, via);
+      };
+      if (!start(task)) metrics.count(droppedMetric);
     }
   };
   const socket = isUnspecified(host)

@@ -165,10 +165,11 @@ function readClientSubnet(options: Buffer): ClientSubnet | null {
   return subnet;
 }
 
-/** The fields that are needed from a record in a query. */
+/** The fields of a record that can be used without decoding its data. */
 interface RecordHead {
   readonly type: number;
   readonly class: number;
+  readonly ttlOffset: number;
   readonly dataStart: number;
   readonly end: number;
 }
@@ -179,7 +180,21 @@ function readRecordHead(packet: Buffer, offset: number): RecordHead {
   const dataStart = end + 10;
   const dataEnd = dataStart + packet.readUInt16BE(end + 8);
   if (dataEnd > packet.length) throw new DnsFormatError('a record is truncated');
-  return { type: packet.readUInt16BE(end), class: packet.readUInt16BE(end + 2), dataStart, end: dataEnd };
+  const type = packet.readUInt16BE(end);
+  return { type, class: packet.readUInt16BE(end + 2), ttlOffset: end + 4, dataStart, end: dataEnd };
+}
+
+/** Returns the records of all sections of a response with one question. @throws DnsFormatError */
+export function recordsOf(message: Buffer): RecordHead[] {
+  const count = message.readUInt16BE(answerCountOffset) + message.readUInt16BE(8) + message.readUInt16BE(10);
+  const questionEnd = readName(message, headerBytes).end + 4;
+  const records: RecordHead[] = [];
+  while (records.length < count) records.push(readRecordHead(message, records.at(-1)?.end ?? questionEnd));
+  return records;
+}
+
+export function responseCodeOf(message: Buffer): number {
+  return message[3]! & 0xf;
 }
 
 export const noBytes = new Uint8Array(0);

@@ -54,6 +54,9 @@ const resolutionsMax = 64;
  */
 const candidatesMax = 1024;
 
+const virtualDisabledFix =
+  'Virtual addresses are disabled. Start the agent with -virtual-addresses to resolve this name.';
+
 /** The client's question, or an internal lookup of a CNAME target. */
 interface Question extends LimitedQuestion {
   /** The client's original query. */
@@ -153,7 +156,11 @@ export class ConsulZone {
         case 'invalid':
           break;
       }
-      this.#logger.warn('QName invalid', { qname: question.name.text });
+      const needsVirtual = this.#virtual === undefined && labels.indexOf('virtual') > 0;
+      this.#logger.warn('QName invalid', {
+        qname: question.name.text,
+        ...(needsVirtual && { fix: virtualDisabledFix }),
+      });
       return this.#authority.notFound(responseCode.NXDOMAIN);
     } catch (error) {
       if (error instanceof DnsFormatError) throw error;
@@ -270,14 +277,16 @@ export class ConsulZone {
     return () => this.#instances.shuffledInstances(found, this.#options.onlyPassing, type, ttl, settings, this.#random);
   }
 
-  /** The response is not cached, because the kernel's rules must be in place whenever it is sent. */
+  /** An unknown name is not cached, because it may get an address at any time. */
   async #lookUpVirtual({ type }: Question, { service, tag, datacenter }: VirtualName): Promise<DnsResponse> {
     const text = await this.#virtual?.addressOf({ datacenter: datacenter || this.#options.datacenter, service, tag });
     if (text === undefined) return this.#authority.notFound(responseCode.NXDOMAIN);
-    if (type !== recordType.A && type !== recordType.ANY) return this.#authority.notFound(responseCode.NOERROR);
-    const response = emptyResponse(responseCode.NOERROR);
-    response.answer = [addressRecord(null, virtualTtlSeconds, parseIpBytes(text)!)];
-    return response;
+    if (type !== recordType.A && type !== recordType.ANY) {
+      return { ...this.#authority.notFound(responseCode.NOERROR), isCacheable: true };
+    }
+    const address = parseIpBytes(text)!;
+    const answer = [addressRecord(null, virtualTtlSeconds, address)];
+    return { ...emptyResponse(responseCode.NOERROR), answer, isCacheable: true, candidateAddresses: () => [address] };
   }
 
   /**

@@ -1,4 +1,13 @@
-/** The interface between DNS and short names, with which a Compose project calls its services on other hosts. */
+/**
+ * Resolves short names, with which a Compose project calls its services on other hosts. A response depends on the
+ * caller's project, so it is never cached or shared.
+ */
+import type { Logger } from '../../interfaces/index.ts';
+import { messageOf, parseIpBytes } from '../../lib/index.ts';
+import { type DnsResponse, emptyResponse } from '../response.ts';
+import { recordType, responseCode } from '../wire/message.ts';
+import { addressRecord } from '../wire/records.ts';
+import { virtualTtlSeconds } from './virtual-zone.ts';
 
 /** Names are in lower case and have no final dot. They may contain dots. */
 export interface ShortNames {
@@ -10,4 +19,39 @@ export interface ShortNames {
    * @returns undefined if the project has no such name, so that the query is forwarded.
    */
   addressOf(project: string, name: string): Promise<string | undefined> | undefined;
+}
+
+export interface ShortNameDependencies {
+  /** Undefined unless virtual addresses are enabled. */
+  readonly shortNames?: ShortNames | undefined;
+  /** Resolves with the Compose project of the container at an address, if it has one. Rejects if that is unknown. */
+  readonly projectOf: (address: string) => Promise<string | undefined>;
+  readonly logger: Logger;
+}
+
+/**
+ * @param caller the client's IP address.
+ * @returns undefined if the caller's project has no such name.
+ */
+export async function answerShortName(
+  { shortNames, projectOf, logger }: ShortNameDependencies,
+  name: string,
+  type: number,
+  caller: string,
+): Promise<DnsResponse | undefined> {
+  if (shortNames?.isKnown(name) !== true) return undefined;
+  try {
+    const project = await projectOf(caller);
+    const address = project === undefined ? undefined : await shortNames.addressOf(project, name);
+    if (address === undefined) return undefined;
+    const response = emptyResponse(responseCode.NOERROR);
+    if (type === recordType.A || type === recordType.ANY) {
+      response.answer = [addressRecord(null, virtualTtlSeconds, parseIpBytes(address)!)];
+    }
+    return response;
+  } catch (error) {
+    // The query is not forwarded, because an outside host may have the same name.
+    logger.error('cannot resolve a short name', { name, client: caller, error: messageOf(error) });
+    return emptyResponse(responseCode.SERVFAIL);
+  }
 }

@@ -19,6 +19,11 @@ export function interfacesOnRoutes(listed: readonly InterfaceAddress[] = []): re
   return idleInterfaces(readRouteTable(), readNetFile('fib_trie'), listed);
 }
 
+/** Returns the indexes of the interfaces that are up. Unlike `/sys`, this file follows the network namespace. */
+export function readInterfaceIndexes(): readonly number[] {
+  return [...readNetFile('igmp').matchAll(/^\d+/gm)].map(([index]) => Number(index));
+}
+
 function readNetFile(name: string): string {
   try {
     return readFileSync(`/proc/net/${name}`, 'utf8');

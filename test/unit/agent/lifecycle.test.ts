@@ -54,6 +54,25 @@ test('start-up registers the services from the reloaded configuration if a reloa
   expect(restore.mock.lastCall).toMatchObject([[{ name: 'web' }], []]);
 });
 
+test('container DNS listens before any other component starts, and until all have stopped', async () => {
+  const lifecycle = lifecycleWith('');
+  const calls: string[] = [];
+  const recording = (component: string, ...methods: readonly string[]): object =>
+    Object.fromEntries(methods.map((method) => [method, () => void calls.push(`${component}.${method}`)]));
+  const components = componentsWith({
+    containerDns: recording('containerDns', 'start', 'markReady', 'markStopping', 'stop'),
+    tokens: recording('tokens', 'load'),
+    role: recording('role', 'start', 'stop'),
+    virtualAddresses: recording('virtualAddresses', 'start', 'stop'),
+    dns: { start: () => (lifecycle.exit(0), []) },
+    signals: { isLeaving: false },
+  });
+  await lifecycle.run(components);
+  expect(calls.slice(0, 2)).toEqual(['containerDns.start', 'tokens.load']);
+  expect(calls.slice(4, 6)).toEqual(['containerDns.markReady', 'containerDns.markStopping']);
+  expect(calls.slice(6)).toEqual(['virtualAddresses.stop', 'role.stop', 'containerDns.stop']);
+});
+
 test('a server rejects a reload that sets acl.down_policy to a value that is invalid at start-up', async () => {
   const lifecycle = lifecycleWith('acl { down_policy = "extend" }');
   await expect(lifecycle.reload(componentsWith({}))).rejects.toThrow('acl.down_policy cannot be "extend"');

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { defaultDnsOptions, endpointsOf } from '../../../../src/dns/index.ts';
+import { FakeCatalog } from '../fake-catalog.ts';
+
+test.each([
+  [false, ['passing', 'warning']],
+  [true, ['passing']],
+])('with only_passing = %s, a virtual address uses the instances that are %j', async (onlyPassing, expected) => {
+  const catalog = new FakeCatalog();
+  for (const Status of ['passing', 'warning', 'critical'] as const) {
+    catalog.register({
+      Node: Status,
+      Address: '10.0.0.1',
+      Service: { Service: 'db' },
+      Check: { CheckID: 'c', Status },
+    });
+  }
+  const { Nodes } = await catalog.call('Health.ServiceNodes', { Datacenter: 'dc1', ServiceName: 'db' });
+  const options = { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', onlyPassing };
+  expect(endpointsOf(Nodes, 'dc1', options).map(({ instance }) => instance.Node.Node)).toEqual(expected);
+});
