@@ -52,6 +52,8 @@ type Tags = Readonly<Record<string, string>>;
  * can identify Portolan agents.
  */
 export const portolanRevision = 'portolan';
+/** An agent has this tag while the catalog may have outdated ports for it. The leader then does not revive its node. */
+export const restoringTag = 'portolan_restoring';
 /** The number of revision characters in the `build` tag. */
 const revisionLength = 8;
 

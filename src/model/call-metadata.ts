@@ -24,3 +24,9 @@ export const memberMetaKeys = {
   /** It is `true` after the host's token has been revoked. The host is then no longer a member. */
   revoked: 'portolan-revoked',
 } as const;
+
+/**
+ * The prefix of the critical check that a returning host gives a restored service until it has compared it with Docker.
+ * Like `serfHealth`, that check says nothing about an instance that is called at a fixed port or a cluster port.
+ */
+export const restoredCheckPrefix = 'portolan-restored:';

@@ -24,6 +24,8 @@ export interface RegistratorDeps {
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */
   readonly onEngineUp?: () => void;
+  /** Called after each full reconciliation, with the engine ID of the ownership metadata. */
+  readonly onReconciled?: (engineId: string) => void;
   /** Called for each failed attempt to reach the engine. */
   readonly onEngineDown?: (error: Error) => void;
   /**

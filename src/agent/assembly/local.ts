@@ -26,12 +26,14 @@ import { LocalState } from '../local/local-state.ts';
 import { Persistence } from '../local/persistence.ts';
 import { createInstanceLookup, createLocalBackend } from '../local/registrator-backend.ts';
 import { Registry } from '../local/registry.ts';
+import type { RestoredContainers } from '../local/restored-containers.ts';
 import { Timeline } from '../local/timeline.ts';
 import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
 import type { ClusterComponents } from './cluster.ts';
 import { assembleHostPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
 import { assembleHostReporter } from './host-report.ts';
+import { assembleRestoredContainers } from './restored-containers.ts';
 
 export interface LocalComponents {
   readonly timeline: Timeline;
@@ -42,6 +44,7 @@ export interface LocalComponents {
   readonly events: UserEvents;
   readonly sync: AntiEntropy;
   readonly registry: Registry;
+  readonly restoredContainers: RestoredContainers;
   readonly registrators: readonly Registrator[];
   readonly clusterPorts: ClusterPorts;
   readonly containerPorts: ContainerPortSource;
@@ -145,9 +148,13 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       sidecarPorts: { min: config.ports.sidecarMin, max: config.ports.sidecarMax },
     },
   });
+  const restoredContainers = assembleRestoredContainers(context, cluster, { state, sync });
+  sync.setObserver(restoredContainers);
   const { containerDefault } = config.acl.tokens;
   const backend = {
-    ...createLocalBackend(state, registry, containerDefault),
+    ...createLocalBackend(state, registry, containerDefault, (service) =>
+      restoredContainers.misdirectedChecks(service),
+    ),
     instancesOf: createInstanceLookup(role.caller, config.datacenter, () => [
       tokens.dns,
       tokens.agent,
@@ -163,7 +170,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     for (const registrator of registrators) registrator.reconcile();
   };
   const hostPorts = assembleHostPorts(context, state, reconcile);
-  const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits });
+  const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
   const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits });
   return {
     timeline,
@@ -174,6 +181,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     events,
     sync,
     registry,
+    restoredContainers,
     registrators,
     clusterPorts: hostPorts.clusterPorts,
     containerPorts: hostPorts.list,
@@ -188,7 +196,7 @@ function createRegistrators(
   context: AgentContext,
   backend: RegistrationBackend,
   hostPorts: HostPorts,
-  { timeline, exits }: Pick<LocalComponents, 'timeline' | 'exits'>,
+  { timeline, exits, restoredContainers }: Pick<LocalComponents, 'timeline' | 'exits' | 'restoredContainers'>,
 ): readonly Registrator[] {
   const { settings, clock, random, logger, metrics, engines } = context;
   const { facts, hostAddress } = context.addresses;
@@ -237,6 +245,7 @@ function createRegistrators(
         // A later engine may turn out to have the same ID as this one.
         for (const later of registrators.slice(index + 1)) later.reconcile();
       },
+      onReconciled: (engineId) => void restoredContainers.onCompared(engineId, engine.endpoint),
       onEngineDown: (error) => problem.failed(error),
       onServiceTakenOver: () => {
         for (const additional of registrators.slice(1)) additional.reconcile();

@@ -9,6 +9,7 @@ import {
   consulClientTags,
   consulEventKind,
   consulServerTags,
+  restoringTag,
   type JoinResult,
   type KeyResult,
   validateLanMember,
@@ -73,6 +74,7 @@ export class Membership {
   readonly lan: Serf;
   /** Only servers have a WAN pool, and only if its port is enabled. */
   readonly wan: Serf | undefined;
+  readonly #lanTags: Readonly<Record<string, string>>;
   readonly #datacenter: string;
   readonly #isServer: boolean;
   readonly #clock: Clock;
@@ -82,7 +84,7 @@ export class Membership {
   #flooding = false;
 
   private constructor(
-    pools: { lan: Serf; wan: Serf | undefined },
+    pools: { lan: Serf; wan: Serf | undefined; lanTags: Readonly<Record<string, string>> },
     config: Config,
     nodeIdGuard: DuplicateNodeIdGuard,
     deps: GossipDeps,
@@ -90,6 +92,7 @@ export class Membership {
     this.#nodeIdGuard = nodeIdGuard;
     this.lan = pools.lan;
     this.wan = pools.wan;
+    this.#lanTags = pools.lanTags;
     this.#datacenter = config.datacenter;
     this.#isServer = config.server.enabled;
     this.#clock = deps.clock;
@@ -175,7 +178,7 @@ export class Membership {
           deps,
         )
       : undefined;
-    const membership: Membership = new Membership({ lan, wan }, config, nodeIdGuard, deps);
+    const membership: Membership = new Membership({ lan, wan, lanTags: tags('lan') }, config, nodeIdGuard, deps);
     return membership;
   }
 
@@ -185,6 +188,13 @@ export class Membership {
     await this.wan?.start();
     await this.lan.start();
     this.#scheduleFlood();
+  }
+
+  /** Adds or removes the tag that keeps the leader from reviving this node. */
+  setRestoring(isRestoring: boolean): void {
+    this.lan
+      .setTags({ ...this.#lanTags, ...(isRestoring && { [restoringTag]: '1' }) })
+      .catch((error: unknown) => this.#logger.debug('the new gossip tags have not been broadcast yet', { error }));
   }
 
   /** Returns all members of a pool, including this one. The list is empty if this agent is not in the pool. */

@@ -87,6 +87,13 @@ export interface SyncTokens {
   readonly accessorOf: (token: string) => Promise<string>;
 }
 
+export interface SyncObserver {
+  /** Called with the node's checks in the catalog, before a full sync compares them with the local state. */
+  onCatalogRead(checks: readonly HealthCheck[]): void;
+  /** Called when a full sync has succeeded, or when the servers have rejected it. */
+  onFullSyncEnd(): void;
+}
+
 type Fields = Readonly<Record<string, unknown>>;
 
 export class AntiEntropy {
@@ -99,6 +106,7 @@ export class AntiEntropy {
   readonly #acl: SyncTokens | undefined;
   readonly #memberCount: () => number;
   readonly #isLimited: () => boolean;
+  #observer: SyncObserver | undefined;
   #nodeInfoInSync = false;
   /** Counts changes of the node's metadata and addresses, so that a sync can detect a change during its RPC. */
   #nodeVersion = 0;
@@ -152,6 +160,10 @@ export class AntiEntropy {
     this.#isLimited = dependencies.isLimited ?? (() => false);
     // Each RPC in flight adds an abort listener to this signal, so the limit is raised. Node.js warns above ten.
     setMaxListeners(2 * concurrentCallsMax, this.#stopped.signal);
+  }
+
+  setObserver(observer: SyncObserver): void {
+    this.#observer = observer;
   }
 
   /**
@@ -270,6 +282,7 @@ export class AntiEntropy {
         this.#areServersDown = false;
         if (full) {
           this.#blocked.endFullSync();
+          this.#observer?.onFullSyncEnd();
           this.#schedule();
         }
       } catch (error) {
@@ -281,6 +294,7 @@ export class AntiEntropy {
         if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');
         this.#failures++;
         this.#areServersDown = !isRejection(error);
+        if (full && isRejection(error)) this.#observer?.onFullSyncEnd();
         this.#schedule();
       }
     }
@@ -324,6 +338,7 @@ export class AntiEntropy {
       sameValue(remoteNode.TaggedAddresses, node.TaggedAddresses) &&
       sameValue(remoteNode.Meta, node.Meta);
     if (this.#nodeInfoInSync) this.#logger.trace('Node info in sync');
+    this.#observer?.onCatalogRead(checks.HealthChecks);
     // The comparison uses the current local state, so changes made during the RPCs above are also marked for sending.
     await this.#compareServices(services.NodeServices.Services ?? []);
     await this.#compareChecks(checks.HealthChecks);

@@ -34,8 +34,16 @@ export function createInstanceLookup(
   };
 }
 
-/** @param defaultToken the ACL token for containers that specify no token, or "" for the agent's default token. */
-export function createLocalBackend(state: LocalState, registry: Registry, defaultToken = ''): RegistrationBackend {
+/**
+ * @param defaultToken the ACL token for containers that specify no token, or "" for the agent's default token.
+ * @param misdirectedChecks returns the IDs of further checks that a registration starts as new checks.
+ */
+export function createLocalBackend(
+  state: LocalState,
+  registry: Registry,
+  defaultToken = '',
+  misdirectedChecks: (definition: ServiceDefinition) => readonly string[] = () => [],
+): RegistrationBackend {
   const registeredService = (id: string): RegisteredService => {
     const { service, origin } = state.services.get(id)!;
     const checks = new Map(
@@ -90,7 +98,7 @@ export function createLocalBackend(state: LocalState, registry: Registry, defaul
         replaceExistingChecks: true,
         origin: 'registrator',
         keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
-        restartedChecks: others?.restart ?? [],
+        restartedChecks: [...(others?.restart ?? []), ...misdirectedChecks(definition)],
       });
       // If the container was registered under a different service ID before, its checks are moved to the new ID. This
       // happens in the same tick as the registration, so that the new service is never visible without them.

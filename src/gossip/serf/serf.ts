@@ -145,7 +145,7 @@ export interface Serf {
   /** Whether the first attempt to rejoin a member from the snapshot is still running. */
   readonly isRejoining: boolean;
   /**
-   * Replaces this node's tags and broadcasts them.
+   * Replaces this node's tags, and broadcasts them if the node has started.
    * @throws SerfError if the tags are too large.
    * @throws Error if the wait for the broadcast times out. The broadcast itself continues.
    */
@@ -190,6 +190,7 @@ class SerfNode implements Serf {
   #tags: Tags;
   #meta: Uint8Array;
   #state: SerfState = 'alive';
+  #hasStarted = false;
   isRejoining = false;
   /**
    * Whether a join with `ignoreOldEvents` is in progress. Such a join skips the user events that were sent before it.
@@ -327,6 +328,7 @@ class SerfNode implements Serf {
   async start(): Promise<void> {
     const previous = await this.#openSnapshot();
     await this.#memberlist.start();
+    this.#hasStarted = true;
     const { reapIntervalMs, reconnectIntervalMs, queueCheckIntervalMs } = this.#settings;
     this.#every('reap', reapIntervalMs, () => this.#table.reap());
     this.#every('reconnect', reconnectIntervalMs, () => void this.#reconnect());
@@ -397,7 +399,7 @@ class SerfNode implements Serf {
   async setTags(tags: Tags): Promise<void> {
     this.#meta = encodeTags(tags);
     this.#tags = tags;
-    await this.#memberlist.updateNode(this.#settings.broadcastTimeoutMs);
+    if (this.#hasStarted) await this.#memberlist.updateNode(this.#settings.broadcastTimeoutMs);
   }
 
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): void {

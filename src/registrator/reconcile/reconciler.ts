@@ -415,6 +415,7 @@ class Reconciler implements Registrator {
       const isFirst = this.#reconciledMs === undefined;
       this.#reconciledMs = this.#clock.wallMs();
       if (isFirst) this.#changes.increment();
+      if (!this.#stopping.signal.aborted) this.#deps.onReconciled?.(settings.engine.id);
     }
     this.#deps.metrics.gauge(['registrator', 'containers'], this.#records.size);
   }

@@ -2,7 +2,7 @@
  * Reconciles gossip members with the catalog and, for servers, with the Raft configuration. It runs on the leader. Any
  * agent can forge gossip, so a server is added only if it is verified to run, and removed only if it is verified not to.
  */
-import { type ConsulServer, clientRole } from '../../gossip/index.ts';
+import { type ConsulServer, clientRole, restoringTag } from '../../gossip/index.ts';
 import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../interfaces/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
 import { type Server as RaftServer, votersOf } from '../../raft/index.ts';
@@ -129,7 +129,7 @@ export class MemberReconciler {
       if (this.#entryOf(raftId(server))?.Address !== raftAddress(server) && !this.#isRunning(server)) return;
       await this.#joinRaft(server);
     }
-    if (this.#impersonatesServer(member, server)) return;
+    if (this.#impersonatesServer(member, server) || this.#awaitsFirstSync(member)) return;
     const reconciled = reconciledMember(member, server);
     const replacesNode = this.#replacesNode(reconciled);
     const isCurrent = !replacesNode && reconcileMember(this.#store, this.#datacenter, reconciled) === undefined;
@@ -137,6 +137,15 @@ export class MemberReconciler {
     // The catalog gives a name to a new ID only after the former node has failed.
     if (replacesNode) await this.#write({ ...reconciled, status: 'failed' });
     await this.#write(reconciled);
+  }
+
+  /** Returns whether a returning node must stay unhealthy, because it has not yet corrected the ports of its services. */
+  #awaitsFirstSync({ Name, Status, Tags }: Member): boolean {
+    if (Status !== memberStatus.alive || Tags[restoringTag] === undefined) return false;
+    // A node that has changed its ID cannot sync before the leader has updated it.
+    const node = this.#store.node(Name);
+    if (node !== undefined && node.ID !== Tags['id']) return false;
+    return this.#store.nodeCheck(Name, serfHealthCheckId)?.Status !== 'passing';
   }
 
   /**

@@ -115,6 +115,14 @@ export class MockEngine {
     this.#emit('start', inspect);
   }
 
+  /** Starts a new run of the container with other host ports. */
+  republish(reference: string, Ports: Readonly<Record<string, readonly PortBinding[]>>): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    this.#containers.set(inspect.Id, { ...inspect, NetworkSettings: { ...inspect.NetworkSettings, Ports } });
+    this.restart(reference);
+  }
+
   rename(reference: string, name: string): void {
     const inspect = this.#find(reference);
     if (inspect === undefined) throw new Error(`there is no container ${reference}`);

@@ -1,0 +1,31 @@
+/** Creates the component that withholds restored container services until they have been compared with Docker. */
+import { stat } from 'node:fs/promises';
+import type { AntiEntropy } from '../local/anti-entropy.ts';
+import type { LocalState } from '../local/local-state.ts';
+import { type EngineRun, RestoredContainers } from '../local/restored-containers.ts';
+import type { ClusterComponents } from './cluster.ts';
+import type { AgentContext } from './context.ts';
+
+export function assembleRestoredContainers(
+  { config, clock, logger, files, probes }: AgentContext,
+  { membership }: ClusterComponents,
+  { state, sync }: { readonly state: LocalState; readonly sync: AntiEntropy },
+): RestoredContainers {
+  const currentRun = async (endpoint: string): Promise<EngineRun> => {
+    const bootId = (await probes.readFile('/proc/sys/kernel/random/boot_id'))?.trim();
+    const socketPath = /^unix:\/\/(.+)/.exec(endpoint)?.[1];
+    const socket = socketPath === undefined ? undefined : await stat(socketPath).catch(() => undefined);
+    return { endpoint, ...(bootId && { bootId }), ...(socket && { socketCreatedMs: socket.mtimeMs }) };
+  };
+  return new RestoredContainers({
+    state,
+    sync,
+    files: config.registrator.enabled === false ? undefined : files,
+    clock,
+    logger,
+    nodeName: config.nodeName,
+    isServer: config.server.enabled,
+    currentRun,
+    setRestoring: (isRestoring) => membership.setRestoring(isRestoring),
+  });
+}

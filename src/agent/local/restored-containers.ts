@@ -1,0 +1,191 @@
+/**
+ * Keeps the restored services of containers from counting as healthy while their ports may belong to other containers.
+ * Docker hands out its ports in another order after it has restarted.
+ *
+ * If the host is returning, each such service has a critical check until the registrator has compared it with Docker.
+ * The host is returning if it has rebooted, if the daemon has a new socket, or if the catalog does not have the node as
+ * healthy. Otherwise only the agent has restarted, and the services stay as they are.
+ *
+ * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
+ * makes the leader wait, and removes the tag after its first sync.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { type Clock, type FileStore, type Logger, waitAtMost } from '../../interfaces/index.ts';
+import {
+  type CheckDefinition,
+  emptyCheckDefinition,
+  type HealthCheck,
+  restoredCheckPrefix,
+  serfHealthCheckId,
+  type ServiceDefinition,
+} from '../../model/index.ts';
+import { ownershipOf } from '../../registrator/index.ts';
+import type { AntiEntropy, SyncObserver } from './anti-entropy.ts';
+import type { LocalState } from './local-state.ts';
+
+/** The file with the {@link EngineRun} of each engine's last comparison, by engine ID. */
+const path = 'compared-engines.json';
+/** How long a returning server waits for its first sync before it serves lookups, in ms. A sole server needs far less. */
+const firstSyncWaitMs = 2_000;
+const checkOutput =
+  'The host has restarted or was unreachable, and its agent has not yet compared this service with Docker.';
+
+/** Identifies one run of an engine without a request to it. A field is omitted if it is unknown. */
+export interface EngineRun {
+  readonly endpoint: string;
+  readonly bootId?: string | undefined;
+  readonly socketCreatedMs?: number | undefined;
+}
+
+interface RestoredContainersDeps {
+  readonly state: LocalState;
+  readonly sync: Pick<AntiEntropy, 'syncChanges' | 'waitForSync'>;
+  /** Undefined if the agent has no data directory or no registrator. */
+  readonly files: FileStore | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly nodeName: string;
+  readonly isServer: boolean;
+  readonly currentRun: (endpoint: string) => Promise<EngineRun>;
+  /** Adds or removes the gossip tag. */
+  readonly setRestoring: (isRestoring: boolean) => void;
+}
+
+export class RestoredContainers implements SyncObserver {
+  readonly #deps: RestoredContainersDeps;
+  #runs: Readonly<Record<string, EngineRun>> = {};
+  /** The engines that have restarted since their last comparison. */
+  readonly #restarted = new Set<string>();
+  /** The engine ID of each restored service that has not been compared yet. */
+  readonly #uncompared = new Map<string, string>();
+  #isRestoring = false;
+  #saving = Promise.resolve();
+
+  constructor(deps: RestoredContainersDeps) {
+    this.#deps = deps;
+  }
+
+  /** Must be called before gossip starts. */
+  async prepare(): Promise<void> {
+    this.#runs = await this.#read();
+    for (const [engine, before] of Object.entries(this.#runs)) {
+      const now = await this.#deps.currentRun(before.endpoint);
+      const differs = (key: keyof EngineRun): boolean =>
+        now[key] !== undefined && before[key] !== undefined && now[key] !== before[key];
+      if (differs('bootId') || differs('socketCreatedMs')) this.#restarted.add(engine);
+    }
+    // The catalog can have outdated services even if none is restored, because a crash may have lost their files.
+    this.#setRestoring(Object.keys(this.#runs).length > 0);
+  }
+
+  /** Must be called after the registrations have been restored, and before the first sync. */
+  start(): void {
+    for (const [id, { service, origin }] of this.#deps.state.services) {
+      const engine = origin === 'registrator' ? ownershipOf({ meta: service.Meta ?? {} })?.engine : undefined;
+      // The services of a standalone registrator are not compared by this agent.
+      if (engine !== undefined && Object.hasOwn(this.#runs, engine)) this.#uncompared.set(id, engine);
+    }
+    for (const [id, engine] of this.#uncompared) if (this.#restarted.has(engine)) this.#addCheck(id);
+  }
+
+  /** Resolves when lookups may start. The catalog of a sole server has the old ports as healthy until the first sync. */
+  async readyForLookups(): Promise<void> {
+    const { isServer, clock, sync } = this.#deps;
+    if (!isServer || !this.#isRestoring || this.#restarted.size === 0) return;
+    await waitAtMost(clock, firstSyncWaitMs, sync.syncChanges());
+  }
+
+  onCatalogRead(checks: readonly HealthCheck[]): void {
+    if (!this.#isRestoring) return;
+    const isHealthy = checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
+    const wasReturning = checks.some(({ CheckID }) => CheckID.startsWith(restoredCheckPrefix));
+    if (!isHealthy || wasReturning) for (const id of this.#uncompared.keys()) this.#addCheck(id);
+  }
+
+  onFullSyncEnd(): void {
+    if (this.#isRestoring) void this.#deps.sync.syncChanges().then(() => this.#setRestoring(false));
+  }
+
+  /** Called after each full reconciliation of an engine. */
+  async onCompared(engine: string, endpoint: string): Promise<void> {
+    const { state, sync } = this.#deps;
+    // An engine can have a new ID at the same endpoint, and its registrator then takes over the old services.
+    const isThisEngine = (id: string): boolean => id === engine || this.#runs[id]?.endpoint === endpoint;
+    const compared = [...this.#uncompared].flatMap(([id, owner]) => (isThisEngine(owner) ? id : []));
+    for (const id of compared) this.#uncompared.delete(id);
+    const checkIds = compared.map((id) => restoredCheckPrefix + id).filter((id) => state.checks.has(id));
+    if (checkIds.length > 0) {
+      // The new ports must reach the catalog first.
+      await sync.waitForSync();
+      for (const id of checkIds) state.removeCheck(id);
+      void sync.syncChanges();
+    }
+    await (this.#saving = this.#saving.then(() => this.#save(engine, endpoint)));
+  }
+
+  /** Returns the IDs of the restored checks that have connected to another address, so that their results are void. */
+  misdirectedChecks({ id = '', checks }: ServiceDefinition): string[] {
+    if (!this.#uncompared.has(id)) return [];
+    const targetOf = ({ http, tcp, grpc, udp }: CheckDefinition): string | undefined => http || tcp || grpc || udp;
+    return (checks ?? []).flatMap((check) => {
+      const restored = this.#deps.state.checks.get(check.id ?? '')?.definition;
+      return restored !== undefined && targetOf(restored) !== targetOf(check) ? check.id! : [];
+    });
+  }
+
+  #addCheck(serviceId: string): void {
+    const { state, nodeName } = this.#deps;
+    const entry = state.services.get(serviceId);
+    const CheckID = restoredCheckPrefix + serviceId;
+    if (entry?.origin !== 'registrator' || state.checks.has(CheckID)) return;
+    const check: HealthCheck = {
+      Node: nodeName,
+      CheckID,
+      Name: 'Restored registration',
+      Status: 'critical',
+      Notes: '',
+      Output: checkOutput,
+      ServiceID: serviceId,
+      ServiceName: entry.service.Service,
+      ServiceTags: entry.service.Tags,
+      Type: '',
+      Definition: emptyCheckDefinition,
+      CreateIndex: 0,
+      ModifyIndex: 0,
+    };
+    state.setCheck({ check, definition: undefined, token: entry.token, origin: 'registrator' });
+  }
+
+  #setRestoring(isRestoring: boolean): void {
+    if (isRestoring === this.#isRestoring) return;
+    this.#isRestoring = isRestoring;
+    this.#deps.setRestoring(isRestoring);
+  }
+
+  async #read(): Promise<Record<string, EngineRun>> {
+    try {
+      const stored = JSON.parse((await this.#deps.files?.read(path)) ?? '{}') as Record<string, EngineRun | null>;
+      return Object.fromEntries(
+        Object.entries(stored).filter((entry): entry is [string, EngineRun] => typeof entry[1]?.endpoint === 'string'),
+      );
+    } catch (error) {
+      this.#deps.logger.warn('ignoring a damaged file', { file: path, error });
+      return {};
+    }
+  }
+
+  async #save(engine: string, endpoint: string): Promise<void> {
+    const { files, currentRun, logger } = this.#deps;
+    if (files === undefined) return;
+    const others = Object.entries(this.#runs).filter(([, run]) => run.endpoint !== endpoint);
+    const runs = { ...Object.fromEntries(others), [engine]: await currentRun(endpoint) };
+    if (isDeepStrictEqual(runs, this.#runs)) return;
+    try {
+      await files.write(path, `${JSON.stringify(runs)}\n`, { sync: true });
+      this.#runs = runs;
+    } catch (error) {
+      // The file store reports the disk as a problem, and the next reconciliation repeats the write.
+      logger.debug('failed to write a file', { file: path, error });
+    }
+  }
+}
