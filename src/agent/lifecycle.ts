@@ -25,6 +25,7 @@ import type { AntiEntropy } from './local/anti-entropy.ts';
 import { fileRulesOf } from './local/file-definition-validation.ts';
 import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
+import type { RestoredContainers } from './local/restored-containers.ts';
 import { tokensOf } from './security/acl-settings.ts';
 import type { CertificateMonitor } from './security/certificate-monitor.ts';
 import type { TokenMonitor } from './security/token-monitor.ts';
@@ -57,6 +58,7 @@ export interface Components {
   readonly coordinateReports: CoordinateReports;
   readonly hostReporter: HostReporter;
   readonly registry: Registry;
+  readonly restoredContainers: RestoredContainers;
   readonly registrators: readonly Registrator[];
   readonly clusterPorts: ClusterPorts;
   readonly remoteExec: RemoteExec;
@@ -188,6 +190,7 @@ export class AgentLifecycle {
       () => components.certificates.check(),
       () => components.tokenMonitor.start(),
       () => role.prepare(),
+      () => components.restoredContainers.prepare(),
       async () => {
         await membership.start();
         this.#isMember = true;
@@ -196,6 +199,7 @@ export class AgentLifecycle {
       // The definitions are read again here, because a reload can happen while an earlier step is waiting.
       () => registry.restore(this.#settings.config.services, this.#settings.config.checks),
       () => {
+        components.restoredContainers.start();
         sync.start();
         if (!config.disableCoordinates) coordinateReports.start();
         registry.start();
@@ -209,6 +213,7 @@ export class AgentLifecycle {
       },
       () => components.virtualAddresses?.start(),
       () => components.containerDns?.markReady(),
+      () => components.restoredContainers.readyForLookups(),
       async () => {
         for (const { host, port } of await dns.start(dnsAddresses(config))) {
           for (const network of ['udp', 'tcp']) {
