@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { HostResolvers } from '../../../../src/dns/recursion/host-resolvers.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -36,6 +38,13 @@ test("the host's file takes precedence over Docker's copy, and a change is follo
   expect(await resolvers.usable(own, [])).toEqual(['10.0.0.1']);
   files['/host/etc/resolv.conf'] = 'nameserver fd00::2';
   expect(await resolvers.usable(own, [])).toEqual(['fd00::2']);
+});
+
+test("compose/host mounts the host's file where the agent reads it", async () => {
+  const compose = readFileSync(join(import.meta.dirname, '../../../../compose/host/compose.yaml'), 'utf8');
+  const [, target = ''] = /- \/etc\/resolv\.conf:([^:]+):ro/.exec(compose) ?? [];
+  const resolvers = setUp({ [target]: 'nameserver 10.0.0.1', '/etc/resolv.conf': `nameserver ${own}` });
+  expect(await resolvers.usable(own, [])).toEqual(['10.0.0.1']);
 });
 
 test.each(['/run', '/host/run'])('a stub that forwards to the agent is replaced by its servers in %s', async (run) => {
