@@ -158,6 +158,20 @@ groups:
         annotations:
           summary: "Virtual addresses on {{ $labels.instance }} work only in part"
           description: Some names or instances cannot be reached from this host. `portolan doctor` names the cause.
+      - alert: PortolanNameWithoutInstance
+        expr: consul_agent_problems{code="name_without_instance"} > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Programs on {{ $labels.instance }} call a name that has no instance"
+          description: Their connections are refused. `portolan doctor` tells the name and where it last ran.
+      - alert: PortolanInstanceUnreachable
+        expr: consul_agent_problems{code="instance_unreachable"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A healthy instance accepts no connection from {{ $labels.instance }}"
+          description: A firewall probably blocks the path. `portolan doctor` names the instance and the rule to add.
       - alert: PortolanRegistrationFails
         expr: rate(consul_registrator_error[5m]) > 0
         for: 10m

@@ -4,6 +4,7 @@
  * because anti-entropy would otherwise delete it from the catalog. With Consul 1.8 servers the agent omits it, as
  * Consul 1.8 agents do.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { parseConsulServer } from '../gossip/index.ts';
 import type { Member } from '../model/index.ts';
 
@@ -16,6 +17,7 @@ export class NodeMeta {
    * not flap during a rolling replacement of the servers.
    */
   #hasNewerServers = false;
+  #detected: Readonly<Record<string, string>> = {};
 
   constructor(options: {
     /** Returns the currently configured metadata. */
@@ -33,10 +35,18 @@ export class NodeMeta {
 
   get current(): Readonly<Record<string, string>> {
     return {
+      ...this.#detected,
       ...this.#configured(),
       'consul-network-segment': '',
       ...(this.#hasNewerServers ? { 'consul-version': this.#version } : {}),
     };
+  }
+
+  /** Replaces the entries that the agent has found out about its host. A configured entry overrides them. */
+  setDetected(meta: Readonly<Record<string, string>>): void {
+    if (isDeepStrictEqual(meta, this.#detected)) return;
+    this.#detected = meta;
+    this.#onChange();
   }
 
   /** Called when LAN members have joined or changed. */

@@ -76,6 +76,7 @@ import { tls } from './commands/tls.ts';
 import { top } from './commands/top.ts';
 import { validate } from './commands/validate.ts';
 import { version } from './commands/version.ts';
+import { virtualAddressesRemove } from './commands/virtual-addresses-remove.ts';
 import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import type { CompletionNode } from './completion.ts';
@@ -157,6 +158,7 @@ export const commands: readonly Command[] = [
   top,
   validate,
   version,
+  virtualAddressesRemove,
   wait,
   watch,
 ];
@@ -245,6 +247,10 @@ const groups: Readonly<Record<string, { readonly summary: string; readonly descr
   'tls cert': {
     summary: 'Create TLS certificates',
     description: 'Creates TLS certificates for servers, client agents and the CLI.',
+  },
+  'virtual-addresses': {
+    summary: 'Manage the rules of calls by name',
+    description: "Manages the rules in this host's kernel with which containers call services by name.",
   },
   services: {
     summary: 'Register and deregister services',

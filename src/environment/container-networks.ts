@@ -1,24 +1,26 @@
 /**
  * Tracks the host's routes and the bridges of its container networks. Virtual addresses and container DNS serve only
- * these networks, so a bridge is recognized by the names that Docker and Podman give it, and not by its type.
+ * these networks, so a bridge counts only if an engine lists it. Another bridge may lead to virtual machines or a LAN.
  */
-import type { Clock, DockerEngine } from '../interfaces/index.ts';
-import { type Cidr, cidrContains, parseIp } from '../lib/index.ts';
+import type { Clock, DockerEngine, NetworkInspect } from '../interfaces/index.ts';
+import { type Cidr, cidrContains, formatIp, parseIp } from '../lib/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 import { withProbeTimeout } from './probe-dependencies.ts';
 
 /** The routes are read again if they are older than this, in ms. A container takes longer to start on a new network. */
 const routesAgeMsMax = 100;
-/** The timeout for asking the engine about a network, in ms. A DNS query may be waiting for it. */
-const inspectTimeoutMs = 1000;
-/** The pause before the engine is asked again about a network, in ms. */
-const inspectRetryMs = 10_000;
+/** The timeout for listing an engine's networks, in ms. A DNS query may be waiting for it. */
+const listTimeoutMs = 1000;
+/** The pause before the engines are asked again after a failure, in ms. */
+const listRetryMs = 10_000;
+/** The pause before a new interface is looked for a second time, in ms. Docker creates a bridge before it lists it. */
+const secondLookMs = 200;
 
 /** The bridges of the default networks, which are never internal. */
 export const defaultBridges: readonly string[] = ['docker0', 'podman0'];
 const swarmBridge = 'docker_gwbridge';
-/** Matches the bridge of a user-defined network. The name ends with the start of the network's ID. */
-const userDefinedBridge = /^br-([0-9a-f]{12})$/;
+/** Matches the name that Docker gives to the bridge of a user-defined network, unless the user has chosen one. */
+const dockerBridge = /^br-[0-9a-f]{12}$/;
 
 export interface Route {
   readonly device: string;
@@ -40,52 +42,110 @@ export interface ContainerNetworksOptions {
   /** Returns the content of `/proc/net/route`, or "" if there is no such file. */
   readonly readRoutes: () => string;
   readonly interfaces: () => readonly InterfaceAddress[];
-  /** `container_interfaces`: the bridges that have other names. */
+  /** `container_interfaces`: the bridges that count although no engine lists them. */
   readonly extraInterfaces: readonly string[];
 }
 
 export class ContainerNetworks {
   readonly #options: ContainerNetworksOptions;
-  /** The state of each user-defined network, by the name of its bridge. */
-  readonly #inspections = new Map<string, { isInternal?: boolean; atMs: number; done: Promise<void> }>();
+  /** The bridge networks that each engine last listed. */
+  readonly #listed = new Map<DockerEngine, readonly NetworkInspect[]>();
+  #routesText = '';
   #routes: readonly Route[] = [];
-  #bridges: { readonly routes: readonly Route[]; readonly list: readonly ContainerBridge[] } | undefined;
+  #bridges: readonly ContainerBridge[] | undefined;
   #ownAddresses: readonly InterfaceAddress[] | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
+  #listAtMs = Number.POSITIVE_INFINITY;
+  #listing: Promise<void> | undefined;
+  #isAnswered = false;
 
   constructor(options: ContainerNetworksOptions) {
     this.#options = options;
   }
 
   get routes(): readonly Route[] {
-    const { clock, readRoutes } = this.#options;
-    if (clock.monotonicMs() - this.#readAtMs > routesAgeMsMax) {
-      this.#routes = parseRoutes(readRoutes());
-      this.#readAtMs = clock.monotonicMs();
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#readAtMs > routesAgeMsMax) {
+      this.#readAtMs = nowMs;
       this.#ownAddresses = undefined;
+      this.#readRoutes();
     }
     return this.#routes;
   }
 
+  /** The list is the same object until a route or a network changes. */
   get bridges(): readonly ContainerBridge[] {
     const { routes } = this;
-    if (this.#bridges?.routes !== routes) this.#bridges = { routes, list: this.#findBridges(routes) };
-    return this.#bridges.list;
+    return (this.#bridges ??= this.#findBridges(routes));
   }
 
-  /** Returns the bridges after the engine has responded about the new ones, or has failed to. */
-  async inspectedBridges(): Promise<readonly ContainerBridge[]> {
-    await Promise.all(this.bridges.flatMap(({ name }) => this.#inspections.get(name)?.done ?? []));
-    return this.bridges;
+  /** Whether every engine has listed its networks since the last new interface appeared. */
+  get isAnswered(): boolean {
+    return this.#isAnswered;
   }
 
-  /** Returns whether the address belongs to this host, or to a container on a network that is not known to be internal. */
-  isLocal(address: string): boolean {
+  /** Resolves when the engines have responded about the new interfaces, or have failed to. */
+  async settled(): Promise<void> {
+    if (this.routes.length > 0) await this.#listing;
+  }
+
+  bridgeOf(address: string): ContainerBridge | undefined {
     const ip = parseIp(address);
-    const bridge = ip && this.bridges.find(({ subnets }) => subnets.some((subnet) => cidrContains(subnet, ip)));
-    if (bridge !== undefined) return bridge.isInternal !== true;
-    // Docker's masquerading gives the host's own packets to a bridge the address of another interface.
-    return (this.#ownAddresses ??= this.#options.interfaces()).some((own) => own.address === address);
+    return ip && this.bridges.find(({ subnets }) => subnets.some((subnet) => cidrContains(subnet, ip)));
+  }
+
+  /**
+   * Returns whether the address belongs to this host, or to a container on a network that is not known to be internal.
+   * The result is a promise if it depends on a response of an engine.
+   */
+  isLocal(address: string): boolean | Promise<boolean> {
+    const decide = (): boolean => {
+      const bridge = this.bridgeOf(address);
+      if (bridge !== undefined) return bridge.isInternal !== true;
+      // Docker's masquerading gives the host's own packets to a bridge the address of another interface.
+      return (this.#ownAddresses ??= this.#options.interfaces()).some((own) => own.address === address);
+    };
+    const isKnown = this.bridgeOf(address)?.isInternal !== undefined;
+    return isKnown || this.#listing === undefined ? decide() : this.#listing.then(decide);
+  }
+
+  #readRoutes(): void {
+    const text = this.#options.readRoutes();
+    const known = new Set(this.#routes.map(routeKey));
+    if (text !== this.#routesText) {
+      this.#routesText = text;
+      this.#routes = parseRoutes(text);
+      this.#bridges = undefined;
+    }
+    if (this.#routes.some((route) => route.isDirect && !known.has(routeKey(route)))) {
+      this.#isAnswered = false;
+      const listing = this.#listNetworks(secondLookMs).finally(() => {
+        if (this.#listing === listing) this.#listing = undefined;
+      });
+      this.#listing = listing;
+    } else if (this.#readAtMs >= this.#listAtMs) {
+      // No query waits for a later attempt, so that a daemon that hangs does not delay queries again and again.
+      void this.#listNetworks(Number.POSITIVE_INFINITY);
+    }
+  }
+
+  /** @param nextMs the pause before the next listing, if this one succeeds. */
+  async #listNetworks(nextMs: number): Promise<void> {
+    const { clock, engines } = this.#options;
+    this.#listAtMs = Number.POSITIVE_INFINITY;
+    const list = async (engine: DockerEngine): Promise<void> => {
+      const request = async (signal: AbortSignal): Promise<readonly NetworkInspect[]> =>
+        (await engine.listNetworks?.(signal)) ?? [];
+      const networks = await withProbeTimeout(clock, listTimeoutMs, new AbortController().signal, request);
+      this.#listed.set(
+        engine,
+        networks.filter(({ Driver }) => Driver === 'bridge'),
+      );
+      this.#bridges = undefined;
+    };
+    const results = await Promise.allSettled(engines.map(list));
+    this.#isAnswered = results.every(({ status }) => status === 'fulfilled');
+    this.#listAtMs = Math.min(this.#listAtMs, clock.monotonicMs() + (this.#isAnswered ? nextMs : listRetryMs));
   }
 
   #findBridges(routes: readonly Route[]): readonly ContainerBridge[] {
@@ -93,34 +153,28 @@ export class ContainerNetworks {
     for (const { device, destination, isDirect } of routes) {
       if (isDirect) subnets.set(device, [...(subnets.get(device) ?? []), destination]);
     }
+    const networks = new Map([...this.#listed.values()].flat().map((network) => [deviceOf(network, routes), network]));
     const external = [...defaultBridges, swarmBridge, ...this.#options.extraInterfaces];
-    for (const name of this.#inspections.keys()) if (!subnets.has(name)) this.#inspections.delete(name);
     return [...subnets].flatMap(([name, subnets]): ContainerBridge[] => {
       if (external.includes(name)) return [{ name, subnets, isInternal: false }];
-      const id = userDefinedBridge.exec(name)?.[1];
-      return id === undefined ? [] : [{ name, subnets, isInternal: this.#isInternal(name, id) }];
+      // A network can be put on the bridge of the host's LAN, whose other machines must not count as containers.
+      if (routes.some(({ device, destination }) => device === name && destination.prefixLength === 0)) return [];
+      const network = networks.get(name);
+      if (network !== undefined) return [{ name, subnets, isInternal: network.Internal === true }];
+      return dockerBridge.test(name) ? [{ name, subnets, isInternal: undefined }] : [];
     });
   }
+}
 
-  /** Starts an inspection if the result is unknown. A network cannot change between internal and external. */
-  #isInternal(name: string, id: string): boolean | undefined {
-    const { clock, engines } = this.#options;
-    const known = this.#inspections.get(name);
-    if (known !== undefined && (known.isInternal !== undefined || clock.monotonicMs() - known.atMs < inspectRetryMs)) {
-      return known.isInternal;
-    }
-    const inspect = (signal: AbortSignal) => Promise.any(engines.map((engine) => engine.inspectNetwork(id, signal)));
-    const done = withProbeTimeout(clock, inspectTimeoutMs, new AbortController().signal, inspect).then(
-      ({ Internal }) => {
-        this.#inspections.set(name, { isInternal: Internal === true, atMs: 0, done });
-        this.#bridges = undefined;
-      },
-      () => undefined,
-    );
-    // Only the first inspection is awaited, so that a daemon that hangs does not delay queries again and again.
-    this.#inspections.set(name, { atMs: clock.monotonicMs(), done: known?.done ?? done });
-    return undefined;
-  }
+const subnetText = ({ network, prefixLength }: Cidr): string => `${formatIp(network)}/${prefixLength}`;
+const routeKey = ({ device, destination }: Route): string => `${device} ${subnetText(destination)}`;
+
+/** Returns the name of a network's bridge. Podman does not tell it, so its bridges are found by their subnets. */
+function deviceOf({ Id = '', Options, IPAM }: NetworkInspect, routes: readonly Route[]): string | undefined {
+  const name = Options?.['com.docker.network.bridge.name'] ?? `br-${Id.slice(0, 12)}`;
+  if (routes.some(({ device }) => device === name)) return name;
+  const subnets = IPAM?.Config?.map(({ Subnet }) => Subnet) ?? [];
+  return routes.find(({ destination, isDirect }) => isDirect && subnets.includes(subnetText(destination)))?.device;
 }
 
 /** Parses `/proc/net/route`, which prints addresses as little-endian hex. */

@@ -20,6 +20,8 @@ export interface DockerEngine {
   inspectImage(id: string, signal?: AbortSignal): Promise<ImageInspect>;
   /** @param id a name or ID. @throws EngineError with statusCode 404 if it does not exist, 403 behind some proxies. */
   inspectNetwork(id: string, signal?: AbortSignal): Promise<NetworkInspect>;
+  /** An engine without networks of its own, such as an ECS task, omits the method. */
+  listNetworks?(signal?: AbortSignal): Promise<readonly NetworkInspect[]>;
   /** Inspects a Swarm service. @throws EngineError with statusCode 503 if the engine is not a manager. */
   inspectService(id: string, signal?: AbortSignal): Promise<ServiceInspect>;
   /**
@@ -209,6 +211,7 @@ export interface NetworkInspect {
    * Whether the network is internal. Such a network has no external connectivity, so published ports have no effect.
    */
   readonly Internal?: boolean;
+  readonly IPAM?: { readonly Config?: readonly { readonly Subnet?: string }[] | null } | null;
   /** The driver's options, such as `com.docker.network.bridge.gateway_mode_ipv4`. */
   readonly Options?: Readonly<Record<string, string>> | null;
 }

@@ -5,6 +5,7 @@ export { type Clock, sleep, type Timer } from './clock.ts';
 export type { DatagramNetwork, DatagramSocket } from './datagram.ts';
 export type * from './docker-engine.ts';
 export { EngineError } from './docker-engine.ts';
+export { followQuery } from './follow-query.ts';
 export type { FileStore } from './file-store.ts';
 export type { HttpClient } from './http-client.ts';
 export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.ts';

@@ -45,6 +45,10 @@ export type ProblemCode =
   | 'virtual_addresses_unavailable'
   /** Some names, instances or containers cannot use virtual addresses. The subject names the cause. */
   | 'virtual_addresses_limited'
+  /** Programs on this host call a name that has no usable instance. The subject is the name. */
+  | 'name_without_instance'
+  /** A healthy instance accepts no connection from this host. The subject is its address and port. */
+  | 'instance_unreachable'
   /** The DNS server for containers cannot listen, or has no resolver for other names. This problem has no subject. */
   | 'container_dns_failure'
   /** Two agents have the same node ID. This problem has no subject. */

@@ -6,16 +6,18 @@ export interface VirtualAddressesView {
 }
 
 export interface VirtualAddress {
-  /** The DNS name, such as `db.virtual.consul`. */
+  /** The DNS name, such as `db.virtual.consul`, or a short name such as `db`. */
   readonly name: string;
   readonly service: string;
   /** The tag that instances must have, or "". */
   readonly tag: string;
   readonly datacenter: string;
+  /** The Compose project whose containers use a short name. Other names omit it. */
+  readonly project?: string;
   readonly address: string;
   /** The number of connection attempts since the kernel's table was created. */
   readonly connections: number;
-  /** The healthy instances, or null if the agent has not read them since its start. */
+  /** The healthy instances and those in use as a last resort, or null if the agent has not read them since its start. */
   readonly instances: readonly VirtualInstance[] | null;
 }
 
@@ -25,6 +27,12 @@ export interface VirtualInstance {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
+  /** The address and port to which this host's kernel connects, such as a cluster port. It is "" if it is left out. */
+  readonly target: string;
+  /** The port in the container, which a caller dials to select it. It is 0 if the instance is no container. */
+  readonly containerPort: number;
+  /** Whether its node has failed. It is used because the name has no healthy instance. */
+  readonly isLastResort: boolean;
   /** Why the instance gets no connections, or "" if it does. */
   readonly excluded: string;
 }

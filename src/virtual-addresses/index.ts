@@ -1,1 +1,3 @@
+export { HostPrograms } from './host-programs.ts';
+export { removeRules } from './removal.ts';
 export { VirtualAddresses, type VirtualAddressesOptions } from './virtual-addresses.ts';

@@ -30,7 +30,7 @@ export function assembleApis(
     logger: logger.named('dns'),
     metrics,
   };
-  const { virtualAddresses, containerDns } = assembleConnectByName(context, cluster, dnsDependencies);
+  const { virtualAddresses, containerDns } = assembleConnectByName(context, cluster, local, dnsDependencies);
   context.telemetry.system.addCollector(() => virtualAddresses?.setGauges());
   const dns = createDnsServer({ ...dnsDependencies, virtual: virtualAddresses, options: dnsOptions(config) });
   const http = createHttpServer({

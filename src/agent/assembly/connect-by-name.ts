@@ -2,12 +2,13 @@
 import { effectiveConfig } from '../../config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
 import { ContainerNetworks, ContainerProjects, defaultBridges } from '../../environment/index.ts';
-import { parseCidr } from '../../lib/index.ts';
 import { interfacesOnRoutes, readInterfaceIndexes, readRouteTable } from '../../platform/net/no-carrier-interfaces.ts';
-import { VirtualAddresses } from '../../virtual-addresses/index.ts';
+import type { VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
+import type { LocalComponents } from './local.ts';
+import { assembleVirtualAddresses } from './virtual-addresses.ts';
 
 export interface ConnectByName {
   readonly virtualAddresses: VirtualAddresses | undefined;
@@ -17,10 +18,11 @@ export interface ConnectByName {
 /** @param dns the dependencies of the agent's ordinary DNS server. */
 export function assembleConnectByName(
   context: AgentContext,
-  { role, tokens }: ClusterComponents,
+  cluster: ClusterComponents,
+  local: LocalComponents,
   dns: Omit<DnsServerDependencies, 'options'>,
 ): ConnectByName {
-  const { config, settings, clock, engines, env, probes, problems } = context;
+  const { config, settings, clock, engines, probes, problems } = context;
   // Settings that need a restart, such as the domain, keep their values from the start.
   let current = { source: config, options: dnsOptions(config) };
   const options = (): DnsOptions => {
@@ -36,22 +38,14 @@ export function assembleConnectByName(
     extraInterfaces: config.containerInterfaces,
   });
 
-  const virtualAddresses = config.virtualAddresses.enabled
-    ? new VirtualAddresses({
-        ...context,
-        logger: context.logger.named('virtual'),
-        range: parseCidr(config.virtualAddresses.range)!,
-        namesMax: config.virtualAddresses.namesMax,
-        path: `${env.PATH ?? ''}:/usr/sbin:/sbin`,
-        caller: role.caller,
-        token: () => tokens.dns,
-        dns: options,
-        networks,
-        // Without its userland proxy, Docker lets the bridge route loopback addresses. It has no API for the setting.
-        hasUserlandProxy: async () =>
-          (await probes.readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1',
-      })
-    : undefined;
+  const virtualAddresses = assembleVirtualAddresses(context, cluster, local, { dns: options, networks });
+  // The first query from a new network waits until the table lets its containers connect.
+  const isLocalClient = (address: string): boolean | Promise<boolean> => {
+    const admit = (isLocal: boolean): boolean | Promise<boolean> =>
+      isLocal && (virtualAddresses?.prepareFor(address)?.then(() => true) ?? true);
+    const isLocal = networks.isLocal(address);
+    return typeof isLocal === 'boolean' ? admit(isLocal) : isLocal.then(admit);
+  };
   const projects = new ContainerProjects({ ...context, interfaces: probes.interfaces, readInterfaceIndexes });
   const containerDns = config.containerDns
     ? new ContainerDns({
@@ -66,7 +60,9 @@ export function assembleConnectByName(
           const names = [...defaultBridges, ...config.containerInterfaces];
           return names.flatMap((name) => interfaces.filter((each) => each.name === name))[0]?.address;
         },
-        isLocalClient: (address) => networks.isLocal(address),
+        isLocalClient,
+        beforeClose: async (gateway) => await virtualAddresses?.holdLookups(gateway),
+        shortNames: virtualAddresses?.shortNames,
       })
     : undefined;
   return { virtualAddresses, containerDns };

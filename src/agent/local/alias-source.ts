@@ -1,6 +1,6 @@
 /** Provides the data for alias checks, from the local state or from blocking catalog queries for another node. */
 import type { AliasedCheck, AliasResult, AliasSource, AliasView } from '../../checks/index.ts';
-import { type Clock, sleep } from '../../interfaces/index.ts';
+import { type Clock, followQuery } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
 import { type HealthCheck, isAclDenial, type NamedCaller } from '../../model/index.ts';
 import type { LocalState } from './local-state.ts';
@@ -10,8 +10,6 @@ import type { LocalState } from './local-state.ts';
  * acceptable because the query runs in the background.
  */
 const retryMs = 5_000;
-/** The delay after a response without changes, in ms. */
-const idlePauseMs = 1_000;
 
 export function createAliasSource(dependencies: {
   readonly state: LocalState;
@@ -31,15 +29,16 @@ export function createAliasSource(dependencies: {
     },
   };
 
-  async function follow(
+  function follow(
     node: string,
     token: string,
     onView: (view: AliasResult) => void,
     signal: AbortSignal,
   ): Promise<void> {
-    let index = 0;
-    while (!signal.aborted) {
-      try {
+    return followQuery({
+      clock,
+      signal,
+      read: async (index) => {
         const request = {
           Datacenter: datacenter,
           Node: node,
@@ -47,30 +46,16 @@ export function createAliasSource(dependencies: {
           Token: token || (defaultToken?.() ?? ''),
         };
         const checks = await caller.call('Health.NodeChecks', { ...request, MinQueryIndex: index }, signal);
-        const services = await caller.call('Catalog.NodeServices', request, signal);
-        const hasChanged = checks.Index !== index;
-        // If the index went backwards, as it can after a snapshot restore, the next query starts again from 0.
-        index = checks.Index < index ? 0 : checks.Index;
-        onView(
-          services.NodeServices === null
-            ? null
-            : viewOf(
-                [...services.NodeServices.Services].map(([id]) => id),
-                checks.HealthChecks,
-              ),
-        );
-        // The delay prevents a busy loop if the server responds to the blocking query immediately without a change.
-        if (!hasChanged) await sleep(clock, idlePauseMs, signal);
-      } catch (error) {
-        if (signal.aborted) return;
-        if (isAclDenial(error)) {
-          onView({ denial: messageOf(error) });
-          // The next query must not block, so that the check recovers as soon as the token is accepted again.
-          index = 0;
-        }
-        await sleep(clock, retryMs, signal).catch(() => undefined);
-      }
-    }
+        const { NodeServices } = await caller.call('Catalog.NodeServices', request, signal);
+        const serviceIds = NodeServices && [...NodeServices.Services].map(([id]) => id);
+        onView(serviceIds && viewOf(serviceIds, checks.HealthChecks));
+        return { index: checks.Index };
+      },
+      onError: (error) => {
+        if (isAclDenial(error)) onView({ denial: messageOf(error) });
+        return retryMs;
+      },
+    });
   }
 
   return {

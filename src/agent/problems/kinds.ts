@@ -21,6 +21,8 @@ export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'titl
   replication_stalled: { title: 'Replication from the primary datacenter has stalled', severity: 'critical' },
   virtual_addresses_unavailable: { title: 'Virtual addresses do not work', severity: 'critical' },
   container_dns_failure: { title: 'DNS for containers does not work', severity: 'critical' },
+  name_without_instance: { title: 'A name that is called has no instance', severity: 'critical' },
+  instance_unreachable: { title: 'A healthy instance is unreachable', severity: 'warning' },
   memory_low: { title: 'Memory is low', severity: 'warning' },
   virtual_addresses_limited: { title: 'Virtual addresses work only in part', severity: 'warning' },
   last_known_results: { title: 'Lookups return last known results', severity: 'warning' },

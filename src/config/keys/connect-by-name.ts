@@ -72,16 +72,27 @@ export const connectByNameKeys = {
     max: 65_536,
     help: 'The maximum number of names that have a virtual address on this host.',
   }),
+  'virtual_addresses.retries': bool('virtualAddresses.retries', {
+    default: true,
+    help: 'Lets the kernel send a connection to another instance if the first one refuses it or does not answer.',
+  }),
+  'virtual_addresses.last_resort': bool('virtualAddresses.usesLastResort', {
+    default: true,
+    help: 'If a name has no healthy instance, uses those whose only failing check is that of their agent.',
+  }),
   'cluster_ports.range': clusterPortRange,
   'cluster_ports.allowed_networks': list('clusterPorts.allowedNetworks', {
     convert: toIpv4Networks,
     help: "The IPv4 networks that may connect to this host's unpublished cluster ports, in addition to the members of the datacenter.",
+  }),
+  'cluster_ports.docker_accepts_mark': bool('clusterPorts.dockerAcceptsMark', {
+    help: "Declares that Docker's filter accepts packets with the mark `0x1000000`, so that the agent needs no rule in `DOCKER-USER`. Set it with Docker's nftables backend and `bridge-accept-fwmark`.",
   }),
   container_dns: bool('containerDns', {
     help: "Serves DNS to the host and its containers on port 53 of the default bridge's gateway. Other names go to `recursors`, or else to the host's resolvers.",
   }),
   container_interfaces: list('containerInterfaces', {
     convert: requireInterfaceNames,
-    help: 'Bridges with custom names, whose containers may use virtual addresses and container DNS.',
+    help: 'Bridges that the engine does not list, whose containers may use virtual addresses and container DNS.',
   }),
 };

@@ -1,5 +1,5 @@
 /** The interface between DNS and virtual addresses, which make `NAME.virtual.consul` one stable address. */
-import type { CheckServiceNode } from '../../model/index.ts';
+import { type CheckServiceNode, serfHealthCheckId } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { recordType } from '../wire/message.ts';
 import { nodeAddress, serviceAddress, servicePort } from './address-translation.ts';
@@ -13,6 +13,8 @@ export interface VirtualName {
   readonly service: string;
   /** The tag that instances must have, or "". */
   readonly tag: string;
+  /** For a short name, the Compose project to which the instances must belong. */
+  readonly project?: string;
 }
 
 export interface VirtualZone {
@@ -29,19 +31,28 @@ export interface InstanceEndpoint {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
+  /** `agent-failed` means that only the check of its node's agent fails. The instance itself may still work. */
+  readonly health: 'healthy' | 'agent-failed' | 'unhealthy';
 }
 
-/** Returns the instances that a `.service` lookup would return, with the values of their A and SRV records. */
+/** Returns the values of each instance's A and SRV records, and whether a `.service` lookup would return it. */
 export function endpointsOf(
   instances: readonly CheckServiceNode[],
   datacenter: string,
   options: DnsOptions,
 ): InstanceEndpoint[] {
   const wan = options.translateWanAddrs && datacenter !== options.datacenter;
-  return healthy(instances, options.onlyPassing).map((instance) => ({
+  const isHealthy = (instance: CheckServiceNode): boolean => healthy([instance], options.onlyPassing).length > 0;
+  const healthOf = (instance: CheckServiceNode): InstanceEndpoint['health'] => {
+    if (isHealthy(instance)) return 'healthy';
+    const Checks = instance.Checks.filter(({ CheckID }) => CheckID !== serfHealthCheckId);
+    return isHealthy({ ...instance, Checks }) ? 'agent-failed' : 'unhealthy';
+  };
+  return instances.map((instance) => ({
     instance,
     address: serviceAddress(instance.Service, wan, recordType.A) || nodeAddress(instance.Node, wan, recordType.A),
     port: servicePort(instance.Service, wan),
     weight: weightOf(instance),
+    health: healthOf(instance),
   }));
 }

@@ -140,6 +140,10 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     return this.request({ method: 'GET', path, success: [200] }, signal) as Promise<NetworkInspect>;
   }
 
+  listNetworks(signal?: AbortSignal): Promise<readonly NetworkInspect[]> {
+    return this.request({ method: 'GET', path: '/networks', success: [200] }, signal) as Promise<NetworkInspect[]>;
+  }
+
   inspectService(id: string, signal?: AbortSignal): Promise<ServiceInspect> {
     const escaped = encodeURIComponent(id);
     return this.#get(`/services/${escaped}`, signal, (client, options) => client.getService(escaped).inspect(options));

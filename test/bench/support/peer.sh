@@ -18,7 +18,7 @@ command -v apt-get >/dev/null 2>&1 || { echo "peer: no apt-get here; install Con
 
 mkdir -p "$root"
 cd "$root"
-sh "$support/download-debian-11.sh" consul
+sh "$support/download-debian.sh" bullseye consul
 dpkg -x "$root"/consul_*.deb "$root"
 rm "$root"/consul_*.deb
 is_peer "$binary" || { echo "peer: the archive has another version: $("$binary" version | head -n 1)" >&2; exit 1; }

@@ -101,6 +101,11 @@ export class Switch {
     await this.#namespaces.sh(`ip link set ${port} ${state}`);
   }
 
+  /** Runs a script on the switch, which is a machine on the LAN without an agent. */
+  sh(script: string, ...args: readonly string[]): Promise<string> {
+    return this.#namespaces.sh(script, ...args);
+  }
+
   async disconnect(port: string): Promise<void> {
     await this.#namespaces.sh(`ip link delete ${port}`);
   }
@@ -117,6 +122,8 @@ export interface MachineOptions {
   /** The directory for the machine's disk. Its file `pid` names a process of the machine while it runs. */
   readonly directory: string;
   readonly dockerdArgs: readonly string[];
+  /** A script that runs in the shell that starts Docker. It may change `PATH`. */
+  readonly beforeDocker?: string;
 }
 
 export class Machine {
@@ -140,7 +147,7 @@ export class Machine {
   }
 
   async boot(): Promise<void> {
-    const { name, address, directory, dockerdArgs } = this.#options;
+    const { name, address, directory } = this.#options;
     const namespaces = (this.#namespaces = await Namespaces.create());
     writeFileSync(join(directory, 'pid'), String(namespaces.pid));
     await this.#lan.connect(name, namespaces.pid);
@@ -152,7 +159,14 @@ export class Machine {
       ip link set lo up
       ip link set eth0 address 02:00:00:00:00:${address.split('.')[3]} up
       ip address add ${address}/24 dev eth0
-      ip route add default via ${gateway}
+      ip route add default via ${gateway}`);
+    await this.startDocker();
+  }
+
+  async startDocker(): Promise<void> {
+    const { name, directory, dockerdArgs, beforeDocker = '' } = this.#options;
+    await this.sh(`
+      ${beforeDocker}
       setsid dockerd --data-root=${directory}/docker ${dockerdArgs.join(' ')} >>../dockerd.log 2>&1 &`);
     await pollCommand(`Docker on ${name}`, () => this.docker('version').catch(() => false as const), daemonMsMax);
   }
@@ -171,11 +185,15 @@ export class Machine {
     return this.#lan.setLink(this.name, state);
   }
 
-  /** Stops Docker and its containers as a shutdown of the system does, and then switches the machine off. */
-  async shutDown(): Promise<void> {
+  /** Stops Docker and its containers as a shutdown of the system does. */
+  async stopDocker(): Promise<void> {
     await this.sh('kill $(cat /run/docker.pid)');
     const hasStopped = async (): Promise<boolean> => (await this.sh('cat /run/docker.pid || true')) === '';
     await waitUntil(`Docker on ${this.name} to stop`, hasStopped, daemonMsMax);
+  }
+
+  async shutDown(): Promise<void> {
+    await this.stopDocker();
     await this.cutPower();
   }
 

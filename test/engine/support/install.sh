@@ -19,6 +19,7 @@ command -v shellcheck >/dev/null 2>&1 || missing="$missing shellcheck"
 [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
 # These programs call each other by name.
 command -v dnsmasq >/dev/null 2>&1 || missing="$missing dnsmasq-base"
+command -v ufw >/dev/null 2>&1 || missing="$missing ufw"
 command -v dig >/dev/null 2>&1 || missing="$missing bind9-dnsutils"
 command -v nginx >/dev/null 2>&1 || missing="$missing nginx-light"
 command -v redis-server >/dev/null 2>&1 || missing="$missing redis-server"
@@ -44,4 +45,5 @@ if [ -n "$missing" ]; then
 fi
 
 support=$(dirname "$0")
+sh "$support/nftables-versions.sh" "$support/../../../.cache/nftables"
 [ "${PORTOLAN_TEST_DOCKER:-}" = system ] || sh "$support/newer-engines.sh" "$support/../../../.cache/engines"

@@ -55,7 +55,7 @@ if ! debian_is_there; then
   download() { apt --no-install-recommends --download-only install $packages; }
   download || { apt-get -q update >&2 && download; }
   # Prometheus has consul_sd_configs in Debian 11 but not in 12.
-  (cd "$archives" && sh "$repository/test/bench/support/download-debian-11.sh" prometheus)
+  (cd "$archives" && sh "$repository/test/bench/support/download-debian.sh" bullseye prometheus)
   for package in "$archives"/*.deb; do dpkg -x "$package" "$root"; done
   rm -rf "$archives"
 fi

@@ -1,0 +1,52 @@
+/** Creates the virtual addresses, and connects them with the registrator's cluster ports. */
+import { release } from 'node:os';
+import type { DnsOptions } from '../../dns/index.ts';
+import type { ContainerNetworks } from '../../environment/index.ts';
+import { parseCidr } from '../../lib/index.ts';
+import { TcpNetwork } from '../../platform/net/tcp-network.ts';
+import { UdpNetwork } from '../../platform/net/udp-network.ts';
+import { HostPrograms, VirtualAddresses } from '../../virtual-addresses/index.ts';
+import type { ClusterComponents } from './cluster.ts';
+import type { AgentContext } from './context.ts';
+import type { LocalComponents } from './local.ts';
+
+export function assembleVirtualAddresses(
+  context: AgentContext,
+  { role, tokens, membership, nodeMeta, cacheGeneration }: ClusterComponents,
+  local: LocalComponents,
+  shared: { readonly dns: () => DnsOptions; readonly networks: ContainerNetworks },
+): VirtualAddresses | undefined {
+  const { config, probes } = context;
+  const { enabled, range, namesMax, retries, usesLastResort } = config.virtualAddresses;
+  if (!enabled) return undefined;
+  const virtualAddresses = new VirtualAddresses({
+    ...context,
+    ...shared,
+    range: parseCidr(range)!,
+    namesMax,
+    retries,
+    usesLastResort,
+    allowedNetworks: config.clusterPorts.allowedNetworks.map((network) => parseCidr(network)!),
+    dockerAcceptsMark: config.clusterPorts.dockerAcceptsMark,
+    datacenter: config.datacenter,
+    nodeAddress: context.addresses.nodeAddress,
+    gossipPort: config.ports.serfLan,
+    logger: context.logger.named('virtual'),
+    programs: new HostPrograms(context.processRunner, context.env.PATH),
+    kernelRelease: release(),
+    streams: new TcpNetwork(),
+    datagrams: new UdpNetwork(),
+    readFile: probes.readFile,
+    interfaces: probes.interfaces,
+    caller: role.caller,
+    token: () => tokens.dns,
+    memberCount: () => membership.memberCount,
+    ownInstances: role.ownInstances,
+    localServices: () => [...local.state.services.values()].map(({ service }) => service),
+    containerPorts: local.containerPorts,
+    onNodeMeta: (meta) => nodeMeta.setDetected(meta),
+    onReleased: () => cacheGeneration.allChanged(),
+  });
+  local.useClusterPortTable(virtualAddresses);
+  return virtualAddresses;
+}

@@ -1,0 +1,122 @@
+/**
+ * Tells a host that has lost power from one whose agent alone has failed. The kernel resets open connections to a dead
+ * host, which would otherwise stay silent for about 15 minutes.
+ */
+import { type Clock, type Endpoint, type Logger, sleep, type StreamNetwork } from '../../interfaces/index.ts';
+import type { KernelTable } from '../table/kernel-table.ts';
+
+/** The duration of a round of probes, in ms. The kernel sends each SYN up to three times meanwhile. */
+const probeTimeoutMs = 2500;
+/** The number of rounds without a reply after which a host is dead. One is too few on a link that loses packets. */
+const silentRoundsMin = 2;
+/** The number of instances of one host that a round probes. */
+const probesMax = 8;
+/** The lifetime of an element in the kernel, in seconds. It outlasts a few rounds, but not the agent. */
+const elementSeconds = 15;
+/** How long a silent host is probed after the catalog has dropped it, in ms. TCP gives a connection up by then. */
+const forgetAfterMs = 20 * 60_000;
+
+export interface DeadHostsOptions {
+  readonly streams: Pick<StreamNetwork, 'connect'>;
+  /** The gossip port, which the firewalls between the members let through. */
+  readonly gossipPort: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Suspect {
+  /** The ports of the host's instances, by the name that has reported them. */
+  readonly reports: Map<object, readonly number[]>;
+  ports: readonly number[];
+  reportedAtMs: number;
+  silentRounds: number;
+}
+
+export class DeadHosts<Name extends object> {
+  readonly #options: DeadHostsOptions;
+  readonly #kernel: KernelTable;
+  readonly #signal: AbortSignal;
+  readonly #onChange: (name: Name) => void;
+  readonly #suspects = new Map<string, Suspect>();
+  #isProbing = false;
+
+  /** @param onChange is called for each name with an instance on a host that has died or has come back. */
+  constructor(options: DeadHostsOptions, kernel: KernelTable, signal: AbortSignal, onChange: (name: Name) => void) {
+    this.#options = options;
+    this.#kernel = kernel;
+    this.#signal = signal;
+    this.#onChange = onChange;
+  }
+
+  isDead(address: string): boolean {
+    return (this.#suspects.get(address)?.silentRounds ?? 0) >= silentRoundsMin;
+  }
+
+  /** Replaces the targets of a name that are on failed nodes. A healthy instance ends the suspicion of its address. */
+  report(name: Name, failed: readonly Endpoint[], alive: readonly string[]): void {
+    for (const { reports } of this.#suspects.values()) reports.delete(name);
+    for (const { address, port } of failed) {
+      const suspect = this.#suspects.get(address) ?? {
+        reports: new Map(),
+        ports: [],
+        reportedAtMs: 0,
+        silentRounds: 0,
+      };
+      suspect.reports.set(name, [...(suspect.reports.get(name) ?? []), port]);
+      this.#suspects.set(address, suspect);
+    }
+    const hasRevived = alive.some((address) => this.isDead(address));
+    for (const address of alive) this.#suspects.delete(address);
+    if (hasRevived) this.#write();
+    if (this.#suspects.size > 0 && !this.#isProbing) void this.#probeUntilDone();
+  }
+
+  async #probeUntilDone(): Promise<void> {
+    const { clock } = this.#options;
+    this.#isProbing = true;
+    while (this.#suspects.size > 0 && !this.#signal.aborted) {
+      const round = sleep(clock, probeTimeoutMs, this.#signal).catch(() => undefined);
+      await Promise.all([...this.#suspects].map(([address, suspect]) => this.#probe(address, suspect)));
+      if ([...this.#suspects.keys()].some((address) => this.isDead(address))) this.#write();
+      await round;
+    }
+    this.#isProbing = false;
+  }
+
+  /** A live host refuses its closed gossip port. The instances are probed only otherwise, because databases log probes. */
+  async #probe(address: string, suspect: Suspect): Promise<void> {
+    const { clock, gossipPort, logger } = this.#options;
+    if (suspect.reports.size > 0) {
+      suspect.ports = [...new Set([...suspect.reports.values()].flat())].slice(0, probesMax);
+      suspect.reportedAtMs = clock.monotonicMs();
+    }
+    const ports = suspect.silentRounds === 0 ? [gossipPort] : [gossipPort, ...suspect.ports];
+    const responds = await Promise.any(ports.map((port) => this.#connect({ address, port }))).then(
+      () => true,
+      () => false,
+    );
+    if (this.#signal.aborted || this.#suspects.get(address) !== suspect) return;
+    const wasDead = this.isDead(address);
+    suspect.silentRounds = responds ? 0 : suspect.silentRounds + 1;
+    const isForgotten = responds || clock.monotonicMs() - suspect.reportedAtMs > forgetAfterMs;
+    if (suspect.reports.size === 0 && isForgotten) this.#suspects.delete(address);
+    if (wasDead === this.isDead(address)) return;
+    if (wasDead) this.#write();
+    else logger.warn('a failed host does not respond; resetting the connections to it', { address });
+    for (const name of [...suspect.reports.keys()]) this.#onChange(name as Name);
+  }
+
+  /** Resolves if the host accepts or refuses the connection. */
+  async #connect(to: Endpoint): Promise<void> {
+    try {
+      (await this.#options.streams.connect(to, { timeoutMs: probeTimeoutMs, signal: this.#signal })).destroy();
+    } catch (error) {
+      if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code !== 'ECONNREFUSED') throw error;
+    }
+  }
+
+  #write(): void {
+    const dead = [...this.#suspects.keys()].filter((address) => this.isDead(address));
+    this.#kernel.setExpiring('dead', dead, elementSeconds);
+  }
+}

@@ -1,0 +1,138 @@
+/** Finds the bridge port of each local container, and configures the two things that depend on it. */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type Clock,
+  type ContainerPort,
+  type DatagramNetwork,
+  type ProblemReporter,
+  sleep,
+} from '../../interfaces/index.ts';
+import { messageOf, parseIpBytes } from '../../lib/index.ts';
+import { isInterfaceName } from '../../model/index.ts';
+import type { HostPrograms } from '../host-programs.ts';
+import { reportLimit } from '../limits.ts';
+import { deleteCommands } from '../table/commands.ts';
+import type { Nft } from '../table/nft.ts';
+import { bridgeRulesetText, bridgeTable } from '../table/ruleset.ts';
+
+/** The port of the discard protocol. A datagram to it makes the container reply, which tells the bridge where it is. */
+const discardPort = 9;
+/** The time for that reply, in ms. The container's kernel sends it at once. */
+const replyWaitMs = 10;
+/** How often a container is looked for. A later success could be that of another container with the same addresses. */
+const lookupsMax = 3;
+
+export interface BridgePortsOptions {
+  readonly programs: HostPrograms;
+  readonly nft: Nft;
+  readonly datagrams: DatagramNetwork;
+  readonly readFile: (path: string) => Promise<string | undefined>;
+  readonly clock: Clock;
+  readonly problems: ProblemReporter;
+}
+
+interface Container {
+  readonly address: string;
+  readonly hardwareAddress: string;
+  bridgePort?: string | undefined;
+  lookups: number;
+  hasHairpin: boolean;
+}
+
+export class BridgePorts {
+  readonly #options: BridgePortsOptions;
+  /** The containers by their run and address. */
+  #containers = new Map<string, Container>();
+  /** The content of the bridge table, or undefined if it is unknown. */
+  #guarded: ReadonlyMap<string, string> | undefined;
+
+  constructor(options: BridgePortsOptions) {
+    this.#options = options;
+  }
+
+  /** Makes the next update write the bridge table, which a firewall may have removed. */
+  forgetTable(): void {
+    this.#guarded = undefined;
+  }
+
+  /** Must not be called again before it has finished. */
+  async update(ports: readonly ContainerPort[]): Promise<void> {
+    const { readFile, problems } = this.#options;
+    const entryOf = ({ run, address, hardwareAddress }: ContainerPort): [string, Container] => {
+      const key = `${run} ${address}`;
+      return [key, this.#containers.get(key) ?? { address, hardwareAddress, lookups: 0, hasHairpin: false }];
+    };
+    this.#containers = new Map(ports.map(entryOf));
+    const containers = [...this.#containers.values()];
+    // With br_netfilter, a connection of a container to itself is bridged back to the port from which it came.
+    const needsHairpin =
+      containers.length > 0 && (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables'))?.trim() === '1';
+    const guarded = containers.filter(hasDerivedHardwareAddress);
+    try {
+      try {
+        await this.#find(needsHairpin ? containers : guarded);
+      } finally {
+        // An outdated entry would block the container that has the address now.
+        await this.#guard(guarded);
+      }
+      if (needsHairpin) await this.#enableHairpin(containers);
+      reportLimit(problems, 'bridge-ports', false);
+    } catch (error) {
+      reportLimit(problems, 'bridge-ports', {
+        cause:
+          `The agent cannot configure the bridge ports of its containers (${messageOf(error)}). A container may not reach ` +
+          "itself by name, or may get the calls to a stopped container's address while the agent is down.",
+        remedy:
+          'Install the package iproute2. The kernel needs NF_TABLES_BRIDGE, unless Docker has version 28 or later.',
+      });
+    }
+  }
+
+  async #find(containers: readonly Container[]): Promise<void> {
+    const { programs, datagrams, clock } = this.#options;
+    const missing = containers.filter(({ bridgePort, lookups }) => bridgePort === undefined && lookups < lookupsMax);
+    if (missing.length === 0) return;
+    const socket = await datagrams.bind({ address: '0.0.0.0', port: 0 }, () => undefined);
+    for (const { address } of missing) socket.send(new Uint8Array(), { address, port: discardPort });
+    await sleep(clock, replyWaitMs);
+    socket.close();
+    const entries = JSON.parse(await programs.read(['bridge', '-j', 'fdb', 'show'])) as readonly Record<
+      string,
+      string
+    >[];
+    const learned = new Map(
+      entries.filter(({ master }) => master !== undefined).map(({ mac, ifname }) => [mac, ifname]),
+    );
+    for (const container of missing) {
+      const port = learned.get(container.hardwareAddress);
+      container.lookups++;
+      if (port !== undefined && isInterfaceName(port)) container.bridgePort = port;
+    }
+  }
+
+  async #guard(containers: readonly Container[]): Promise<void> {
+    const ports = new Map(containers.flatMap(({ address, bridgePort }) => (bridgePort ? [[address, bridgePort]] : [])));
+    if (isDeepStrictEqual(ports, this.#guarded)) return;
+    const { nft } = this.#options;
+    // A kernel that rejects the family has no table to delete.
+    if (ports.size === 0) await nft.apply(deleteCommands(bridgeTable)).catch(() => undefined);
+    else await nft.apply([...deleteCommands(bridgeTable), bridgeRulesetText(ports)]);
+    this.#guarded = ports;
+  }
+
+  async #enableHairpin(containers: readonly Container[]): Promise<void> {
+    for (const container of containers) {
+      if (container.hasHairpin || container.bridgePort === undefined) continue;
+      container.hasHairpin = true;
+      // This fails if the container has just stopped.
+      await this.#options.programs
+        .run(['bridge', 'link', 'set', 'dev', container.bridgePort, 'hairpin', 'on'])
+        .catch(() => undefined);
+    }
+  }
+}
+
+/** Returns whether the next container with this IP address will have the same hardware address, as before Docker 28. */
+function hasDerivedHardwareAddress({ address, hardwareAddress }: Container): boolean {
+  return hardwareAddress.replaceAll(':', '') === `0242${Buffer.from(parseIpBytes(address)!).toString('hex')}`;
+}

@@ -1,0 +1,250 @@
+/** Makes this host's containers reachable: for its own callers, and through cluster ports for other hosts. */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type ContainerPort,
+  type ContainerPortSource,
+  type Endpoint,
+  type FileStore,
+  type Logger,
+  waitAtMost,
+} from '../../interfaces/index.ts';
+import type { CatalogReader } from '../catalog-reader.ts';
+import { reportLimit } from '../limits.ts';
+import { clusterPortElements, localTargetElements, memberElements } from '../table/elements.ts';
+import type { KernelTable } from '../table/kernel-table.ts';
+import { endpointText } from '../table/routes.ts';
+import { BridgePorts, type BridgePortsOptions } from './bridge-ports.ts';
+import { DockerFilter } from './docker-filter.ts';
+import { memberAddressesOf } from './members.ts';
+import { isValidPort, SavedStateFile } from './saved-state.ts';
+
+/** How long the registration of the first unpublished port waits for the list of members, in ms. */
+const membersWaitMs = 1000;
+/** Docker creates its chains within this time after a reload of the firewall, in ms. */
+const closedFilterGraceMs = 10_000;
+
+export interface LocalContainersOptions extends BridgePortsOptions {
+  readonly containerPorts: ContainerPortSource;
+  /** `cluster_ports.docker_accepts_mark`. */
+  readonly dockerAcceptsMark: boolean;
+  readonly datacenter: string;
+  readonly files: FileStore | undefined;
+  readonly logger: Logger;
+}
+
+/** How the kernel reaches the container of a local service. */
+export type LocalPath =
+  | { readonly kind: 'direct'; readonly port: ContainerPort }
+  /** Docker's userland proxy passes connections on from the published port. */
+  | { readonly kind: 'proxy' }
+  /** The service has no container on a bridge. It may use the host's network or have an address of its own. */
+  | { readonly kind: 'other' }
+  /** The engine has not confirmed a registration from before a restart, or the host is not yet prepared for it. */
+  | { readonly kind: 'unconfirmed' }
+  | { readonly kind: 'none'; readonly reason: string };
+
+export class LocalContainers {
+  readonly #options: LocalContainersOptions;
+  readonly #kernel: KernelTable;
+  readonly #catalog: CatalogReader;
+  readonly #signal: AbortSignal;
+  readonly #onChange: () => void;
+  readonly #filter: DockerFilter;
+  readonly #bridgePorts: BridgePorts;
+  readonly #file: SavedStateFile;
+  /** The ports by service ID, and by their own address and port. */
+  #ports = new Map<string, ContainerPort>();
+  #byEndpoint = new Map<string, ContainerPort>();
+  /** The services that the source has listed, or undefined before its first list. */
+  #listedIds: ReadonlySet<string> | undefined;
+  #members: readonly string[] = [];
+  #firstMembers: Promise<void> | undefined;
+  /** Why Docker's filter drops the table's packets, if it does. */
+  #filterError: string | undefined;
+  #hasUserlandProxy = true;
+  /** The end of the queue of updates, and the one that has not started yet. */
+  #updates: Promise<void> = Promise.resolve();
+  #nextUpdate: Promise<void> | undefined;
+
+  /** @param onChange is called when the path to a container is about to change. */
+  constructor(
+    options: LocalContainersOptions,
+    parts: { kernel: KernelTable; catalog: CatalogReader; signal: AbortSignal; onChange: () => void },
+  ) {
+    this.#options = options;
+    this.#kernel = parts.kernel;
+    this.#catalog = parts.catalog;
+    this.#signal = parts.signal;
+    this.#onChange = parts.onChange;
+    this.#filter = new DockerFilter(options.programs);
+    this.#bridgePorts = new BridgePorts(options);
+    this.#file = new SavedStateFile(options.files, options.logger);
+  }
+
+  get hasPorts(): boolean {
+    return this.#ports.size > 0;
+  }
+
+  /** @param hasTable whether the kernel has a table. After a restart of the host, the saved containers are gone. */
+  async start(hasTable: boolean): Promise<void> {
+    const saved = await this.#file.load();
+    this.#setMembers(saved.members);
+    if (hasTable) this.#setPorts(saved.ports);
+    this.#kernel.onRewrite(() => {
+      this.#bridgePorts.forgetTable();
+      this.#writePorts();
+      void this.update();
+    });
+    this.#options.containerPorts.onChange(() => void this.update());
+    void this.update();
+  }
+
+  pathTo(serviceId: string): LocalPath {
+    const { containerPorts } = this.#options;
+    const port = this.#ports.get(serviceId);
+    if (port === undefined) {
+      if (this.#listedIds?.has(serviceId) !== false) return { kind: 'unconfirmed' };
+      if (!containerPorts.isRoutingMesh(serviceId)) return { kind: 'other' };
+      return { kind: 'none', reason: "It is a port of this host's routing mesh, which calls by name cannot enter." };
+    }
+    if (this.#isDirect(port)) return { kind: 'direct', port };
+    if (port.publishedOn === undefined) return { kind: 'none', reason: "Docker's filter drops packets to its port." };
+    // The kernel translates a connection only once, so only Docker's proxy can pass it on from a published port.
+    if (port.engine === 'docker' && this.#hasUserlandProxy) return { kind: 'proxy' };
+    return { kind: 'none', reason: 'It is a container of this host, and its published port has no userland proxy.' };
+  }
+
+  /** Returns the hardware address that must answer at a target, if that is a container port. */
+  ownerOf(target: Endpoint): string | undefined {
+    return this.#byEndpoint.get(endpointText(target))?.hardwareAddress;
+  }
+
+  /** Takes over the current container ports, and repairs the host's settings for them. */
+  update(): Promise<void> {
+    if (this.#signal.aborted) return this.#updates;
+    // A stopped container leaves the table at once. A new one enters it when the host is prepared for it.
+    const current = this.#options.containerPorts.list();
+    if (current !== undefined) {
+      const ids = new Set(current.filter(isValidPort).map(({ serviceId }) => serviceId));
+      if (!isDeepStrictEqual(ids, this.#listedIds)) this.#onChange();
+      this.#listedIds = ids;
+      this.#setPorts(current.filter((port) => this.#ports.get(port.serviceId)?.run === port.run));
+    }
+    return (this.#nextUpdate ??= this.#updates =
+      this.#updates.then(async () => {
+        this.#nextUpdate = undefined;
+        if (this.#signal.aborted) return;
+        await this.#prepareHost().catch((error: unknown) => {
+          this.#options.logger.error('failed to update the rules for local containers', { error });
+        });
+      }));
+  }
+
+  /** Resolves when the changes so far have been passed to the table. */
+  async settled(): Promise<void> {
+    await this.#updates;
+    await this.#firstMembers;
+  }
+
+  async #prepareHost(): Promise<void> {
+    const { containerPorts, readFile, dockerAcceptsMark } = this.#options;
+    const prepared = containerPorts.list()?.filter(isValidPort);
+    const ports = prepared ?? [...this.#ports.values()];
+    const hasDocker = ports.some(({ engine }) => engine === 'docker');
+    const hasRules = this.#kernel.has('containers');
+    const before = [this.#filterError, this.#hasUserlandProxy];
+    if (hasDocker && hasRules && !dockerAcceptsMark) this.#filterError = await this.#filter.open();
+    if (hasDocker && (!hasRules || this.#filterError !== undefined)) {
+      // Without its userland proxy, Docker lets the bridge route loopback addresses. It has no API for the setting.
+      this.#hasUserlandProxy = (await readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1';
+    }
+    if (prepared !== undefined && hasRules) await this.#bridgePorts.update(prepared);
+    if (prepared !== undefined) {
+      const runs = new Set(prepared.map(({ run }) => run));
+      this.#setPorts(containerPorts.list()?.filter(({ run }) => runs.has(run)) ?? []);
+    }
+    if (!isDeepStrictEqual(before, [this.#filterError, this.#hasUserlandProxy])) this.#writePorts();
+    this.#report();
+    this.#save();
+  }
+
+  #setPorts(list: readonly ContainerPort[]): void {
+    const ports = new Map(list.filter(isValidPort).map((port) => [port.serviceId, port]));
+    if (isDeepStrictEqual(ports, this.#ports)) return;
+    this.#ports = ports;
+    this.#byEndpoint = new Map([...ports.values()].map((port) => [endpointText(port), port]));
+    if (list.some(({ publishedOn }) => publishedOn === undefined)) this.#firstMembers ??= this.#followMembers();
+    this.#writePorts();
+  }
+
+  #writePorts(): void {
+    const ports = [...this.#ports.values()];
+    // Docker's filter lets other hosts reach a published port in any case. Any other port is refused, so that no call hangs.
+    const reachable = ports.filter((port) => port.publishedOn !== undefined || this.#isDirect(port));
+    this.#kernel.set("this host's containers", (numberOf) => [
+      ...reachable.flatMap((port) => clusterPortElements(port, numberOf)),
+      ...ports.filter((port) => this.#isDirect(port)).flatMap((port) => localTargetElements(port, numberOf)),
+    ]);
+    this.#onChange();
+  }
+
+  #isDirect({ engine }: ContainerPort): boolean {
+    return this.#kernel.expects('containers') && (engine === 'podman' || this.#filterError === undefined);
+  }
+
+  #followMembers(): Promise<void> {
+    const { clock, datacenter } = this.#options;
+    const first = new Promise<void>((resolve) => {
+      this.#catalog.follow('Catalog.ListNodes', { Datacenter: datacenter }, this.#signal, ({ Nodes }) => {
+        // The catalog of a new or restored cluster is empty until the leader has added the members.
+        if (Nodes.length > 0) this.#setMembers(memberAddressesOf(Nodes));
+        this.#save();
+        resolve();
+        return Nodes.length;
+      });
+    });
+    return waitAtMost(clock, membersWaitMs, first);
+  }
+
+  #setMembers(members: readonly string[]): void {
+    this.#members = members;
+    this.#kernel.set('the members', () => memberElements(members));
+  }
+
+  #save(): void {
+    this.#file.save({ ports: [...this.#ports.values()], members: this.#members });
+  }
+
+  /** A published port that Docker's proxy serves still works, so it is no problem. */
+  #report(): void {
+    const { problems } = this.#options;
+    const leftOut = [...this.#ports.values()].filter(({ serviceId }) => this.pathTo(serviceId).kind === 'none');
+    const idsOf = (isPublished: boolean): string =>
+      leftOut
+        .filter(({ publishedOn }) => (publishedOn !== undefined) === isPublished)
+        .map(({ serviceId }) => serviceId)
+        .join(', ');
+    const cause = this.#filterError === undefined ? 'the kernel lacks a part of the table' : this.#filterError;
+    const remedy =
+      'Install the package iptables. With its legacy backend, the agent also needs the capability NET_RAW. With the nftables ' +
+      'backend of Docker, set bridge-accept-fwmark to 0x1000000/0x1000000 in daemon.json, and set cluster_ports.docker_accepts_mark.';
+    reportLimit(
+      problems,
+      'docker-filter',
+      idsOf(false) !== '' && {
+        cause: `The agent cannot open Docker's filter (${cause}), so these unpublished ports refuse connections: ${idsOf(false)}.`,
+        remedy,
+        graceMs: closedFilterGraceMs,
+      },
+    );
+    reportLimit(
+      problems,
+      'userland-proxy',
+      idsOf(true) !== '' && {
+        cause: `The agent cannot reach containers directly (${cause}), and there is no userland proxy. This host's own calls leave out ${idsOf(true)}.`,
+        remedy,
+        graceMs: closedFilterGraceMs,
+      },
+    );
+  }
+}

@@ -1,0 +1,163 @@
+/** Keeps the routes of one name current: with the catalog's instances on other hosts, and the local state's on this one. */
+import { type DnsOptions, endpointsOf, type VirtualName } from '../../dns/index.ts';
+import type { Endpoint } from '../../interfaces/index.ts';
+import { type CheckServiceNode, serfHealthCheckId, type VirtualInstance } from '../../model/index.ts';
+import { nameElements } from '../table/elements.ts';
+import type { InheritedRoutes } from '../table/inheritance.ts';
+import type { KernelTable } from '../table/kernel-table.ts';
+import { endpointText, noRoutes, type Routes } from '../table/routes.ts';
+import type { AddressBook, Entry } from './address-book.ts';
+import type { CatalogWatches, FirstRead, ServiceWatch } from './catalog-watches.ts';
+import type { OwnServices } from './own-services.ts';
+import { inheritedCandidates, select } from './selection.ts';
+import { belongsTo, type Candidate, candidatesOf, type HostFacts, isOwn } from './targets.ts';
+
+/** The service that the leader registers for each server. It is not in the local state. */
+const serverServiceId = 'consul';
+
+/** What all names share. */
+export interface NameContext {
+  readonly book: AddressBook;
+  readonly kernel: KernelTable;
+  readonly watches: CatalogWatches;
+  readonly own: OwnServices;
+  readonly dns: () => DnsOptions;
+  readonly facts: () => HostFacts;
+  /** Returns whether the address belongs to this host or to one of its containers. */
+  readonly isLocalAddress: (address: string) => boolean;
+  /** Receives the targets of a name that are on failed nodes, and the addresses of its healthy ones. */
+  readonly onNodes: (name: WatchedName, failed: readonly Endpoint[], alive: readonly string[]) => void;
+}
+
+export class WatchedName {
+  readonly entry: Entry;
+  /** Resolves when the catalog has responded about all services of the name. */
+  readonly firstRead: Promise<void>;
+  routes: Routes = noRoutes;
+  /** It is undefined until the catalog has responded. */
+  instances: readonly VirtualInstance[] | undefined;
+  /** Whether the name has an instance, healthy or not. */
+  isRegistered = false;
+  /** The nodes of the targets that the name had last. */
+  lastNodes: readonly string[] = [];
+  readonly #context: NameContext;
+  readonly #watches = new Map<string, ServiceWatch>();
+  readonly #listener = (): void => this.update();
+  /** The routes in the table of an earlier process. They stay in use until the catalog responds. */
+  readonly #inherited: InheritedRoutes | undefined;
+  #onRead: () => void = () => undefined;
+
+  /** @param known.reads the results that the caller has just read, by service. */
+  constructor(
+    entry: Entry,
+    context: NameContext,
+    known: { readonly inherited?: InheritedRoutes | undefined; readonly reads?: ReadonlyMap<string, FirstRead> },
+  ) {
+    this.entry = entry;
+    this.#context = context;
+    this.#inherited = known.inherited;
+    this.firstRead = new Promise((resolve) => (this.#onRead = resolve));
+    this.update(known.reads);
+  }
+
+  /** The name of its elements in the table. */
+  get owner(): string {
+    return ownerOf(this.entry.address);
+  }
+
+  release(): void {
+    for (const watch of this.#watches.values()) watch.release();
+    this.#context.kernel.set(this.owner, () => []);
+    this.#context.onNodes(this, [], []);
+  }
+
+  update(reads?: ReadonlyMap<string, FirstRead>): void {
+    const { kernel, book, own, dns } = this.#context;
+    const { name, address } = this.entry;
+    const facts = this.#context.facts();
+    const { rows, isComplete } = this.#catalogRows(reads);
+    const isFromLocalState = (row: CheckServiceNode): boolean =>
+      isOwn(row, name, facts) && row.Service.ID !== serverServiceId;
+    const accepted = new Map(rows.filter(isFromLocalState).map((row) => [row.Service.ID, row]));
+    if (isComplete) book.change(this.entry, { acceptedIds: [...accepted.keys()].sort() });
+    const ownRows = name.datacenter === facts.datacenter ? own.instancesOf(name.service, this.entry.acceptedIds) : [];
+    const instances = [
+      ...rows.filter((row) => !isFromLocalState(row)),
+      ...ownRows.map((row) => withCatalogTags(row, accepted.get(row.Service.ID))),
+    ].filter((row) => belongsTo(name, row));
+
+    const inherited = this.#inherited === undefined ? [] : inheritedCandidates(this.#inherited);
+    const inheritedTargets = new Set(inherited.map(({ target }) => endpointText(target as Endpoint)));
+    const candidates = candidatesOf(name, endpointsOf(instances, name.datacenter, dns()), facts, inheritedTargets);
+    const isRemote = ({ target }: Candidate): boolean => !this.#context.isLocalAddress((target as Endpoint).address);
+    const isRead = isComplete || this.instances !== undefined;
+    const selection = select(isRead ? candidates : [...candidates, ...inherited.filter(isRemote)], facts);
+
+    this.routes = selection.routes;
+    this.isRegistered = instances.length > 0;
+    if (isRead) this.instances = selection.instances;
+    const nodes = selection.instances.filter(({ excluded }) => excluded === '').map(({ node }) => node);
+    if (nodes.length > 0) this.lastNodes = [...new Set(nodes)];
+    kernel.set(this.owner, (numberOf) => nameElements(address, selection.routes, numberOf));
+    if (name.datacenter === facts.datacenter) this.#reportNodes(candidates);
+    if (isComplete) this.#onRead();
+  }
+
+  /** Returns the instances of the name's own service and of those with a port suffix, as far as they are known. */
+  #catalogRows(reads: ReadonlyMap<string, FirstRead> | undefined): {
+    readonly rows: readonly CheckServiceNode[];
+    readonly isComplete: boolean;
+  } {
+    const { watches } = this.#context;
+    const { datacenter, service } = this.entry.name;
+    const { names } = watches.directoryOf(datacenter);
+    const services = [service, ...(names?.suffixedOf(service) ?? [])];
+    for (const [each, watch] of this.#watches) {
+      if (services.includes(each)) continue;
+      watch.release();
+      this.#watches.delete(each);
+    }
+    for (const each of services) {
+      if (!this.#watches.has(each))
+        this.#watches.set(each, watches.watch(datacenter, each, this.#listener, reads?.get(each)));
+    }
+    const lists = [...this.#watches.values()].map(({ rows }) => rows);
+    // Only the list of services tells whether the inherited ports still exist.
+    const needsNames = names === undefined && (this.#inherited?.byPort.size ?? 0) > 0;
+    return { rows: lists.flatMap((rows) => rows ?? []), isComplete: !needsNames && !lists.includes(undefined) };
+  }
+
+  #reportNodes(candidates: readonly Candidate[]): void {
+    const failed: Endpoint[] = [];
+    const alive: string[] = [];
+    for (const { endpoint, target, use } of candidates) {
+      if (!('address' in target)) continue;
+      if (use === 'always') alive.push(target.address);
+      else if (hasFailedNode(endpoint!.instance)) failed.push(target);
+    }
+    this.#context.onNodes(this, failed, alive);
+  }
+}
+
+export const ownerOf = (address: string): string => `the address ${address}`;
+
+export function domainNameOf({ tag, service, datacenter, project }: VirtualName, options: DnsOptions): string {
+  if (project !== undefined) return service.slice(project.length + 1);
+  const labels = [
+    tag,
+    service,
+    'virtual',
+    datacenter === options.datacenter ? '' : datacenter,
+    ...options.domain.split('.'),
+  ];
+  return labels.filter((label) => label !== '').join('.');
+}
+
+const hasFailedNode = ({ Checks }: CheckServiceNode): boolean =>
+  Checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'critical');
+
+/** With `EnableTagOverride`, the catalog owns the tags. While it is unknown, the local ones may be outdated. */
+function withCatalogTags(local: CheckServiceNode, stored: CheckServiceNode | undefined): CheckServiceNode {
+  if (!local.Service.EnableTagOverride) return local;
+  return { ...local, Service: { ...local.Service, Tags: stored?.Service.Tags ?? [] } };
+}

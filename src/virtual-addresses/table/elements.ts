@@ -1,0 +1,83 @@
+/** Translates names, container ports and hosts into elements of the table's sets. */
+import type { ContainerPort, Endpoint } from '../../interfaces/index.ts';
+import { invariant } from '../../lib/index.ts';
+import { isInterfaceName } from '../../model/index.ts';
+import type { Routes, Target } from './routes.ts';
+import type { SetName } from './ruleset.ts';
+import { slotsOf } from './slots.ts';
+
+export interface Element {
+  readonly set: SetName;
+  readonly key: string;
+  /** The value in a map. */
+  readonly value?: string;
+}
+
+/** Returns the number of the target whose address and port have this key in the map `numbers`. */
+export type NumberOf = (key: string) => number;
+
+const keyOf = ({ address, port }: Endpoint): string => `${address} . ${port}`;
+
+function targetElements(target: Endpoint, numberOf: NumberOf): readonly Element[] {
+  const key = keyOf(target);
+  const number = String(numberOf(key));
+  return [
+    { set: 'targets', key: number, value: key },
+    { set: 'numbers', key, value: number },
+  ];
+}
+
+export function nameElements(address: string, routes: Routes, numberOf: NumberOf): readonly Element[] {
+  const { byPort, anyPort, rings, owners } = routes;
+  const number = (target: Target): string => String(numberOf(keyOf(target)));
+  const slotElements = (set: SetName, prefix: string, targets: readonly Target[]): readonly Element[] =>
+    slotsOf(targets.map(({ weight }) => weight))
+      .flatMap((count, at) => Array<string>(count).fill(number(targets[at]!)))
+      .map((value, slot) => ({ set, key: `${prefix} . ${slot}`, value }));
+  const ringElements = (ring: readonly Target[]): readonly Element[] =>
+    ring.flatMap((target, at) => {
+      const key = `${address} . ${number(target)}`;
+      return [
+        { set: 'successors', key, value: number(ring[(at + 1) % ring.length]!) },
+        { set: 'replicated', key },
+      ];
+    });
+  return [
+    { set: 'names', key: address },
+    ...[anyPort, ...byPort.values()].flat().flatMap((target) => targetElements(target, numberOf)),
+    ...slotElements('any_port', address, anyPort),
+    ...[...byPort].flatMap(([port, targets]): readonly Element[] => [
+      { set: 'ports', key: `${address} . ${port}` },
+      ...slotElements('by_port', `${address} . ${port}`, targets),
+    ]),
+    ...rings.filter((ring) => ring.length > 1).flatMap(ringElements),
+    ...owners.map((owner): Element => ({ set: 'name_owners', key: `${address} . ${owner}` })),
+  ];
+}
+
+/** Makes the port's cluster port, if it has one, lead to its container. */
+export function clusterPortElements(port: ContainerPort, numberOf: NumberOf): readonly Element[] {
+  const { clusterPort, publishedOn, hardwareAddress } = port;
+  if (clusterPort === undefined) return [];
+  const number = String(numberOf(keyOf(port)));
+  return [
+    ...targetElements(port, numberOf),
+    { set: 'cluster_ports', key: String(clusterPort), value: number },
+    { set: 'port_owners', key: `${number} . ${hardwareAddress}` },
+    ...(publishedOn === undefined ? [] : [{ set: 'open_ports', key: `${publishedOn} . ${clusterPort}` } as const]),
+  ];
+}
+
+/** Lets the connections to names pass Docker's filter on their way to the port. */
+export function localTargetElements(port: ContainerPort, numberOf: NumberOf): readonly Element[] {
+  return [...targetElements(port, numberOf), { set: 'local_targets', key: String(numberOf(keyOf(port))) }];
+}
+
+export function interfaceElements(names: readonly string[]): readonly Element[] {
+  invariant(names.every(isInterfaceName), 'an interface name was not validated');
+  return names.map((name) => ({ set: 'containers', key: `"${name}"` }));
+}
+
+export function memberElements(addresses: readonly string[]): readonly Element[] {
+  return addresses.map((key) => ({ set: 'members', key }));
+}

@@ -1,0 +1,81 @@
+/** Reads the table that an earlier process has left, so that a restart during an outage loses no target. */
+import { isInterfaceName } from '../../model/index.ts';
+import { type ListedElement, type Nft, parsePriority } from './nft.ts';
+import type { Routes, Target } from './routes.ts';
+
+export type InheritedRoutes = Pick<Routes, 'byPort' | 'anyPort'>;
+
+export interface Inheritance {
+  /** The routes and the counters, by virtual address. */
+  readonly routes: ReadonlyMap<string, InheritedRoutes>;
+  readonly connections: ReadonlyMap<string, number>;
+  readonly interfaces: readonly string[];
+}
+
+/** Returns undefined if there is no table. */
+export async function readInheritance(nft: Nft): Promise<Inheritance | undefined> {
+  try {
+    const interfaces = (await nft.list('containers')).map(({ key }) => key[0]!).filter(isInterfaceName);
+    const names = await nft.list('names').catch(() => undefined);
+    return { interfaces, ...(await (names === undefined ? readChains(nft) : readMaps(nft, names))) };
+  } catch {
+    return undefined;
+  }
+}
+
+export const connectionsOf = (names: readonly ListedElement[]): ReadonlyMap<string, number> =>
+  new Map(names.map(({ key, packets }) => [key[0]!, packets]));
+
+async function readMaps(nft: Nft, names: readonly ListedElement[]): Promise<Omit<Inheritance, 'interfaces'>> {
+  const [targets, anyPort, byPort] = await Promise.all([
+    nft.list('targets'),
+    nft.list('any_port'),
+    nft.list('by_port'),
+  ]);
+  const endpoints = new Map(targets.map(({ key, value }) => [parsePriority(key[0]!), value]));
+  const routes = new Map(
+    names.map(({ key }) => [key[0]!, { anyPort: [] as Target[], byPort: new Map<number, Target[]>() }]),
+  );
+  const addSlot = (list: Target[], { value }: ListedElement): void => {
+    const [address, port] = endpoints.get(parsePriority(value[0]!)) ?? [];
+    if (address === undefined) return;
+    const at = list.findIndex((target) => target.address === address && target.port === Number(port));
+    if (at < 0) list.push({ address, port: Number(port), weight: 1 });
+    else list[at] = { ...list[at]!, weight: list[at]!.weight + 1 };
+  };
+  for (const slot of anyPort) addSlot(routes.get(slot.key[0]!)?.anyPort ?? [], slot);
+  for (const slot of byPort) {
+    const ports = routes.get(slot.key[0]!)?.byPort;
+    const port = Number(slot.key[1]);
+    if (ports !== undefined) addSlot(ports.get(port) ?? ports.set(port, []).get(port)!, slot);
+  }
+  return { routes, connections: connectionsOf(names) };
+}
+
+interface ListedObject {
+  readonly counter?: { readonly name: string; readonly packets: number };
+  readonly rule?: {
+    readonly chain: string;
+    readonly expr: readonly {
+      readonly match?: { readonly op: string; readonly right: unknown };
+      readonly dnat?: { readonly addr: string; readonly port: number };
+    }[];
+  };
+}
+
+/** Reads the table of version 0.2.0, in which each address has a counter and a chain with one rule for each target. */
+async function readChains(nft: Nft): Promise<Omit<Inheritance, 'interfaces'>> {
+  const routes = new Map<string, InheritedRoutes>();
+  const connections = new Map<string, number>();
+  for (const { rule, counter } of await nft.listTable<ListedObject>()) {
+    const address = /^to_(\d+_\d+_\d+_\d+)$/.exec(rule?.chain ?? counter?.name ?? '')?.[1]?.replaceAll('_', '.');
+    if (address === undefined) continue;
+    if (counter !== undefined) connections.set(address, counter.packets);
+    const dnat = rule?.expr.find((statement) => statement.dnat !== undefined)?.dnat;
+    const weight = rule?.expr.find(({ match }) => match?.op === '<')?.match?.right;
+    const added =
+      dnat !== undefined && typeof weight === 'number' ? [{ address: dnat.addr, port: dnat.port, weight }] : [];
+    routes.set(address, { byPort: new Map(), anyPort: [...(routes.get(address)?.anyPort ?? []), ...added] });
+  }
+  return { routes, connections };
+}

@@ -1,0 +1,281 @@
+/** Keeps the kernel's table equal to the wanted elements. Changes are applied in atomic batches. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Clock, type Logger, type ProblemReporter, type Random, waitAtMost } from '../../interfaces/index.ts';
+import { reportLimit } from '../limits.ts';
+import { changeCommands, replaceCommands } from './commands.ts';
+import { acceptedParts, allParts, explainFailure, rejectedOwners, requireKernel } from './diagnosis.ts';
+import type { Element, NumberOf } from './elements.ts';
+import { connectionsOf, type Inheritance, readInheritance } from './inheritance.ts';
+import type { Nft } from './nft.ts';
+import { optionalParts, type Part, rulesetText } from './ruleset.ts';
+import { TableContent } from './table-content.ts';
+
+/** The pause after a batch, in ms. It lets changes accumulate, because each run of nft costs about 10 ms of CPU time. */
+const batchPauseMs = 250;
+
+export interface KernelTableOptions {
+  readonly nft: Nft;
+  readonly kernelRelease: string;
+  /** Whether a connection that is not answered is tried on another target. */
+  readonly retries: boolean;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly problems: ProblemReporter;
+}
+
+/** The networks of the table, in CIDR notation. They rarely change, and a change replaces the whole table. */
+export interface Layout {
+  readonly range: string;
+  /** The parts of the range whose traffic must pass. */
+  readonly realNetworks: readonly string[];
+  /** The networks that may use unpublished cluster ports. */
+  readonly allowedNetworks: readonly string[];
+}
+
+type ExpiringSet = 'dead' | 'restarting';
+
+export class KernelTable {
+  readonly #options: KernelTableOptions;
+  readonly #content = new TableContent();
+  readonly #rewriteListeners: (() => void)[] = [];
+  /** The elements that are still to replace those of a set. */
+  readonly #expiring = new Map<ExpiringSet, readonly Element[]>();
+  /** The owners that are left out because nft has rejected their elements. */
+  readonly #rejected = new Set<string>();
+  /** The owners that are new since the last successful batch. */
+  readonly #unwritten = new Set<string>();
+  #layout: Layout | undefined;
+  #acceptedParts: ReadonlySet<Part> = new Set(allParts);
+  /** What the kernel has. It is undefined if the whole table must be written. */
+  #written: { readonly revision: number; readonly layout: Layout; readonly ruleset: string } | undefined;
+  #wasWritten = false;
+  #connections: ReadonlyMap<string, number> = new Map();
+  /** The end of the queue of batches and checks, which run one at a time. */
+  #queue: Promise<void> = Promise.resolve();
+  #nextBatch: Promise<void> | undefined;
+  #lastBatch: Promise<void> = Promise.resolve();
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  #endPause: () => void = () => undefined;
+  #failure: Error | undefined;
+
+  constructor(options: KernelTableOptions) {
+    this.#options = options;
+  }
+
+  /** Returns whether the table that was last written has this part. */
+  has(part: Part): boolean {
+    return this.#wasWritten && this.#acceptedParts.has(part);
+  }
+
+  /** Returns whether the table has this part, or is expected to get it. */
+  expects(part: Part): boolean {
+    return this.#acceptedParts.has(part);
+  }
+
+  /** Calls the listener after each write of the whole table, which may have other parts. */
+  onRewrite(listener: () => void): void {
+    this.#rewriteListeners.push(listener);
+  }
+
+  async inherit(): Promise<Inheritance | undefined> {
+    const inheritance = await readInheritance(this.#options.nft);
+    this.#connections = inheritance?.connections ?? new Map();
+    return inheritance;
+  }
+
+  /** Nothing is written before the first call. */
+  setLayout(layout: Layout): void {
+    if (isDeepStrictEqual(layout, this.#layout)) return;
+    this.#layout = layout;
+    this.#schedule();
+  }
+
+  /** Replaces the elements of an owner, which is described in words that an operator understands. */
+  set(owner: string, elementsOf: (numberOf: NumberOf) => readonly Element[]): void {
+    const isNew = this.#content.elementsOf(owner).length === 0;
+    const elements = elementsOf(this.#content.numberOf);
+    if (this.#rejected.delete(owner)) this.#reportRejected();
+    if (!this.#content.set(owner, elements)) return;
+    if (isNew) this.#unwritten.add(owner);
+    this.#schedule();
+  }
+
+  /** Replaces the addresses of a set. They expire, so that they cannot outlive the agent. */
+  setExpiring(set: ExpiringSet, addresses: readonly string[], seconds: number): void {
+    this.#expiring.set(
+      set,
+      addresses.map((address) => ({ set, key: `${address} timeout ${seconds}s` })),
+    );
+    this.#schedule();
+  }
+
+  /** Writes all changes so far without a pause, and resolves when that has succeeded or failed. */
+  flushed(): Promise<void> {
+    if (this.#nextBatch !== undefined) this.#endPause();
+    return this.#lastBatch;
+  }
+
+  /** Resolves when the kernel has elements of the owner. @throws Error if they cannot be written. */
+  async ready(owner: string): Promise<void> {
+    const isMissing = (): boolean => !this.#wasWritten || this.#unwritten.has(owner);
+    if (isMissing()) await this.flushed();
+    if (this.#rejected.has(owner)) throw new Error(`nft rejects the elements of ${owner}`);
+    if (isMissing()) throw this.#failure ?? new Error('the nftables table has not been written');
+  }
+
+  /** Whether the last write has failed, or something else has changed the table. */
+  get needsRepair(): boolean {
+    return this.#written === undefined;
+  }
+
+  /** Writes the whole table again if something else has changed it, or if the last batch failed. */
+  async repair(): Promise<void> {
+    await this.#enqueue(async () => {
+      if (this.#written === undefined || (await this.#options.nft.isIntact(this.#written.revision))) return;
+      this.#options.logger.warn('the nftables table was removed or replaced; writing it again');
+      this.#written = undefined;
+      for (const owner of this.#content.owners) this.#unwritten.add(owner);
+    });
+    if (this.#written === undefined) this.#schedule();
+  }
+
+  /** Returns the number of connection attempts by virtual address. If nft fails, they are the last known ones. */
+  async connections(): Promise<ReadonlyMap<string, number>> {
+    if (this.#written === undefined) return this.#connections;
+    const names = await this.#options.nft.list('names').catch(() => undefined);
+    if (names !== undefined) this.#connections = connectionsOf(names);
+    return this.#connections;
+  }
+
+  /** Returns the address and port of a target, unless it has been removed. */
+  targetOf(number: number): string | undefined {
+    return this.#content.targetOf(number);
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    return (this.#queue = this.#queue.then(work));
+  }
+
+  #schedule(): void {
+    if (this.#nextBatch !== undefined || this.#layout === undefined) return;
+    const { clock } = this.#options;
+    const urgent = new Promise<void>((resolve) => (this.#endPause = resolve));
+    this.#lastBatch = this.#nextBatch = this.#enqueue(async () => {
+      const pauseMs = this.#pausedUntilMs - clock.monotonicMs();
+      if (pauseMs > 0) await waitAtMost(clock, pauseMs, urgent);
+      this.#nextBatch = undefined;
+      await this.#write();
+      this.#pausedUntilMs = clock.monotonicMs() + batchPauseMs;
+    });
+  }
+
+  async #write(): Promise<void> {
+    const { problems, kernelRelease } = this.#options;
+    const owners = [...this.#unwritten];
+    try {
+      requireKernel(kernelRelease);
+      const isChanged = await this.#writeChanges();
+      if (!isChanged) await this.#writeTable().catch((error: unknown) => this.#writeAcceptedTable(error));
+    } catch (error) {
+      this.#failure = error as Error;
+      problems.raise({ code: 'virtual_addresses_unavailable', ...explainFailure(error) });
+      return;
+    }
+    for (const owner of owners) this.#unwritten.delete(owner);
+    this.#failure = undefined;
+    problems.clear('virtual_addresses_unavailable');
+  }
+
+  /** Removing the revision fails if a firewall has replaced the table. @returns false if the whole table is needed. */
+  async #writeChanges(): Promise<boolean> {
+    const written = this.#written;
+    if (written === undefined || written.layout !== this.#layout) return false;
+    const { removed, added } = this.#content.takeChanges();
+    const flushed = [...this.#expiring.keys()];
+    if (removed.length + added.length + flushed.length === 0) return true;
+    const revision = this.#newRevision();
+    const changes = {
+      removed: [revisionElement(written.revision), ...removed],
+      added: [revisionElement(revision), ...added, ...this.#takeExpiring()],
+    };
+    try {
+      await this.#options.nft.apply(changeCommands(written.ruleset, changes, flushed));
+    } catch (error) {
+      this.#options.logger.debug('cannot change the nftables table; writing it again', { error });
+      return false;
+    }
+    this.#written = { ...written, revision };
+    return true;
+  }
+
+  async #writeTable(): Promise<void> {
+    const layout = this.#layout!;
+    const ruleset = this.#ruleset();
+    const revision = this.#newRevision();
+    const elements = [
+      revisionElement(revision),
+      ...layout.realNetworks.map((key): Element => ({ set: 'real_networks', key })),
+      ...layout.allowedNetworks.map((key): Element => ({ set: 'allowed_networks', key })),
+      ...this.#content.takeAll(),
+      ...this.#takeExpiring(),
+    ];
+    const connections = this.#acceptedParts.has('counters') ? this.#connections : undefined;
+    this.#written = undefined;
+    await this.#options.nft.apply(replaceCommands(ruleset, elements, connections));
+    this.#written = { revision, layout, ruleset };
+    this.#wasWritten = true;
+    for (const listener of this.#rewriteListeners) listener();
+  }
+
+  /** Writes the table without the parts and elements that this host rejects. @throws error if that does not help. */
+  async #writeAcceptedTable(error: unknown): Promise<void> {
+    const { nft, problems, retries } = this.#options;
+    const parts = await acceptedParts(nft, this.#layout!.range);
+    if (parts === undefined) throw error;
+    this.#acceptedParts = parts;
+    const missing = allParts.filter((part) => !parts.has(part) && (retries || part !== 'retries'));
+    reportLimit(
+      problems,
+      'kernel',
+      missing.length > 0 && {
+        cause: `This host's kernel or nft does not support ${missing.map((part) => optionalParts[part]).join('; ')}.`,
+        remedy: 'Calls by name work without these parts. To get them, upgrade the host and restart the agent.',
+      },
+    );
+    for (const owner of await rejectedOwners(nft, this.#ruleset(), this.#content)) {
+      this.#rejected.add(owner);
+      this.#content.set(owner, []);
+    }
+    this.#reportRejected();
+    await this.#writeTable();
+  }
+
+  #reportRejected(): void {
+    reportLimit(
+      this.#options.problems,
+      'elements',
+      this.#rejected.size > 0 && {
+        cause: `nft rejects the rules for ${[...this.#rejected].join(', ')}. All other rules are current.`,
+        remedy: 'This is a fault of Portolan. Report it, with the output of "nft --version".',
+      },
+    );
+  }
+
+  #ruleset(): string {
+    const parts = [...this.#acceptedParts].filter((part) => this.#options.retries || part !== 'retries');
+    return rulesetText(this.#layout!.range, new Set(parts));
+  }
+
+  #takeExpiring(): readonly Element[] {
+    const elements = [...this.#expiring.values()].flat();
+    this.#expiring.clear();
+    return elements;
+  }
+
+  #newRevision(): number {
+    return Buffer.from(this.#options.random.bytes(4)).readUInt32BE();
+  }
+}
+
+const revisionElement = (revision: number): Element => ({ set: 'revision', key: String(revision) });

@@ -1,0 +1,101 @@
+/**
+ * Reads and writes the agent's tables with `nft`. Every command ends by listing one set, because nft then reads only
+ * that set from the kernel. It would otherwise read the sets of all tables, which is slow beside a block list and
+ * crashes it beside the sets of a newer version.
+ */
+import type { HostPrograms, ProgramError } from '../host-programs.ts';
+import { type SetName, table } from './ruleset.ts';
+
+const listRevision = `list set ${table} revision`;
+const maps: readonly SetName[] = ['by_port', 'any_port', 'targets'];
+
+/** An element of a set or map. A concatenation has several fields. */
+export interface ListedElement {
+  readonly key: readonly string[];
+  readonly value: readonly string[];
+  readonly packets: number;
+  /** The remaining time of an element with a timeout, in seconds. */
+  readonly expiresSeconds: number;
+}
+
+type Value = string | number | { readonly concat: readonly (string | number)[] };
+type Key =
+  | Value
+  | {
+      readonly elem: {
+        readonly val: Value;
+        readonly expires?: number;
+        readonly counter?: { readonly packets: number };
+      };
+    };
+type Listed = { readonly elem?: readonly (Key | readonly [Key, Value])[] };
+
+export class Nft {
+  readonly #programs: HostPrograms;
+
+  constructor(programs: HostPrograms) {
+    this.#programs = programs;
+  }
+
+  /** Applies all commands or none. They must declare each set whose elements they change. @throws ProgramError */
+  async apply(commands: readonly string[]): Promise<void> {
+    await this.#programs.run(['nft', '-f', '-'], batchOf(commands));
+  }
+
+  /** Returns whether nft and the kernel would accept the commands. */
+  accepts(commands: readonly string[]): Promise<boolean> {
+    return this.#programs.run(['nft', '-c', '-f', '-'], batchOf(commands)).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Returns whether the table has its rules and this revision. `flush table` removes only the rules. */
+  async isIntact(revision: number): Promise<boolean> {
+    // Some versions complain about the sets that they have not read, so the exit code does not count.
+    const output = await this.#programs
+      .read(['nft', `list chain ${table} refuse; ${listRevision}`])
+      .catch((error: ProgramError) => error.output);
+    return output.includes('reject') && output.includes(`0x${revision.toString(16).padStart(8, '0')}`);
+  }
+
+  /** @throws Error if the set does not exist. */
+  async list(name: SetName): Promise<readonly ListedElement[]> {
+    const kind = maps.includes(name) ? 'map' : 'set';
+    const objects = await this.#listJson<{ readonly set?: Listed; readonly map?: Listed }>([kind, table, name]);
+    return objects.flatMap((object) => object[kind]?.elem ?? []).map(parseElement);
+  }
+
+  /** Lists the whole table, which takes long. @throws Error */
+  listTable<T>(): Promise<readonly T[]> {
+    return this.#listJson(['table', table]);
+  }
+
+  async #listJson<T>(object: readonly string[]): Promise<readonly T[]> {
+    const output = await this.#programs.read(['nft', '-j', 'list', ...object]);
+    return (JSON.parse(output) as { readonly nftables: readonly T[] }).nftables;
+  }
+}
+
+const batchOf = (commands: readonly string[]): string => `${[...commands, listRevision].join('\n')}\n`;
+
+function parseElement(listed: Key | readonly [Key, Value]): ListedElement {
+  const [key, value] = (Array.isArray(listed) ? listed : [listed]) as [Key, Value?];
+  const { val, expires = 0, counter } = typeof key === 'object' && 'elem' in key ? key.elem : { val: key };
+  return {
+    key: fieldsOf(val),
+    value: value === undefined ? [] : fieldsOf(value),
+    packets: counter?.packets ?? 0,
+    expiresSeconds: expires,
+  };
+}
+
+function fieldsOf(value: Value): readonly string[] {
+  return (typeof value === 'object' ? value.concat : [value]).map(String);
+}
+
+/** Parses a queueing priority, which nft prints as two hexadecimal halves. */
+export function parsePriority(text: string): number {
+  const [major = '', minor] = text.split(':');
+  return minor === undefined ? Number(major) || 0 : Number.parseInt(major, 16) * 2 ** 16 + Number.parseInt(minor, 16);
+}

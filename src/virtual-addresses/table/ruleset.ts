@@ -1,0 +1,310 @@
+/**
+ * The agent's nftables table. Its rules never change: names, targets and hosts are elements of its sets, so one change
+ * costs the same with any number of names. docs/architecture.md follows a packet through the chains.
+ */
+
+export const table = 'ip portolan';
+export const bridgeTable = 'bridge portolan';
+
+/** The bit in the packet mark that the rule in Docker's chain DOCKER-USER accepts. */
+export const acceptMark = '0x1000000';
+/** The priority with which the bridge table marks a reply from the wrong bridge port. No target has this number. */
+const wrongPortPriority = 'ffff:fffe';
+/** A name fills all slots of one of these counts. A draw with a higher count misses or hits every slot equally often. */
+export const slotCounts: readonly number[] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 128, 1024];
+/** How long the kernel remembers an attempt, a reply or a refusal for the agent, in seconds. It exceeds two polls. */
+export const observationSeconds = 30;
+
+/** The parts that some kernels reject, each with what a host lacks without it. */
+export const optionalParts = {
+  counters: 'counting connections (Linux 5.7)',
+  containers: 'cluster ports and direct connections to local containers (NFT_FIB_IPV4, NF_CONNTRACK_LABELS)',
+  retries: 'retries on another instance (nft 1.0.6, NF_CONNTRACK_TIMEOUT, NF_CONNTRACK_LABELS)',
+  resets: 'resetting connections to a dead host (Linux 5.9)',
+} as const;
+export type Part = keyof typeof optionalParts;
+
+/** The sets and maps whose elements the agent writes, or reads. */
+export type SetName =
+  | 'revision'
+  | 'containers'
+  | 'real_networks'
+  | 'names'
+  | 'ports'
+  | 'by_port'
+  | 'any_port'
+  | 'targets'
+  | 'numbers'
+  | 'successors'
+  | 'replicated'
+  | 'local_targets'
+  | 'name_owners'
+  | 'cluster_ports'
+  | 'port_owners'
+  | 'open_ports'
+  | 'members'
+  | 'allowed_networks'
+  | 'dead'
+  | 'restarting'
+  | 'attempted'
+  | 'replied'
+  | 'refused';
+
+/** Returns the table without elements. A line that ends with `# if PART` needs that part, and `# unless PART` replaces it. */
+export function rulesetText(range: string, parts: ReadonlySet<Part>): string {
+  return tableText(range)
+    .split('\n')
+    .flatMap((line) => {
+      const [, statement, condition, part] = /^(.*?) +# (if|unless) (\w+)$/.exec(line) ?? [];
+      if (statement === undefined) return line;
+      return parts.has(part as Part) === (condition === 'if') ? statement : [];
+    })
+    .join('\n');
+}
+
+/** Returns the command that declares one set or map of a ruleset. */
+export function declarationOf(name: SetName, ruleset: string): string {
+  const [, kind, body] = new RegExp(`^ +(set|map) ${name} (.*)$`, 'm').exec(ruleset)!;
+  return `add ${kind} ${table} ${name} ${body}`;
+}
+
+/** The number of targets that a SYN passes in a ring. nftables has no loops, so each step is a rule. */
+const ringStepsMax = 16;
+const toSuccessor = 'meta priority set ip daddr . meta priority map @successors';
+const repeat = (count: number, rule: string): string => Array.from({ length: count }, () => rule).join('\n    ');
+
+/** Returns the rules that put a random slot's target into the priority, or 0 if the name has no slots. */
+function drawRules(key: string, map: string): string {
+  const draw = (count: number): string =>
+    `meta priority set numgen random mod ${count} meta priority set ${key} . meta priority map @${map} return`;
+  return [...slotCounts.toReversed().map(draw), 'meta priority set 0'].join('\n    ');
+}
+
+// All sets are declared with `typeof`, so that each version of nft can list the table of another. A draw passes through
+// the priority, because older versions accept no bare integer in a key.
+const tableText = (range: string): string => `table ${table} {
+  # While a SYN is translated, its queueing priority holds the number of its target. The packet mark belongs to other
+  # programs. The connection label 126 means that the target is a local container, and 127 that the attempt is on trial.
+
+  # A random number that changes with each write, so that the agent notices a restored copy of the table.
+  set revision { typeof meta mark; }
+  # The bridges of the container networks that are not internal, and the parts of the range that are real networks.
+  set containers { typeof iifname; }
+  set real_networks { typeof ip daddr; flags interval; }
+
+  # The virtual addresses. A dialed port that is in "ports" has its own slots, and any other port uses "any_port".
+  set names { typeof ip daddr; counter; } # if counters
+  set names { typeof ip daddr; } # unless counters
+  set ports { typeof ip daddr . tcp dport; }
+  map by_port { typeof ip daddr . tcp dport . meta priority : meta priority; }
+  map any_port { typeof ip daddr . meta priority : meta priority; }
+  # Each target has a number, which is never 0.
+  map targets { typeof meta priority : ip daddr . tcp dport; }
+  map numbers { typeof ip saddr . tcp sport : meta priority; }
+  # Two or more targets of one name and port form a ring. "replicated" has the same keys.
+  map successors { typeof ip daddr . meta priority : meta priority; }
+  set replicated { typeof ip daddr . meta priority; }
+
+  # The targets that are containers of this host, and the hardware addresses that may reply for a name or a cluster port.
+  set local_targets { typeof meta priority; }
+  set name_owners { typeof ip daddr . ether saddr; }
+  map cluster_ports { typeof tcp dport : meta priority; }
+  set port_owners { typeof meta priority . ether saddr; }
+  # The cluster port of a published port is open to all. The others are for members and the configured networks.
+  set open_ports { typeof ip daddr . tcp dport; }
+  set members { typeof ip saddr; }
+  set allowed_networks { typeof ip saddr; flags interval; }
+
+  # The hosts that have stopped responding, and the DNS address of an agent that is restarting. The elements expire.
+  set dead { typeof ip daddr; flags timeout; }
+  set restarting { typeof ip saddr; flags timeout; }
+
+  # The kernel writes the remaining sets. The agent reads these three to report problems.
+  set attempted { typeof meta priority; flags dynamic, timeout; timeout ${observationSeconds}s; size 65535; }
+  set replied { typeof meta priority; flags dynamic, timeout; timeout ${observationSeconds}s; size 65535; }
+  set refused { typeof ip daddr . meta l4proto . tcp dport; flags dynamic, timeout; timeout ${observationSeconds}s; size 4096; }
+  # The earlier targets of a connection. A caller on the host may take 7 s to repeat a SYN that waits for ARP.
+  map first_attempts { typeof ip saddr . tcp sport . tcp sequence : meta priority; flags dynamic, timeout; timeout 8s; size 262144; } # if retries
+  map second_attempts { typeof ip saddr . tcp sport . tcp sequence : meta priority; flags dynamic, timeout; timeout 30s; size 65535; } # if retries
+  set answered { typeof meta priority; flags dynamic, timeout; timeout 1s200ms; size 65535; }
+  set avoided { typeof meta priority; flags dynamic, timeout; timeout 10s; size 65535; }
+  ct timeout one_second { protocol tcp; l3proto ip; policy = { syn_sent: 1 }; } # if retries
+
+  # Sends the connection to the target in the priority. Without a target, the connection reaches the chain "refuse".
+  chain translate {
+    meta priority 0 accept
+    update @attempted { meta priority }
+    meta priority @local_targets ct label set 126 # if containers
+    meta l4proto tcp dnat ip addr . port to meta priority map @targets
+  }
+  # An attempt on trial loses its translation before the caller repeats the SYN, so that the next one is translated anew.
+  chain trial {
+    ct timeout set "one_second" ct label set 127 # if retries
+    goto translate
+  }
+
+  # Draws a target of the dialed port.
+  chain draw_by_port {
+    ${drawRules('ip daddr . tcp dport', 'by_port')}
+  }
+  # Draws a target of the name. A target with a higher weight has more slots.
+  chain draw {
+    ip daddr . tcp dport @ports goto draw_by_port
+    ${drawRules('ip daddr', 'any_port')}
+  }
+  # Follows the ring past targets that are avoided.
+  chain skip_avoided {
+    ${repeat(ringStepsMax, `meta priority @avoided ${toSuccessor}`)}
+  }
+  # Replaces a target whose attempt has failed. One lost packet must not move load, so the target is avoided only if it
+  # has answered nobody meanwhile. A target that the agent has removed has no successor.
+  chain move_on {
+    meta priority != @answered update @avoided { meta priority }
+    ${toSuccessor} goto skip_avoided
+    goto draw
+  }
+  # The second attempt is final if only avoided targets are left.
+  chain second_attempt {
+    jump move_on
+    meta priority != @avoided add @second_attempts { ip saddr . tcp sport . tcp sequence : meta priority } goto trial # if retries
+    goto translate
+  }
+  # Follows the ring to a target that has just answered another connection, if there is one.
+  chain find_answering {
+    ${repeat(ringStepsMax, `${toSuccessor} meta priority @answered goto translate`)}
+  }
+  # The third attempt is final, so its refusal reaches the caller. Many targets may have failed together, so it prefers
+  # one that is known to work.
+  chain third_attempt {
+    meta priority != @answered update @avoided { meta priority }
+    jump find_answering
+    meta priority set ip saddr . tcp sport . tcp sequence map @second_attempts jump move_on # if retries
+    goto translate
+  }
+  # Chooses the target of a SYN. Further draws spread an avoided target's share, and the ring overcomes its weight.
+  # A SYN with TCP Fast Open gets no retry, because its data must not reach two instances.
+  chain pick {
+    meta priority set ip saddr . tcp sport . tcp sequence map @second_attempts goto third_attempt # if retries
+    meta priority set ip saddr . tcp sport . tcp sequence map @first_attempts goto second_attempt # if retries
+    jump draw
+    meta priority @avoided jump draw
+    meta priority @avoided jump draw
+    meta priority @avoided jump draw
+    meta priority @avoided jump skip_avoided
+    tcp option 34 exists goto translate # if retries
+    ip daddr . meta priority @replicated add @first_attempts { ip saddr . tcp sport . tcp sequence : meta priority } goto trial # if retries
+    goto translate
+  }
+  # Sends a connection for a cluster port of this host to its container.
+  chain cluster_port {
+    ip daddr != 127.0.0.0/8 fib daddr type local meta priority set tcp dport map @cluster_ports ct label set 126 dnat ip addr . port to meta priority map @targets # if containers
+  }
+  # Only containers may use virtual addresses. Both translation chains run before Docker's.
+  chain translate_received {
+    type nat hook prerouting priority -110
+    iifname @containers meta l4proto tcp ip daddr @names goto pick
+    iifname @containers goto cluster_port
+    ip saddr @members goto cluster_port
+    ip saddr @allowed_networks goto cluster_port
+    ip daddr . tcp dport @open_ports goto cluster_port
+  }
+  # The host's own programs may use virtual addresses and cluster ports.
+  chain translate_own {
+    type nat hook output priority -110
+    meta l4proto tcp ip daddr @names goto pick
+    goto cluster_port
+  }
+
+  # Docker gives a stopped container's address to another one, perhaps while the agent is down. A handshake completes
+  # only with the container that the name or the cluster port leads to.
+  chain verify_container {
+    meta priority ${wrongPortPriority} drop
+    ct original ip daddr . ether saddr @name_owners return
+    ct original ip daddr ${range} drop
+    meta l4proto tcp meta priority set ct original proto-dst map @cluster_ports meta priority . ether saddr @port_owners meta priority set 0 return
+    drop
+  }
+  # Records that a target has accepted a connection.
+  chain accepted {
+    meta priority set ip saddr . tcp sport map @numbers update @answered { meta priority } update @replied { meta priority } meta priority set 0
+  }
+  # A refusal of an attempt on trial is dropped, so that the caller repeats its SYN.
+  chain trial_reply {
+    tcp flags & rst == rst drop
+    icmp type destination-unreachable icmp code != frag-needed drop
+  }
+  # Watches the replies to new connections, and resets open connections to a dead host. The reset must be sent before
+  # the translation, or the caller would not recognize it.
+  chain inspect {
+    ct label 127 ct direction reply ct status & assured == 0 jump trial_reply # if retries
+    tcp flags & (syn | ack) == syn | ack ct status dnat goto accepted
+    ip daddr ${range} meta l4proto tcp ct status assured ct reply ip saddr @dead reject with tcp reset # if resets
+  }
+  # Inspects the packets of containers and of other hosts.
+  chain inspect_received {
+    type filter hook prerouting priority -150
+    tcp flags & (syn | ack) == syn | ack ct label 126 ct direction reply jump verify_container # if containers
+    goto inspect
+  }
+  # Inspects the packets of the host's programs. While the agent restarts, the error for its closed DNS port is dropped,
+  # so that resolvers repeat their query instead of failing. The offset is that of the port in the quoted datagram.
+  chain inspect_own {
+    type filter hook output priority -150
+    ip saddr @restarting icmp type destination-unreachable @th,240,16 53 drop
+    goto inspect
+  }
+
+  # Refuses a packet that was not translated, which would otherwise leave through the default route.
+  chain refuse {
+    meta l4proto tcp reject with tcp reset
+    reject
+  }
+  # Tells the agent of calls without a target, and of datagrams, which never have one.
+  chain record_and_refuse {
+    ct state new meta l4proto { tcp, udp } update @refused { ip daddr . meta l4proto . th dport }
+    goto refuse
+  }
+  # Docker drops packets to an unpublished port and between two networks, and another table cannot overrule that. The
+  # mark lets the agent's rule in DOCKER-USER accept them.
+  chain forward {
+    type filter hook forward priority -10
+    ip daddr ${range} ip daddr != @real_networks iifname @containers goto record_and_refuse
+    ip daddr ${range} ip daddr != @real_networks goto refuse
+    ct label 126 oifname @containers meta mark set meta mark | ${acceptMark} # if containers
+  }
+  # Refuses the untranslated packets of the host's programs.
+  chain output {
+    type filter hook output priority -10
+    ip daddr ${range} ip daddr != @real_networks ct direction original goto record_and_refuse
+  }
+  # Replies must return through this host. A third attempt may go to the first target again, so it gets another source
+  # port. The others keep theirs, because random ports would often meet a TIME_WAIT socket of the instance.
+  chain masquerading {
+    type nat hook postrouting priority 90
+    ct label 127 ct original ip daddr ${range} meta priority set 0 masquerade # if retries
+    ct original ip daddr ${range} meta priority set ip saddr . tcp sport . tcp sequence map @second_attempts meta priority set 0 masquerade random # if retries
+    ct status dnat ct original ip daddr ${range} meta priority set 0 masquerade
+    ct label 126 meta priority set 0 iifname @containers masquerade # if containers
+  }
+}
+`;
+
+/**
+ * Returns the table that identifies containers by their bridge port. Docker before version 28 derives the hardware
+ * address from the IP address, so the chain "verify_container" cannot tell two containers apart without it.
+ * @param ports the bridge port of each container address. It must not be empty.
+ */
+export function bridgeRulesetText(ports: ReadonlyMap<string, string>): string {
+  const pairs = [...ports].map(([address, port]) => `${address} . "${port}"`);
+  return `table ${bridgeTable} {
+  set guarded { typeof ip saddr; elements = { ${[...ports.keys()].join(', ')} } }
+  set ports { typeof ip saddr . iifname; elements = { ${pairs.join(', ')} } }
+
+  # Only the other table knows whether it has translated the connection, so this one merely marks the reply.
+  chain mark_wrong_port {
+    type filter hook prerouting priority -300
+    ip saddr @guarded tcp flags & (syn | ack) == syn | ack ip saddr . iifname != @ports meta priority set ${wrongPortPriority}
+  }
+}
+`;
+}

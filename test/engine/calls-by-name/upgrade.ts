@@ -1,0 +1,107 @@
+/** Upgrades a cluster of the last release under load, and rolls it back. It is part of the soak run of cluster.test.ts. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { VirtualAddressesView } from '../../../src/model/index.ts';
+import type { Machine } from '../production/machine.ts';
+import { ComposeCluster, hostKinds, wrongAnswers } from './compose-cluster.ts';
+import { currentRelease, lastRelease, type Release } from './releases.ts';
+
+const timeout = 900_000;
+
+export function describeUpgrade(skipReason: string | undefined): void {
+  describe.skipIf(skipReason !== undefined)('an upgrade from the last release', { timeout }, () => {
+    let cluster: ComposeCluster;
+    let branch: Machine;
+    let current: Release, last: Release;
+    const responses = ['shop on host-a', 'shop on host-b', 'shop on host-c', 'billing on host-a', 'mail on host-c'];
+
+    const addresses = (): Promise<unknown> =>
+      Promise.all(
+        cluster.hosts.map(async (host) => {
+          const view = await cluster.read<VirtualAddressesView>(host, 'agent/virtual-addresses');
+          return view.addresses.map(({ name, address }) => `${name} ${address}`);
+        }),
+      );
+    const replaceAgents = async (release: Release): Promise<void> => {
+      for (const host of cluster.hosts) {
+        await cluster.startAgent(host, release);
+        await cluster.untilHealthy();
+        await cluster.untilAnswered(responses);
+      }
+    };
+
+    /** Starts the only server of a second datacenter, with the cluster's gossip key and a certificate from its CA. */
+    async function startBranch(): Promise<void> {
+      await cluster.runCli(last, 'cluster', 'export', '-path=/cluster/exported', 'secrets/host.secret', 'exported');
+      const { encrypt, ca_file } = JSON.parse(readFileSync(join(cluster.directory, 'exported/cluster.json'), 'utf8'));
+      await cluster.runCli(
+        last,
+        'tls',
+        'cert',
+        'create',
+        '-server',
+        '-dc=branch',
+        '-ca=secrets/ca.pem',
+        '-key=secrets/ca-key.pem',
+      );
+      const settings = {
+        ...{ datacenter: 'branch', server: true, bootstrap: true, encrypt, ca_file, verify_outgoing: true },
+        ...{ cert_file: '/cluster/branch-server-consul-0.pem', key_file: '/cluster/branch-server-consul-0-key.pem' },
+        retry_join_wan: cluster.hosts.map(({ address }) => address),
+      };
+      await cluster.boot(branch, last);
+      const options = [
+        '--name=portolan',
+        '--network=host',
+        '--user=0',
+        '--cap-add=NET_ADMIN',
+        `--volume=${cluster.directory}:/cluster:ro`,
+      ];
+      const agent = [last.image, 'agent', '-container-dns', '-virtual-addresses'];
+      await branch.docker('run', '-d', ...options, `--env=PORTOLAN_LOCAL_CONFIG=${JSON.stringify(settings)}`, ...agent);
+    }
+
+    beforeAll(async () => {
+      [current, last] = [await currentRelease(), await lastRelease()];
+      cluster = await ComposeCluster.create([hostKinds.plain, hostKinds.plain, hostKinds.ufw]);
+      const [a, , c] = cluster.hosts;
+      branch = cluster.addMachine('branch', hostKinds.plain);
+      await cluster.start(last, current);
+      // The last release needs this rule for calls to a host's own containers.
+      await c.sh('ufw allow proto tcp from 172.16.0.0/12 to any port 32768:60999');
+      await startBranch();
+      for (const host of cluster.hosts) await cluster.serve(host, 'shop', '-p', '80');
+      await cluster.serve(a, 'billing', '-p', '80');
+      await cluster.serve(c, 'mail', '-p', '80');
+      const targetsIn = (datacenter: string) =>
+        ['shop', 'billing', 'mail'].map((name) => `${name}.virtual${datacenter}.consul:80`);
+      for (const host of cluster.hosts) await cluster.startCaller(host, last, 50, targetsIn(''));
+      await cluster.startCaller(branch, last, 50, targetsIn('.dc1'));
+      await cluster.untilAnswered(responses);
+    }, timeout);
+
+    afterAll(() => cluster?.close(), timeout);
+
+    test('one host at a time, with its old Compose file, fails no call and keeps the addresses', async () => {
+      const before = await addresses();
+      const calls = await cluster.callsDuring(() => replaceAgents(current));
+      expect([wrongAnswers(calls), calls.filter(({ error }) => error !== undefined)]).toEqual([[], []]);
+      expect(await addresses()).toEqual(before);
+      const { addresses: names } = await cluster.read<VirtualAddressesView>(
+        cluster.hosts[1],
+        'agent/virtual-addresses?service=mail',
+      );
+      expect(names[0]?.instances).toMatchObject([{ target: expect.stringMatching(/:(5[6-9]|60)\d{3}$/) }]);
+    });
+
+    test('a rollback restores the calls and keeps the addresses', async () => {
+      const before = await addresses();
+      const calls = await cluster.callsDuring(() => replaceAgents(last));
+      console.log(
+        `the rollback failed ${calls.filter(({ error }) => error !== undefined).length} of ${calls.length} calls`,
+      );
+      expect([wrongAnswers(calls), await addresses()]).toEqual([[], before]);
+    });
+  });
+}

@@ -1,0 +1,163 @@
+// Tests what the agent does about failed nodes, and which failed calls it reports.
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { containerMeta, SimulatedHost } from './simulated-host.ts';
+
+const failed = { agent: 'critical' };
+let host: SimulatedHost;
+
+beforeEach(async () => void (host = await SimulatedHost.start()));
+afterEach(() => host.virtual.stop());
+
+describe('the last resort', () => {
+  beforeEach(() => void host.responding.add('10.0.0.1'));
+
+  test('an instance whose agent has failed is used only while the name has no healthy one', async () => {
+    await host.register('db', '10.0.0.1', failed);
+    await host.register('db', '10.0.0.2');
+    expect(await host.targets('db')).toEqual(['10.0.0.2:3000']);
+    await host.register('db', '10.0.0.2', { status: 'critical' });
+    expect(await host.targets('db')).toEqual(['10.0.0.1:3000']);
+    expect(await host.virtual.status()).toMatchObject([
+      { instances: [{ target: '10.0.0.1:3000', isLastResort: true }] },
+    ]);
+  });
+
+  test.each([
+    [
+      'a cluster port',
+      { Port: 32_768, Meta: containerMeta('a', 80, { 'portolan-cluster-port': '56001' }) },
+      ['10.0.0.1:56001'],
+    ],
+    ['a fixed port', { Port: 8080, Meta: containerMeta('a', 80) }, ['10.0.0.1:8080']],
+    ['a high fixed port', { Port: 50_051, Meta: containerMeta('a', 50_051) }, ['10.0.0.1:50051']],
+    ['a port that Docker chose', { Port: 32_768, Meta: containerMeta('a', 80) }, []],
+    ["a container's own address", { Port: 80, NodeAddress: '10.0.0.9', Meta: containerMeta('a', 80) }, []],
+    ['a failing check of its own', { status: 'critical' }, []],
+  ])('an instance with %s', async (_, fields, targets) => {
+    await host.register('db', '10.0.0.1', { ...failed, ...fields });
+    expect(await host.targets('db')).toEqual(targets);
+  });
+
+  test('a tagged name has none, and the setting turns it off', async () => {
+    await host.register('db', '10.0.0.1', { ...failed, Tags: ['primary'] });
+    expect(await host.targets('db', 1, { tag: 'primary' })).toEqual([]);
+    await host.restart({ usesLastResort: false });
+    expect(await host.targets('db')).toEqual([]);
+  });
+});
+
+describe('dead hosts', () => {
+  let address: string | undefined;
+
+  beforeEach(async () => {
+    await host.register('db', '10.0.0.1');
+    address = await host.lookUp('db');
+  });
+
+  test('a failed host that is silent for five seconds is dead until it replies', async () => {
+    await host.register('db', '10.0.0.1', failed);
+    await host.clock.advance(4000);
+    expect(host.kernel.keys('dead')).toEqual([]);
+    await host.clock.advance(1000);
+    expect([host.kernel.keys('dead'), host.kernel.targets(address)]).toEqual([['10.0.0.1'], {}]);
+    await host.clock.advance(60_000);
+    expect(host.kernel.batches.at(-1)).toContain('dead { 10.0.0.1 timeout 15s }');
+    host.responding.add('10.0.0.1');
+    await host.clock.advance(5000);
+    expect([host.kernel.keys('dead'), host.kernel.targets(address)]).toEqual([[], { '10.0.0.1:3000': 1 }]);
+  });
+
+  test('a host that refuses its gossip port is alive, and its instances are not probed', async () => {
+    host.responding.add('10.0.0.1');
+    await host.register('db', '10.0.0.1', failed);
+    await host.clock.advance(60_000);
+    expect([host.kernel.keys('dead'), new Set(host.probes)]).toEqual([[], new Set(['10.0.0.1:8301'])]);
+  });
+
+  test('a host whose instance still answers is never dead, even if that instance is drained', async () => {
+    host.responding.add('10.0.0.1:3000');
+    await host.register('db', '10.0.0.1', { ...failed, status: 'critical' });
+    await host.clock.advance(60_000);
+    expect(host.kernel.batches.join('')).not.toContain('dead { 10');
+  });
+
+  test('a host stays dead after its node has been removed, and a healthy instance revives it at once', async () => {
+    await host.register('db', '10.0.0.1', failed);
+    await host.single.call('Catalog.Deregister', { Node: 'node-10.0.0.1' });
+    await host.clock.advance(60_000);
+    expect(host.kernel.keys('dead')).toEqual(['10.0.0.1']);
+    await host.register('db', '10.0.0.1');
+    expect(host.kernel.keys('dead')).toEqual([]);
+  });
+
+  test('a healthy host is not probed', async () => {
+    await host.register('db', '10.0.0.1', { status: 'critical' });
+    await host.clock.advance(10_000);
+    expect(host.probes).toEqual([]);
+  });
+});
+
+describe('failed calls', () => {
+  let address: string | undefined;
+
+  beforeEach(async () => {
+    await host.register('db', '10.0.0.1');
+    address = await host.lookUp('db');
+    await host.clock.advance(60_000);
+  });
+
+  test('a name without an instance is a problem while it is called', async () => {
+    await host.single.call('Catalog.Deregister', { Node: 'node-10.0.0.1' });
+    await host.clock.advance(12_000);
+    expect(host.problems.current).toEqual([]);
+    host.kernel.observe('refused', `${address} . tcp . 5432`);
+    await host.clock.advance(12_000);
+    expect(host.problems.current).toMatchObject([
+      {
+        code: 'name_without_instance',
+        subject: 'db.virtual.consul',
+        cause: expect.stringMatching(/on port 5432, but it has no instance\. It last ran on node-10.0.0.1\.$/),
+        graceMs: 10_000,
+      },
+    ]);
+    host.kernel.sets!.get('refused')!.clear();
+    await host.clock.advance(2000);
+    expect(host.problems.current).toEqual([]);
+  });
+
+  test('earlier refusals are no problem once the name has an instance', async () => {
+    host.kernel.observe('refused', `${address} . tcp . 5432`);
+    await host.clock.advance(12_000);
+    expect(host.problems.current).toEqual([]);
+  });
+
+  test('datagrams and calls to an address without a name are reported', async () => {
+    host.kernel.observe('refused', `${address} . udp . 8125`);
+    host.kernel.observe('refused', '198.18.0.7 . tcp . 80');
+    await host.clock.advance(12_000);
+    expect(host.problems.current).toMatchObject([
+      { subject: 'udp db.virtual.consul', remedy: expect.stringContaining('db.service.consul.') },
+      { subject: 'address 198.18.0.7' },
+    ]);
+  });
+
+  test('a healthy instance that answers no attempt is reported with a firewall rule, until it answers', async () => {
+    const number = host.kernel.numberOf('10.0.0.1:3000');
+    host.kernel.observe('attempted', number);
+    await host.clock.advance(22_000);
+    expect(host.problems.current).toMatchObject([
+      { code: 'instance_unreachable', subject: '10.0.0.1:3000', remedy: expect.stringContaining('to any port 3000') },
+    ]);
+    host.kernel.observe('replied', number);
+    await host.clock.advance(2000);
+    expect(host.problems.current).toEqual([]);
+  });
+
+  test('one lost attempt is no problem', async () => {
+    for (let expires = 30; expires > 0; expires--) {
+      host.kernel.observe('attempted', host.kernel.numberOf('10.0.0.1:3000'), expires);
+      await host.clock.advance(1000);
+      expect(host.problems.current).toEqual([]);
+    }
+  });
+});

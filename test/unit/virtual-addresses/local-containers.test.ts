@@ -1,0 +1,290 @@
+// Tests how the table reaches this host's own containers, and who may use their cluster ports.
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { parseCidr } from '../../../src/lib/index.ts';
+import { containerMeta, ownAddress, SimulatedHost } from './simulated-host.ts';
+
+const acceptRule = '-m conntrack --ctstate DNAT -m mark --mark 0x1000000/0x1000000 -j ACCEPT';
+const web = { Service: 'web', Port: 32_768, Meta: containerMeta('a', 80, { 'portolan-cluster-port': '56001' }) };
+const webPort = { serviceId: 'web', clusterPort: 56_001 };
+const db = { Service: 'db', Port: 56_002, Meta: containerMeta('b', 5432, { 'portolan-cluster-port': '56002' }) };
+const dbPort = {
+  ...{ serviceId: 'db', address: '172.17.0.3', port: 5432, hardwareAddress: 'aa:00:00:00:00:02' },
+  ...{ clusterPort: 56_002, publishedOn: undefined },
+};
+let host: SimulatedHost;
+
+beforeEach(async () => void (host = await SimulatedHost.start()));
+afterEach(() => host.virtual.stop());
+
+const addNode = async (Node: string, Address: string, more = {}): Promise<void> => {
+  const ID = `00000000-0000-4000-8000-${Buffer.from(Node).toString('hex').padStart(12, '0').slice(-12)}`;
+  await host.single.call('Catalog.Register', { Node, ID, Address, ...more });
+  await host.settle();
+};
+
+describe('local instances', () => {
+  test('a connection goes straight to the container, which alone may answer', async () => {
+    await host.setLocal([web], [webPort]);
+    const address = await host.lookUp('web');
+    expect(host.kernel.targets(address)).toEqual({ '172.17.0.2:80': 1 });
+    expect(host.kernel.keys('local_targets')).toEqual([host.kernel.numberOf('172.17.0.2:80')]);
+    expect(host.kernel.keys('name_owners')).toEqual([`${address} . aa:00:00:00:00:01`]);
+  });
+
+  test("the local state replaces the catalog's entries for this node, also while no server responds", async () => {
+    await host.register('web', ownAddress, { Node: 'here', ID: 'gone' });
+    host.cutOff();
+    await host.setLocal([web], [webPort]);
+    expect(await host.targets('web')).toEqual(['172.17.0.2:80']);
+    await host.setLocal([web], [{ ...webPort, address: '172.17.0.9', run: 'second' }]);
+    host.reconnect();
+    await host.clock.advance(6000);
+    expect(await host.targets('web')).toEqual(['172.17.0.9:80']);
+    await host.setLocal([{ ...web, status: 'critical' }], [webPort]);
+    expect(await host.targets('web')).toEqual([]);
+  });
+
+  test('without known permissions, only an instance that the catalog has accepted is used', async () => {
+    await host.register('web', ownAddress, { Node: 'here', ID: 'web' });
+    await host.setLocal([web], [webPort]);
+    await host.lookUp('web');
+    host.cutOff();
+    host.knowsPermissions = false;
+    await host.restart();
+    const other = { serviceId: 'other', address: '172.17.0.9' };
+    await host.setLocal([web, { ...web, ID: 'other' }], [webPort, other]);
+    expect(await host.targets('web')).toEqual(['172.17.0.2:80']);
+  });
+
+  test("a stopped container's ports lead nowhere, although it is still registered", async () => {
+    await host.setLocal([web], [webPort]);
+    await host.lookUp('web');
+    await host.setLocal([web], []);
+    expect([await host.targets('web'), host.kernel.keys('cluster_ports')]).toEqual([[], []]);
+  });
+
+  test("an address from a label does not pass Docker's filter", async () => {
+    await host.setLocal([{ Service: 'web', Address: '172.17.0.7', Port: 22, Meta: containerMeta('a', 22) }], []);
+    expect([await host.targets('web'), host.kernel.keys('local_targets')]).toEqual([['172.17.0.7:22'], []]);
+  });
+
+  test('a port of the routing mesh is left out', async () => {
+    host.routingMesh = ['web'];
+    await host.setLocal([{ ...web, Meta: containerMeta('a', 80) }], []);
+    expect(await host.targets('web')).toEqual([]);
+  });
+
+  test('after a restart of the agent, the containers stay until the engine responds', async () => {
+    await addNode('peer', '10.0.0.1');
+    await host.setLocal([db], [dbPort]);
+    const address = await host.lookUp('db');
+    host.virtual.stop();
+    host.cutOff();
+    await host.setLocal([db], undefined);
+    await host.restart();
+    expect(host.kernel.targets(address)).toEqual({ '172.17.0.3:5432': 1 });
+    expect([host.kernel.clusterPort(56_002), host.kernel.keys('members')]).toEqual(['172.17.0.3:5432', ['10.0.0.1']]);
+  });
+
+  test('after a restart of the host, nothing leads to a container until the engine has confirmed it', async () => {
+    await host.setLocal([web], [webPort]);
+    const address = await host.lookUp('web');
+    host.virtual.stop();
+    host.kernel.sets = undefined;
+    await host.setLocal([web], undefined);
+    await host.restart();
+    expect([host.kernel.targets(address), host.kernel.keys('cluster_ports')]).toEqual([{}, []]);
+    await host.setLocal([web], [webPort]);
+    expect(host.kernel.targets(address)).toEqual({ '172.17.0.2:80': 1 });
+  });
+});
+
+describe('cluster ports', () => {
+  test('a published port is open on its address, and an unpublished one is not', async () => {
+    await host.setLocal([web, db], [webPort, dbPort]);
+    expect([host.kernel.clusterPort(56_001), host.kernel.clusterPort(56_002)]).toEqual([
+      '172.17.0.2:80',
+      '172.17.0.3:5432',
+    ]);
+    expect(host.kernel.keys('open_ports')).toEqual([`${ownAddress} . 56001`]);
+    expect(host.kernel.keys('port_owners')).toContain(`${host.kernel.numberOf('172.17.0.3:5432')} . aa:00:00:00:00:02`);
+  });
+
+  test('the members are the nodes with an agent and all their addresses, unless they are revoked', async () => {
+    await host.setLocal([db], [dbPort]);
+    await addNode('a', '10.0.0.1', { NodeMeta: { 'portolan-addresses': '10.9.0.1,0.0.0.0/0,}' } });
+    await addNode('b', '10.0.0.2');
+    await addNode('extern', '10.0.0.3', { ID: '' });
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1', '10.0.0.2', '10.9.0.1']);
+    await addNode('b', '10.0.0.2', { NodeMeta: { 'portolan-revoked': 'true' } });
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1', '10.9.0.1']);
+  });
+
+  test('a host without unpublished ports does not follow the nodes', async () => {
+    await host.setLocal([web], [webPort]);
+    expect(host.requests.map(({ method }) => method)).not.toContain('Catalog.ListNodes');
+  });
+
+  test('a host announces its other addresses, without those of container bridges', async () => {
+    const addresses = { lo: '127.0.0.1', eth0: ownAddress, eth1: '10.9.0.100', docker0: '172.17.0.1' };
+    host.interfaces = Object.entries(addresses).map(([name, address]) => ({ name, address, family: 4 }) as never);
+    await host.clock.advance(2000);
+    expect(host.nodeMeta).toEqual({ 'portolan-addresses': '10.9.0.100' });
+  });
+
+  test('the allowed networks do not overlap', async () => {
+    await host.restart({
+      allowedNetworks: ['10.1.2.0/24', '10.1.0.0/16', '192.0.2.0/24'].map((text) => parseCidr(text)!),
+    });
+    expect(host.kernel.keys('allowed_networks')).toEqual(['10.1.0.0/16', '192.0.2.0/24']);
+  });
+});
+
+describe("Docker's filter", () => {
+  test("the rule follows the user's rules, precedes Docker's RETURN, and is restored", async () => {
+    host.kernel.dockerUser = { 'iptables-legacy': ['-i eth1 -j DROP', '-j RETURN'] };
+    await host.setLocal([db], [dbPort]);
+    expect(host.kernel.dockerUser['iptables-legacy']).toEqual(['-i eth1 -j DROP', acceptRule, '-j RETURN']);
+    for (const rules of [[acceptRule, '-i eth2 -j DROP'], ['-i eth2 -j DROP']]) {
+      host.kernel.dockerUser = { 'iptables-legacy': rules };
+      await host.clock.advance(2000);
+      expect(rules).toEqual(['-i eth2 -j DROP', acceptRule]);
+    }
+  });
+
+  test('without the chain, a published port works through the proxy, and an unpublished one is refused', async () => {
+    host.kernel.dockerUser = {};
+    await host.setLocal([web], [webPort]);
+    expect([await host.targets('web'), host.problems.current]).toEqual([[`${ownAddress}:32768`], []]);
+    await host.setLocal([web, db], [webPort, dbPort]);
+    expect([await host.targets('db'), host.kernel.keys('cluster_ports')]).toEqual([[], ['56001']]);
+    expect(host.problems.current).toMatchObject([
+      { subject: 'docker-filter', cause: expect.stringMatching(/: db\.$/) },
+    ]);
+
+    host.kernel.dockerUser = { 'iptables-nft': [] };
+    await host.clock.advance(2500);
+    expect([await host.targets('db'), host.problems.current]).toEqual([['172.17.0.3:5432'], []]);
+  });
+
+  test('without the chain and the proxy, a local instance is left out and reported', async () => {
+    host.kernel.dockerUser = {};
+    host.procFiles['/proc/sys/net/ipv4/conf/docker0/route_localnet'] = '1\n';
+    await host.setLocal([web], [webPort]);
+    expect([await host.targets('web'), host.problems.current]).toMatchObject([[], [{ subject: 'userland-proxy' }]]);
+  });
+
+  test.each([
+    ['Podman', 'podman', false],
+    ['docker_accepts_mark', 'docker', true],
+  ] as const)('with %s, no rule is needed', async (_, engine, dockerAcceptsMark) => {
+    host.kernel.dockerUser = {};
+    await host.restart({ dockerAcceptsMark });
+    await host.setLocal([db], [{ ...dbPort, engine }]);
+    expect(await host.targets('db')).toEqual(['172.17.0.3:5432']);
+    expect(host.kernel.commands.filter((command) => command.startsWith('iptables'))).toEqual([]);
+  });
+});
+
+describe('bridge ports', () => {
+  const derived = { ...webPort, hardwareAddress: '02:42:ac:11:00:02' };
+
+  test('a container whose hardware address follows from its IP address is identified by its bridge port', async () => {
+    host.kernel.fdb = { [derived.hardwareAddress]: 'veth1', 'aa:00:00:00:00:02': 'veth2' };
+    await host.setLocal([web, db], [derived, dbPort]);
+    expect(host.kernel.bridgeTable).toContain('elements = { 172.17.0.2 . "veth1" }');
+    host.kernel.fdb = { [derived.hardwareAddress]: 'veth3' };
+    await host.clock.advance(5000);
+    expect(host.kernel.bridgeTable).toContain('"veth1"');
+    await host.setLocal([web], [{ ...derived, run: 'second' }]);
+    expect(host.kernel.bridgeTable).toContain('elements = { 172.17.0.2 . "veth3" }');
+    await host.setLocal([], []);
+    expect(host.kernel.bridgeTable).toBe('');
+  });
+
+  test.each([
+    ['1', ['bridge link set dev veth1 hairpin on']],
+    ['0', []],
+  ])('hairpin mode follows bridge-nf-call-iptables = %s', async (value, commands) => {
+    host.procFiles['/proc/sys/net/bridge/bridge-nf-call-iptables'] = `${value}\n`;
+    host.kernel.fdb = { 'aa:00:00:00:00:01': 'veth1' };
+    await host.setLocal([web], [webPort]);
+    await host.clock.advance(5000);
+    expect(host.kernel.commands.filter((command) => command.includes('hairpin'))).toEqual(commands);
+  });
+});
+
+describe('container networks', () => {
+  const network = (Id: string, more = {}) => ({ Id: Id.repeat(64), Driver: 'bridge', ...more });
+  const named = (name: string) => ({ Options: { 'com.docker.network.bridge.name': name } });
+  const addRoutes = async (...devices: string[]): Promise<void> => {
+    for (const device of devices) host.routes.push([device, `10.${host.routes.length}.0.0/24`]);
+    await host.clock.advance(3000);
+  };
+
+  test("only the engine's bridges that are not internal may connect", async () => {
+    host.networks = [
+      network('a'),
+      network('b', { Internal: true }),
+      network('d', named('br-shop')),
+      network('e', { IPAM: { Config: [{ Subnet: '10.5.0.0/24' }] } }),
+      network('f', named('br-lan')),
+      network('1', { Driver: 'macvlan', IPAM: { Config: [{ Subnet: '10.7.0.0/24' }] } }),
+    ];
+    await addRoutes(
+      'br-aaaaaaaaaaaa',
+      'br-bbbbbbbbbbbb',
+      'br-cccccccccccc',
+      'br-shop',
+      'podman1',
+      'br-lan',
+      'eth1',
+      'virbr0',
+    );
+    host.routes.push(['br-lan', '0.0.0.0/0']);
+    await host.clock.advance(3000);
+    expect(host.kernel.keys('containers')).toEqual(['"br-aaaaaaaaaaaa"', '"br-shop"', '"docker0"', '"podman1"']);
+    expect(host.problems.current).toMatchObject([{ cause: expect.stringContaining('br-cccccccccccc') }]);
+    const clients = [1, 2, 4, 5, 6, 7, 8].map((at) => host.containerNetworks.isLocal(`10.${at}.0.2`));
+    expect(clients).toEqual([true, false, true, true, false, false, false]);
+  });
+
+  test('the first query from a new network waits until the table knows its bridge', async () => {
+    host.networks = [network('a', named('br-shop'))];
+    host.routes.push(['br-shop', '10.1.0.0/24']);
+    await host.clock.advance(150);
+    expect(await host.containerNetworks.isLocal('10.1.0.2')).toBe(true);
+    await host.virtual.prepareFor('10.1.0.2');
+    expect([host.kernel.keys('containers'), host.virtual.prepareFor('10.1.0.2')]).toEqual([
+      ['"br-shop"', '"docker0"'],
+      undefined,
+    ]);
+  });
+
+  test('a bridge stays allowed after a restart while the engine does not respond', async () => {
+    host.networks = [network('a', named('br-shop'))];
+    await addRoutes('br-shop');
+    host.networks = undefined;
+    await host.restart();
+    expect(host.kernel.keys('containers')).toContain('"br-shop"');
+    host.networks = [];
+    await host.clock.advance(15_000);
+    expect(host.kernel.keys('containers')).toEqual(['"docker0"']);
+  });
+
+  test('a real network in the range is reported, stays reachable and is not used for names', async () => {
+    host.routes = [
+      ['tun0', '128.0.0.0/1'],
+      ['eth1', '198.18.0.0/16'],
+    ];
+    await host.clock.advance(3000);
+    expect(host.problems.current).toMatchObject([
+      { cause: expect.stringMatching(/route to 198.18.0.0\/16 on eth1\./) },
+    ]);
+    expect(host.kernel.keys('real_networks')).toEqual(['198.18.0.0/16']);
+    for (const name of ['a', 'b', 'c', 'd']) {
+      await host.register(name, '10.0.0.1');
+      expect(await host.lookUp(name)).toMatch(/^198\.19\./);
+    }
+  });
+});

@@ -1,0 +1,202 @@
+/** Runs the virtual addresses of the node `here` with an in-memory server, a virtual clock and a stand-in for the kernel. */
+import { defaultDnsOptions, type DnsOptions, type VirtualName } from '../../../src/dns/index.ts';
+import { ContainerNetworks } from '../../../src/environment/index.ts';
+import type { ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
+import { parseCidr } from '../../../src/lib/index.ts';
+import type { CheckServiceNode, HealthCheck, InterfaceAddress, NamedCaller } from '../../../src/model/index.ts';
+import { HostPrograms, VirtualAddresses, type VirtualAddressesOptions } from '../../../src/virtual-addresses/index.ts';
+import { silentLogger } from '../../helpers/logger.ts';
+import { RecordingProblems } from '../../helpers/problems.ts';
+import { MemoryFiles } from '../../helpers/sim/memory-files.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { singleServer } from '../server/single-server.ts';
+import { FakeKernel } from './fake-kernel.ts';
+
+/** Longer than the pause between two batches, in ms. */
+const settleMs = 600;
+export const ownAddress = '10.0.0.100';
+
+/** Returns the metadata of a container's service. */
+export function containerMeta(container: string, port: number | string, more: Record<string, string> = {}) {
+  const portText = typeof port === 'number' ? `${port}/tcp` : port;
+  return { 'portolan-engine': 'engine', 'portolan-container': container, 'portolan-port': portText, ...more };
+}
+
+export class SimulatedHost {
+  readonly single = singleServer();
+  readonly clock = this.single.clock;
+  readonly files = new MemoryFiles();
+  readonly problems = new RecordingProblems();
+  readonly kernel = new FakeKernel();
+  virtual!: VirtualAddresses;
+  dns: DnsOptions = { ...defaultDnsOptions, nodeName: 'here', datacenter: 'dc1' };
+  /** The direct routes by device. A network that ends in /0 is a default route. */
+  routes: [string, string][] = [['docker0', '172.17.0.0/16']];
+  /** The engine's networks, or undefined if it does not respond. */
+  networks: NetworkInspect[] | undefined = [];
+  containerNetworks!: ContainerNetworks;
+  interfaces: InterfaceAddress[] = [];
+  procFiles: Record<string, string> = {};
+  nodeMeta: Readonly<Record<string, string>> = {};
+  releases = 0;
+  readonly requests: { method: string; Datacenter: string; AllowStale?: boolean; Token?: string }[] = [];
+  /** The addresses that reply to a probe, and all probes so far. */
+  responding = new Set<string>();
+  readonly probes: string[] = [];
+  /** Whether the agent knows that the tokens permit its own instances. */
+  knowsPermissions = true;
+  routingMesh: string[] = [];
+  #ports: ContainerPort[] | undefined = [];
+  #local: CheckServiceNode[] = [];
+  #listeners: (() => void)[] = [];
+  #connection = new AbortController();
+
+  static async start(options: Partial<VirtualAddressesOptions> = {}): Promise<SimulatedHost> {
+    const host = new SimulatedHost();
+    await host.single.server.start();
+    await host.restart(options);
+    return host;
+  }
+
+  async restart(options: Partial<VirtualAddressesOptions> = {}): Promise<void> {
+    this.virtual?.stop();
+    await this.clock.advance(0);
+    this.#listeners = [];
+    const { clock, files, problems } = this;
+    const onChange = (listener: () => void) => void this.#listeners.push(listener);
+    const listNetworks = async () => this.networks ?? Promise.reject(new Error('no engine'));
+    this.containerNetworks = new ContainerNetworks({
+      clock,
+      engines: [{ listNetworks } as unknown as DockerEngine],
+      readRoutes: () => routeTable(this.routes),
+      interfaces: () => this.interfaces,
+      extraInterfaces: [],
+    });
+    this.virtual = new VirtualAddresses({
+      ...{ clock, files, problems, random: new SeededRandom(this.kernel.batches.length), logger: silentLogger },
+      ...{ namesMax: 100, retries: true, usesLastResort: true, allowedNetworks: [], dockerAcceptsMark: false },
+      ...{ datacenter: 'dc1', nodeAddress: ownAddress, gossipPort: 8301, kernelRelease: '6.1.0' },
+      range: parseCidr('198.18.0.0/15')!,
+      programs: new HostPrograms(this.kernel),
+      caller: { call: this.#call } as NamedCaller,
+      token: () => 'dns-token',
+      dns: () => this.dns,
+      memberCount: () => 3,
+      networks: this.containerNetworks,
+      interfaces: () => this.interfaces,
+      readFile: async (path) => this.procFiles[path],
+      streams: { connect: this.#connect },
+      datagrams: { bind: async (local) => ({ local, send() {}, close() {} }) },
+      containerPorts: { list: () => this.#ports, isRoutingMesh: (id) => this.routingMesh.includes(id), onChange },
+      localServices: () => this.#local.map(({ Service }) => Service),
+      ownInstances: {
+        of: (name, _token, accepted) =>
+          this.#local.filter(
+            ({ Service }) => Service.Service === name && (this.knowsPermissions || accepted.has(Service.ID)),
+          ),
+        onChange,
+      },
+      onNodeMeta: (meta) => (this.nodeMeta = meta),
+      onReleased: () => this.releases++,
+      metrics: { count() {}, gauge() {}, sample() {} },
+      ...options,
+    });
+    void this.virtual.start();
+    await this.settle();
+  }
+
+  settle(): Promise<void> {
+    return this.clock.advance(settleMs);
+  }
+
+  /** Ends all requests to the servers, and fails further ones. */
+  cutOff(): void {
+    this.#connection.abort(new Error('no servers'));
+  }
+
+  reconnect(): void {
+    this.#connection = new AbortController();
+  }
+
+  /** Registers an instance in the catalog. Its node is named after its address unless `Node` is given. */
+  async register(name: string, Address: string, options: Record<string, unknown> = {}): Promise<void> {
+    const {
+      status = 'passing',
+      agent = 'passing',
+      Node = `node-${Address}`,
+      NodeAddress = Address,
+      ...fields
+    } = options;
+    const Service = { ID: `${name}-${Address}`, Service: name, Address, Port: 3000, ...fields };
+    const Checks = [
+      { CheckID: Service.ID, Name: 'check', ServiceID: Service.ID, Status: status },
+      { CheckID: 'agent', Name: 'agent', Status: agent },
+    ];
+    await this.single.call('Catalog.Register', { Node, Address: NodeAddress, Service, Checks } as never);
+    await this.settle();
+  }
+
+  /** Replaces this node's local state and container ports. Undefined ports have not been compared with the engine. */
+  async setLocal(services: readonly Record<string, unknown>[], ports: readonly Partial<ContainerPort>[] | undefined) {
+    this.#local = services.map(({ status = 'passing', ...fields }) => ({
+      Node: { Node: 'here', Address: ownAddress },
+      Service: { ID: fields['Service'], Address: ownAddress, Weights: null, ...fields },
+      Checks: [{ CheckID: 'check', Status: status }],
+    })) as never;
+    this.#ports = ports?.map((port) => ({
+      ...{ serviceId: '', address: '172.17.0.2', port: 80, hardwareAddress: 'aa:00:00:00:00:01', run: 'first' },
+      ...{ engine: 'docker' as const, clusterPort: undefined, publishedOn: ownAddress },
+      ...port,
+    }));
+    for (const listener of this.#listeners) listener();
+    await this.settle();
+  }
+
+  /** Returns the address, undefined for an unknown name, or the error. */
+  async lookUp(service: string, more: Partial<VirtualName> = {}): Promise<string | undefined> {
+    const address = this.virtual.addressOf({ datacenter: 'dc1', service, tag: '', ...more }).catch(String);
+    await this.clock.advance(1100);
+    return await address;
+  }
+
+  /** Returns the sorted targets of a name and port. */
+  async targets(service: string, port = 1, more: Partial<VirtualName> = {}): Promise<string[]> {
+    return Object.keys(this.kernel.targets(await this.lookUp(service, more), port)).sort();
+  }
+
+  /** The one server stands in for every datacenter. It would remove a node with `serfHealth`, so that check is renamed. */
+  readonly #call = async (method: never, request: { Datacenter: string }, signal: AbortSignal): Promise<unknown> => {
+    this.requests.push({ method, ...request });
+    if (this.#connection.signal.aborted) throw this.#connection.signal.reason;
+    const local = { ...request, Datacenter: 'dc1', Token: '' } as never;
+    const reply: { Nodes?: CheckServiceNode[] } = await this.single.server.caller.call(
+      method,
+      local,
+      AbortSignal.any([signal, this.#connection.signal]),
+    );
+    if (method !== 'Health.ServiceNodes') return reply;
+    const renamed = (check: HealthCheck) => (check.CheckID === 'agent' ? { ...check, CheckID: 'serfHealth' } : check);
+    return { ...reply, Nodes: reply.Nodes!.map((row) => ({ ...row, Checks: row.Checks.map(renamed) })) };
+  };
+
+  readonly #connect: VirtualAddressesOptions['streams']['connect'] = async ({ address, port }, { timeoutMs }) => {
+    this.probes.push(`${address}:${port}`);
+    if (this.responding.has(`${address}:${port}`)) return { destroy() {} } as never;
+    if (this.responding.has(address)) throw new Error('refused', { cause: { code: 'ECONNREFUSED' } });
+    await new Promise<void>((resolve) => this.clock.after(timeoutMs, resolve));
+    throw new Error('i/o timeout');
+  };
+}
+
+/** Formats routes like /proc/net/route. */
+function routeTable(routes: readonly (readonly [string, string])[]): string {
+  const hex = (value: number): string =>
+    Buffer.from(Uint32Array.of(value).buffer).reverse().readUInt32LE().toString(16).padStart(8, '0').toUpperCase();
+  return routes
+    .map(([device, text]) => {
+      const { network, prefixLength } = parseCidr(text)!;
+      const [gateway, mask] = prefixLength === 0 ? [1, 0] : [0, -1 << (32 - prefixLength)];
+      return `${device}\t${hex(Number(network.value))}\t${hex(gateway)}\t0001\t0\t0\t0\t${hex(mask)}`;
+    })
+    .join('\n');
+}
