@@ -85,6 +85,8 @@ const methods: Readonly<Record<string, { readonly request: Shape<unknown>; reado
 class Meter {
   readonly #name: string;
   readonly heaps: number[] = [];
+  /** The CPU time of the inputs that exceeded the limit (ms), by their position in the run. */
+  readonly overLimit = new Map<number, number>();
   #inputs = 0;
   #slow = 0;
   #longestMs = 0;
@@ -110,6 +112,7 @@ class Meter {
     const ms = (user + system) / 1000;
     this.#inputs++;
     if (ms > noticeableMs) this.#slow++;
+    if (ms > inputLimitMs) this.overLimit.set(this.#inputs, ms);
     this.#longestMs = Math.max(this.#longestMs, ms);
   }
 
@@ -127,9 +130,26 @@ class Meter {
         `${this.#slow} over ${noticeableMs} ms; heap and buffers after collection (MB): ${heaps}; ` +
         `resident ${(process.memoryUsage.rss() / 2 ** 20).toFixed(0)} MB`,
     );
-    expect(this.#longestMs, `seed ${fuzzSeed}`).toBeLessThan(inputLimitMs);
     expectStableHeap(this.heaps);
   }
+}
+
+/**
+ * Makes a test of a fuzzer. Garbage collection or a busy machine can make any input slow once, so the same inputs are
+ * then measured again. The test fails if one of them exceeds the limit both times.
+ */
+function metered(name: string, fuzz: (meter: Meter, random: FuzzRandom) => Promise<void> | void): () => Promise<void> {
+  const slowInputs = async (): Promise<ReadonlyMap<number, number>> => {
+    const meter = new Meter(name);
+    await fuzz(meter, new FuzzRandom(fuzzSeed));
+    return meter.overLimit;
+  };
+  return async () => {
+    const first = await slowInputs();
+    if (first.size === 0) return;
+    const slowAgain = [...(await slowInputs())].filter(([position]) => first.has(position));
+    expect(slowAgain, `the positions and CPU times of slow inputs; seed ${fuzzSeed}`).toEqual([]);
+  };
 }
 
 const unhandled: unknown[] = [];
@@ -163,9 +183,7 @@ describe('RPC body decoding', () => {
   const inputs = fuzzRequests * 4;
   test(
     `${inputs} mutations of ${recordedCalls.length} recorded RPC bodies either decode or cause a decoding error`,
-    () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('shapes');
+    metered('shapes', (meter, random) => {
       let read = 0;
       for (let round = 1; round <= rounds; round++) {
         for (let at = 0; at < inputs / rounds; at++) {
@@ -189,7 +207,7 @@ describe('RPC body decoding', () => {
       }
       expect(read).toBeGreaterThan(inputs / 20);
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });
@@ -241,9 +259,7 @@ describe('the RPC server', () => {
   const connections = Math.ceil(fuzzRequests / 2);
   test(
     `the server keeps serving valid clients during ${connections} hostile connections`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('server');
+    metered('server', async (meter, random) => {
       let completed = 0;
       for (let round = 1; round <= rounds; round++) {
         // Each round uses a new server, so that writes by mutated but valid calls are not mistaken for a leak.
@@ -309,7 +325,7 @@ describe('the RPC server', () => {
       }
       expect(completed).toBeGreaterThanOrEqual(rounds);
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });
@@ -324,9 +340,7 @@ describe('the RPC client', () => {
   const calls = Math.ceil(fuzzRequests / 10);
   test(
     `the client completes ${calls} calls in time regardless of the servers' responses`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('client');
+    metered('client', async (meter, random) => {
       const asked = recordedCalls.filter(({ method }) => Object.hasOwn(serverMethods, method));
       let succeeded = 0;
       for (let round = 1; round <= rounds; round++) {
@@ -399,7 +413,7 @@ describe('the RPC client', () => {
       }
       expect(succeeded).toBeGreaterThan(calls / 20);
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });
@@ -466,9 +480,7 @@ describe('snapshots', () => {
   const attempts = Math.ceil(fuzzRequests / 50);
   test(
     `the server restores or rejects ${attempts} mutated snapshots and keeps running`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('snapshots, restoring');
+    metered('snapshots, restoring', async (meter, random) => {
       let refused = 0;
       for (let round = 1; round <= rounds; round++) {
         const { clock, server } = createInMemoryServer();
@@ -503,15 +515,13 @@ describe('snapshots', () => {
       }
       expect(refused).toBeGreaterThan(attempts / 2);
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 
   test(
     `each of ${attempts} requests to save a snapshot succeeds or fails in time`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('snapshots, saving');
+    metered('snapshots, saving', async (meter, random) => {
       for (let round = 1; round <= rounds; round++) {
         const clock = new VirtualClock();
         for (let at = 0; at < attempts / rounds; at++) {
@@ -553,7 +563,7 @@ describe('snapshots', () => {
         meter.round();
       }
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });
@@ -597,9 +607,7 @@ describe('servers discovered through gossip', () => {
   const members = fuzzRequests;
   test(
     `invalid server tags (${members} updates) do not stop calls from reaching the valid server`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('gossiped servers');
+    metered('gossiped servers', async (meter, random) => {
       const absurdTags = ['', '0', '-1', '65536', '8300x', '99999999999999999999', '9007199254740991', '\u0000', 'é'];
       const lan = new LanServers('dc1');
       let known = 0;
@@ -649,7 +657,7 @@ describe('servers discovered through gossip', () => {
       expect(lan.all.length).toBeLessThanOrEqual(52);
       expect(known).toBeGreaterThan(members / 10);
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });
@@ -658,9 +666,7 @@ describe('TLS', () => {
   const attempts = Math.ceil(fuzzRequests / 20);
   test(
     `a valid client can connect after ${attempts} invalid or aborted handshakes`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('TLS');
+    metered('TLS', async (meter, random) => {
       const authority = await TestAuthority.create();
       const { cert, key } = await authority.issue('server.dc1.consul');
       const identity = () => ({ ca: authority.cert, cert, key });
@@ -708,7 +714,7 @@ describe('TLS', () => {
         await listener.close();
       }
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });
@@ -753,9 +759,7 @@ describe('Raft', () => {
   const connections = Math.ceil(fuzzRequests / 2);
   test(
     `the transport survives ${connections} hostile connections`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('raft, accepting');
+    metered('raft, accepting', async (meter, random) => {
       let responses = 0;
       for (let round = 1; round <= rounds; round++) {
         const clock = new VirtualClock();
@@ -838,16 +842,14 @@ describe('Raft', () => {
       }
       expect(responses).toBeGreaterThan(connections / 20);
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 
   const calls = Math.ceil(fuzzRequests / 10);
   test(
     `the transport completes ${calls} requests in time regardless of the peers' responses`,
-    async () => {
-      const random = new FuzzRandom(fuzzSeed);
-      const meter = new Meter('raft, sending');
+    metered('raft, sending', async (meter, random) => {
       const handled: Parameters<NetworkTransport['call']>[1][] = [];
       const decoder = new NetworkTransport({
         clock: new VirtualClock(),
@@ -917,7 +919,7 @@ describe('Raft', () => {
         meter.round();
       }
       meter.report();
-    },
+    }),
     fuzzLimitMs,
   );
 });

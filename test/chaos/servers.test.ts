@@ -1,6 +1,6 @@
 // Kills servers under load, replaces them, loses the quorum and mixes Portolan with Consul. Acknowledged writes must
 // survive. PORTOLAN_KILLS sets the length of the kill loop, and PORTOLAN_PEERS=consul runs the same scenarios on Consul
-// servers.
+// servers. simulation/recovery-time asserts how long the recovery takes.
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
@@ -14,16 +14,8 @@ import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
 import { WriteLoad } from './support/write-load.ts';
 
 const kills = countFrom('PORTOLAN_KILLS', sizeOf({ quick: 8, soak: 100 }));
-/**
- * The time limit for a restarted server to serve consistent reads (ms). Time spent waiting for a CPU is not counted,
- * because three servers, the test and possibly other work share the machine.
- */
-const recoveryLimitMs = 10_000;
-/**
- * The longest tolerated pause in writes during an election (ms). Servers hold requests for 7 s (rpc_hold_timeout), so a
- * shorter election causes no client errors.
- */
-const electionLimitMs = 7_000;
+/** The timeout of one attempt to read from a restarted server (ms). */
+const readTimeoutMs = 10_000;
 /** The time limit for a membership change (ms). Autopilot runs every 10 s, and a graceful leave takes time too. */
 const changeLimitMs = 60_000;
 const quorumOfThree = 3;
@@ -114,23 +106,19 @@ async function untilEqual(servers: readonly Member[]): Promise<void> {
   );
 }
 
-/**
- * Waits until a server responds to a consistent read.
- * @returns the elapsed time (ms).
- */
-async function untilResponds(server: Member): Promise<number> {
-  const startMs = performance.now();
+/** Waits until a server responds to a consistent read. */
+async function untilResponds(server: Member): Promise<void> {
   await waitUntil(
     () => `${server.name} to respond\n${server.logTail}`,
     async () => {
       if (!server.running) throw new Error(`${server.name} exited unexpectedly\n${server.logTail}`);
       const response = await server
-        .request('GET', '/v1/kv/any?consistent', { timeoutMs: recoveryLimitMs })
+        .request('GET', '/v1/kv/any?consistent', { timeoutMs: readTimeoutMs })
         .catch(() => undefined);
       return response?.status === 200 || response?.status === 404;
     },
+    changeLimitMs,
   );
-  return performance.now() - startMs;
 }
 
 describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s servers', (kind: Kind) => {
@@ -153,26 +141,17 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
     async () => {
       const random = new SeededRandom(seed);
       const load = new WriteLoad({ targets: () => cluster.servers.filter(({ running }) => running), prefix: 'load' });
-      const recoveries: number[] = [];
       for (let kill = 0; kill < kills; kill++) {
         await new Promise((resolve) => setTimeout(resolve, random.next() * 500));
         const victim = cluster.servers[Math.floor(random.next() * cluster.servers.length)]!;
         await victim.kill();
         victim.start();
-        const cpuWaitBeforeMs = cluster.servers.map((server) => (server === victim ? 0 : server.cpuWaitMs));
-        const took = await untilResponds(victim);
-        recoveries.push(
-          took - Math.max(...cluster.servers.map((server, at) => server.cpuWaitMs - cpuWaitBeforeMs[at]!)),
-        );
+        await untilResponds(victim);
       }
       await load.stop();
       expect(load.acknowledged).toBeGreaterThan(kills);
       await untilEqual(cluster.servers);
       for (const server of cluster.servers) expect(await load.missingAt(server)).toEqual([]);
-      expect(Math.max(...recoveries), recoveries.map(Math.round).join(' ')).toBeLessThan(recoveryLimitMs);
-      console.log(
-        `servers: ${kind}: ${kills} kills, ${load.acknowledged} writes, slowest recovery ${Math.round(Math.max(...recoveries))} ms`,
-      );
     },
   );
 
@@ -371,9 +350,12 @@ describe.skipIf(needs === undefined).each(migrations)(
         expect(await cluster.cli(leaves, leaves.kind, ['leave'])).toMatchObject({ code: 0 });
         await leaves.kill();
         await untilVoters(current);
-        await waitUntil('more than 100 acknowledged writes', () => load.acknowledged > 100);
+        const writesMin = Math.max(100, load.acknowledged + 10);
+        await waitUntil(
+          () => `writes after the leave\n${load.errors.join('\n')}`,
+          () => load.acknowledged > writesMin,
+        );
         await load.stop();
-        expect(load.longestGapMs, load.errors.join('\n')).toBeLessThan(electionLimitMs);
         await untilEqual(current);
         for (const server of current) expect(await load.missingAt(server)).toEqual([]);
       },

@@ -42,15 +42,7 @@ test('the agent starts without loading TLS, compression or YAML', async () => {
     await plain.start();
     // The agent has not loaded the YAML chunk yet. It must hold that file open, so that it can still load the chunk
     // after an upgrade has deleted the file.
-    const descriptors = `/proc/${plain.pid}/fd`;
-    const open = readdirSync(descriptors).map((name) => {
-      try {
-        return readlinkSync(join(descriptors, name));
-      } catch {
-        return '';
-      }
-    });
-    expect(open).toContainEqual(expect.stringMatching(/\/yaml-\w+\.cjs$/));
+    if (process.platform === 'linux') expect(openFiles(plain)).toContainEqual(expect.stringMatching(/\/yaml-\w+\.cjs$/));
     await plain.end('SIGTERM');
     await waitUntil('the list of modules', () => /loaded:.*\n/.test(plain.log));
     expect(plain.log).toMatch(/loaded:.*NativeModule http,/);
@@ -88,3 +80,15 @@ test.each([
 test('`catalog datacenters` works although another subcommand of `catalog` is in a separate bundle chunk', async () => {
   expect((await command('catalog datacenters')).output).toBe('dc1\n');
 });
+
+function openFiles({ pid }: AgentProcess): string[] {
+  const descriptors = `/proc/${pid}/fd`;
+  return readdirSync(descriptors).map((name) => {
+    try {
+      return readlinkSync(join(descriptors, name));
+    } catch {
+      // The descriptor was closed meanwhile.
+      return '';
+    }
+  });
+}

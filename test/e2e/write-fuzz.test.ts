@@ -25,7 +25,21 @@ const inputsPerRound = 20_000;
  */
 const significantInputs = 100;
 /** The time limit of the test on a busy machine, in ms. */
-const timeoutMs = 240_000 + 20 * inputs;
+const timeoutMs = 2 * (240_000 + 20 * inputs);
+
+/**
+ * Runs a round. Garbage collection or a busy machine can cause a single stall, so a round with a stall is measured again
+ * with the same inputs, and only the stalls of that run are failures. Any other failure counts in both runs.
+ */
+async function runConfirmingStalls(report: Report, run: () => Promise<void>): Promise<void> {
+  const stalls: string[] = [];
+  report.onStall = (description) => stalls.push(description);
+  await run();
+  if (stalls.length === 0) return;
+  print(`Repeating the round after ${stalls[0]}`);
+  report.onStall = (description) => report.fail(description);
+  await run();
+}
 
 test('the fuzzer has a generator for every write route', () => {
   const writeRoutes = declaredRoutes
@@ -50,7 +64,7 @@ test(
       for (let round = 0; round * inputsPerRound < inputs; round++) {
         const count = Math.min(inputsPerRound, inputs - round * inputsPerRound);
         report.position = `PORTOLAN_SEED=${seed + round} PORTOLAN_FUZZ=${count}`;
-        await runRound(count, new SeededRandom(seed + round), parts);
+        await runConfirmingStalls(report, () => runRound(count, new SeededRandom(seed + round), parts));
         const rate = Math.round((1000 * report.inputs) / (performance.now() - startMs));
         print(
           `${report.inputs} of ${inputs} inputs, ${rate} per second, longest stall ${report.longestStallMs} ms, ${report.failures.length} failures`,

@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allowForPauses } from './http-timing.ts';
+import { removeTimeLimits } from './http-timing.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const fixtures = join(root, 'test/fixtures/golden');
@@ -14,6 +14,9 @@ const scenarios = readdirSync(join(fixtures, 'http')).map((file) => file.replace
 
 /** The timeout for all scenarios together, in ms. They wait for real checks and timeouts. */
 const replayTimeoutMs = 600_000;
+
+/** The time after which a request counts as hanging, in ms. */
+const responseTimeoutMs = 60_000;
 
 /** The number of scenario groups that run concurrently. Each group has its own agents and mostly waits. */
 const concurrentGroups = 3;
@@ -30,7 +33,7 @@ beforeAll(async () => {
   expectChunkedValuesToBeLimited(join(directory, 'http/size-limits.json'));
   expectServiceFilterToBeValidated(join(directory, 'http/catalog-bad-requests.json'));
   expectRouteAsWritten(join(directory, 'http/discovery-chain.json'));
-  allowForPauses(join(directory, 'http'));
+  removeTimeLimits(join(directory, 'http'));
   const output = await replay();
   for (const block of output.split(/^(?=FAIL )/m)) {
     const name = /^FAIL (\S+)/.exec(block)?.[1];
@@ -103,6 +106,8 @@ function replay(): Promise<string> {
         `${process.execPath} ${binary}`,
         '--logs',
         join(directory, 'logs'),
+        '--timeout',
+        String(responseTimeoutMs),
         '--jobs',
         String(concurrentGroups),
         join(directory, 'http'),

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { removeTimeLimits } from '../golden/http-timing.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { describeWith, realConsul } from './support/clients.ts';
 
@@ -75,6 +76,7 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
       const recorded = JSON.parse(readFileSync(join(fixtures, 'http', `${name}.json`), 'utf8')) as Scenario;
       writeFileSync(join(directory, 'http', `${name}.json`), JSON.stringify(forClients(recorded)));
     }
+    removeTimeLimits(join(directory, 'http'));
     [real, ours] = await Promise.all([
       replay(consul, directory, 'real', consul),
       replay(consul, directory, 'ours', `${process.execPath} ${bundle}`),

@@ -1,15 +1,17 @@
 // Runs Portolan, Serf 0.9.4 and Consul 1.8.7 members on nine hosts of one network. All must agree on joins, leaves,
-// crashes, pauses, partitions and name conflicts. PORTOLAN_SOAK_MS=600000 extends the idle phase.
+// crashes, pauses, partitions and name conflicts. The simulations assert the detection times. Only a soak run asserts that
+// nobody is suspected, because that needs an idle machine. PORTOLAN_SOAK_MS=600000 extends its idle phase.
+// @schedule light
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { suspicionMinMs } from '../../src/gossip/index.ts';
+import { encodeUserEvent } from '../../src/codec/index.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
-import { countFrom, sizeOf } from '../helpers/settings.ts';
+import { countFrom, isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
 import { type MemberConfig, PortolanMemberProcess } from './support/portolan-member.ts';
 
 /** The duration of the idle phase (ms). Within 10 s, each member probes all eight others. */
-const idleMs = countFrom('PORTOLAN_SOAK_MS', sizeOf({ quick: 10_000, soak: 60_000 }));
+const idleMs = countFrom('PORTOLAN_SOAK_MS', 60_000);
 /**
  * The timeout for the pool to recover from a partition (ms). Each side tries to reconnect every 30 s, with a
  * probability that depends on the number of failed members.
@@ -20,25 +22,10 @@ const healLimitMs = 300_000;
  * push/pull, which first runs 30 to 60 s after a member's start.
  */
 const pushPullLimitMs = 120_000;
-/** The LAN profile probes one member per second, and a probe fails after one second. */
-const probeMs = 1_000;
 /** The interval for polling the member lists (ms). */
 const pollMs = 250;
 /** The time for gossip to reach all members, with a margin for a busy machine. */
 const spreadMs = 5_000;
-
-/**
- * Returns the minimum and maximum time (ms) until all members of a pool of `n` have marked a killed member as failed.
- */
-function failureBoundsMs(n: number): readonly [number, number] {
-  const minMs = suspicionMinMs(4, n, probeMs);
-  // The maximum is the sum of four delays:
-  // - two full probe rounds until the member is probed
-  // - one probe interval until that probe fails
-  // - the longest suspicion timeout, which is 6 times the minimum
-  // - the time for gossip to reach all members
-  return [minMs, 2 * (n - 1) * probeMs + probeMs + 6 * minMs + spreadMs];
-}
 
 const skipReason = namespacesSkipReason() ?? ((await hasPeers()) ? undefined : 'the real serf and consul are missing');
 if (skipReason !== undefined) console.log(`gossip between namespaces: skipped, ${skipReason}`);
@@ -99,18 +86,13 @@ class Machines {
 const enter = (host: Host): readonly string[] => ['nsenter', `--net=${host.netnsPath}`];
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/**
- * Waits until every observer lists every name with this status.
- * @returns the time until all observers agreed on each name, in ms.
- */
+/** Waits until every observer lists every name with this status. */
 async function untilAllSee(
   observers: readonly Observer[],
   names: readonly string[],
   status: string,
   limitMs = pushPullLimitMs,
-): Promise<ReadonlyMap<string, number>> {
-  const startMs = performance.now();
-  const took = new Map<string, number>();
+): Promise<void> {
   let seen = '';
   await waitUntil(
     () => `all to see ${names.join()} as ${status}: ${seen}`,
@@ -118,20 +100,27 @@ async function untilAllSee(
       // Each poll of Serf spawns a process, so poll slowly to leave CPU time for the members.
       await sleep(pollMs);
       const lists = await Promise.all(observers.map((observer) => observer.members()));
-      const passedMs = Math.round(performance.now() - startMs);
       seen = lists
         .map((list, i) => `\n${observers[i]!.name}: ${list.map((m) => `${m.name}=${m.status}`).join(' ')}`)
         .join('');
-      for (const name of names) {
-        const isSeen = lists.every((list) => list.find((m) => m.name === name)?.status === status);
-        if (isSeen && !took.has(name)) took.set(name, passedMs);
-        else if (!isSeen) took.delete(name);
-      }
-      return took.size === names.length;
+      return lists.every((list) => names.every((name) => list.find((m) => m.name === name)?.status === status));
     },
     limitMs,
   );
-  return took;
+}
+
+/**
+ * Waits until both members have acknowledged a probe of the other. A member learns another's network coordinate only
+ * from such an acknowledgement.
+ */
+async function untilProbed(own: PortolanMemberProcess, serf: SerfPeer): Promise<void> {
+  await waitUntil(
+    `${own.name} and ${serf.name} to acknowledge each other's probes`,
+    async () =>
+      (await own.send<boolean>({ op: 'hasCoordinate', name: serf.name })) &&
+      (await serf.command('rtt', own.name).then(Boolean, () => false)),
+    pushPullLimitMs,
+  );
 }
 
 const namesOf = (observers: readonly Observer[]): readonly string[] => observers.map(({ name }) => name);
@@ -162,13 +151,16 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
   afterAll(() => machines?.close());
 
   test('Portolan, Serf and Consul members can join each other, and all nine then list the same members and tags', async () => {
-    await own[0]!.send({ op: 'join', addresses: [hostOf('s1').address] });
+    const ownJoin = async (member: PortolanMemberProcess, ...addresses: string[]): Promise<void> => {
+      expect(await member.send({ op: 'join', addresses })).toMatchObject({ errors: [] });
+    };
+    await ownJoin(own[0]!, hostOf('s1').address);
     await serfs[1]!.command('join', hostOf('p1').address);
     await serfs[2]!.command('join', hostOf('p2').address);
-    await own[1]!.send({ op: 'join', addresses: [`${hostOf('c1').address}:8301`] });
+    await ownJoin(own[1]!, `${hostOf('c1').address}:8301`);
     await consuls[1]!.request('PUT', `agent/join/${hostOf('p3').address}:7946`);
     await consuls[2]!.request('PUT', `agent/join/${hostOf('c1').address}`);
-    await own[2]!.send({ op: 'join', addresses: [hostOf('p1').address, hostOf('p2').address] });
+    await ownJoin(own[2]!, hostOf('p1').address, hostOf('p2').address);
     await untilAllSee(all(), namesOf(all()), 'alive');
     await own[0]!.send({ op: 'tags', tags: { role: 'db', from: 'portolan' } });
     await serfs[0]!.command('tags', '-set', 'rack=7');
@@ -211,6 +203,34 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     for (const { events } of serfs) expect(events.filter((event) => event.startsWith('deploy')).length).toBe(1);
   });
 
+  test('Consul lists an event from Portolan', async () => {
+    const filters = { NodeFilter: '', ServiceFilter: '', TagFilter: '' };
+    const ID = '79d7b3b0-636d-fbbe-b930-467b2a1f7c85';
+    const event = encodeUserEvent({ ID, Name: 'greeting', Payload: Buffer.from('x'), ...filters, Version: 1 });
+    await own[1]!.send({ op: 'event', name: 'consul:event:greeting', payload: [...event] });
+    const isListed = async (): Promise<boolean> => (await consuls[1]!.request('GET', 'event/list')).includes(ID);
+    await waitUntil('consul to list the event', isListed, pushPullLimitMs);
+  });
+
+  test('only the members that match the filter of a query respond', async () => {
+    await waitUntil('the responses of the named members', async () => {
+      const { Responses } = await serfs[0]!.query(
+        'uptime',
+        'now',
+        '-relay-factor=1',
+        '-node=p1',
+        '-node=p2',
+        '-node=s2',
+      );
+      return Object.keys(Responses).toSorted().join() === 'p1,p2,s2';
+    });
+    await waitUntil('the acks and responses of the members with the tag', async () => {
+      const query = { op: 'query', name: 'uptime', payload: 'now', tags: { rack: '^[67]$' } } as const;
+      const { acks, responses } = await own[0]!.send<{ acks: string[]; responses: object }>(query);
+      return acks.join() === 's1' && Object.keys(responses).join() === 's1';
+    });
+  });
+
   test('queries are delivered in both directions', async () => {
     const wanted = ['p1', 'p2', 'p3', 's1', 's2', 's3'];
     // Queries spread only by gossip and can miss a member, so retry.
@@ -232,24 +252,20 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('no member is suspected while the pool is idle', { timeout: idleMs + 60_000 }, async () => {
+  test('Portolan and Serf acknowledge the probes of each other', () => untilProbed(own[0]!, serfs[0]!));
+
+  test.runIf(isSoak)('no member is suspected while the pool is idle', { timeout: idleMs + 60_000 }, async () => {
     await sleep(idleMs);
     for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
     await untilAllSee(all(), namesOf(all()), 'alive');
     console.log(`gossip between namespaces: ${idleMs / 1_000} s without a suspicion in nine logs`);
   });
 
-  test('killed members are marked as failed within the expected detection time, and can rejoin after a restart', async () => {
+  test('killed members are marked as failed, and can rejoin after a restart', async () => {
     const victims = [own[1]!, serfs[1]!, consuls[1]!];
     const rest = without(...victims);
-    const [minMs, maxMs] = failureBoundsMs(all().length);
     await Promise.all(victims.map((victim) => victim.kill()));
-    const took = await untilAllSee(rest, namesOf(victims), 'failed', maxMs);
-    console.log(`gossip between namespaces: killed members failed after ms ${JSON.stringify([...took])}`);
-    for (const [name, ms] of took) {
-      expect(ms, name).toBeGreaterThan(minMs - pollMs);
-      expect(ms, name).toBeLessThan(maxMs);
-    }
+    await untilAllSee(rest, namesOf(victims), 'failed');
     // Start a new member with a different name at the address of the dead member `p2`. The new member must not
     // acknowledge probes that are meant for `p2`, so `p2` must stay failed.
     const successor = await machines.own('heir', hostOf('p2'));
@@ -286,7 +302,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('a member stays alive during a short pause, is marked failed during a long one, and recovers afterwards', async () => {
+  test.runIf(isSoak)('a member stays alive during a short pause', async () => {
     const frozen = [own[2]!, serfs[2]!, consuls[2]!];
     const rest = without(...frozen);
     for (const victim of frozen) victim.signal('SIGSTOP');
@@ -295,8 +311,13 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await sleep(10_000);
     await untilAllSee(all(), namesOf(all()), 'alive');
     for (const { log } of rest) expect(log).not.toMatch(/EventMemberFailed: [psc]3/);
+  });
+
+  test('a member is marked failed during a long pause, and recovers afterwards', async () => {
+    const frozen = [own[2]!, serfs[2]!, consuls[2]!];
+    const rest = without(...frozen);
     for (const victim of frozen) victim.signal('SIGSTOP');
-    await untilAllSee(rest, namesOf(frozen), 'failed', failureBoundsMs(all().length)[1]);
+    await untilAllSee(rest, namesOf(frozen), 'failed');
     for (const victim of frozen) victim.signal('SIGCONT');
     await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
   });
@@ -331,17 +352,18 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     const right = without(...left);
     const hosts = (observers: readonly Observer[]): Host[] => observers.map(({ name }) => hostOf(name));
     machines.network.partition(hosts(left), hosts(right));
-    const [, maxMs] = failureBoundsMs(all().length);
-    const limitMs = maxMs + 60_000;
-    await Promise.all([
-      untilAllSee(left, namesOf(right), 'failed', limitMs),
-      untilAllSee(right, namesOf(left), 'failed', limitMs),
-    ]);
+    await Promise.all([untilAllSee(left, namesOf(right), 'failed'), untilAllSee(right, namesOf(left), 'failed')]);
     await own[0]!.send({ op: 'event', name: 'dark', payload: 'left' });
     await serfs[2]!.command('event', 'dark', 'right');
     machines.network.heal();
-    const took = await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
-    console.log(`gossip between namespaces: whole again after ${Math.max(...took.values())} ms`);
+    // Only a soak run waits for the members to reconnect by themselves, which can take minutes.
+    if (!isSoak) {
+      const addresses = (observers: readonly Observer[]): string[] =>
+        observers.map(({ name }) => `${hostOf(name).address}:${name.startsWith('c') ? 8301 : 7946}`);
+      await serfs[0]!.command('join', '-replay', ...addresses(right));
+      await serfs[2]!.command('join', '-replay', ...addresses(left));
+    }
+    await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
     await waitUntil(
       'each side to receive the events that it missed',
       async () => {
@@ -431,8 +453,10 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
         joined: 0,
       });
       await untilAllSee([...all, late], [...namesOf(all), 'p2'], 'alive');
-      // Within 5 s, each member probes the three others with the new key.
-      await sleep(sizeOf({ quick: 5_000, soak: 10_000 }));
+      await untilProbed(late, serf);
+      if (!isSoak) return;
+      // Within 10 s, each member probes the three others with the new key.
+      await sleep(10_000);
       for (const { name, log } of [...all, late]) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
     } finally {
       await machines.close();

@@ -70,7 +70,7 @@ function vitest(node: Runtime, paths: readonly string[], workers: string): strin
     'run',
     ...paths.map((path) => `test/${path}`),
     `--maxWorkers=${workers}`,
-    '--reporter=default',
+    '--reporter=dot',
     '--reporter=./test/runner/reporter.ts',
     ...(node.major >= 24 ? nativeLoading : []),
   ];

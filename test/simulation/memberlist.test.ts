@@ -1,6 +1,7 @@
 // Simulates pools without faults, on a lossy network and with slow members, with one run per seed. A failure reports
 // its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { expect, test } from 'vitest';
+import { sizeOf } from '../helpers/settings.ts';
 import { Pool, stateOf } from '../unit/gossip/memberlist/support.ts';
 import { forEachSeed, limitMs, seeds, InvariantChecker } from './support/memberlist-runs.ts';
 
@@ -60,16 +61,18 @@ test(
   limitMs,
 );
 
-test('a pool of 200 converges after joins and a crash, with an even load per member', async () => {
+const largePoolSize = sizeOf({ quick: 50, soak: 200 });
+
+test(`a pool of ${largePoolSize} converges after joins and a crash, with an even load per member`, async () => {
   const pool = new Pool(seeds[0]!);
-  const members = await pool.grow(200);
+  const members = await pool.grow(largePoolSize);
   await pool.clock.advance(10_000);
   const before = members.map(({ host }) => host.traffic.packets);
   await pool.clock.advance(10_000);
   const perSecond = members.map(({ host }, i) => (host.traffic.packets - before[i]!) / 10);
   // Each member sends one probe and one ack per second on average, regardless of pool size. There is nothing to gossip.
   expect(Math.max(...perSecond)).toBeLessThan(8);
-  members[100]!.host.crash();
-  const rest = members.filter((_, i) => i !== 100);
-  await pool.clock.advanceUntil(() => rest.every((member) => stateOf(member, 'm100') === 'dead'), 60_000);
+  members[25]!.host.crash();
+  const rest = members.filter((_, i) => i !== 25);
+  await pool.clock.advanceUntil(() => rest.every((member) => stateOf(member, 'm25') === 'dead'), 60_000);
 }, 120_000);

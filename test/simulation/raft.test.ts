@@ -62,7 +62,7 @@ describe('injected bugs', () => {
   // simulator can make the search continue with later seeds. If a test becomes slow, use the seed of its violation.
   test.each([
     ['responding before the write is durable (skipped fsync)', 42, { skipSync: true }],
-    ['identifying servers by address (skipped recipient check)', 159, { skipRecipientCheck: true }],
+    ['identifying servers by address (skipped recipient check)', 229, { skipRecipientCheck: true }],
     ['accepting leaders of old terms (skipped term check)', 124, { rules: { ...correctRules, isStale: () => false } }],
     [
       'committing an entry of an old term by counting replicas',

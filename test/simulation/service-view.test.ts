@@ -1,9 +1,10 @@
-// Simulates 1,000 hosts that look up one service of 200 instances through the service view, and counts the servers'
+// Simulates many hosts that look up one service of 200 instances through the service view, and counts the servers'
 // work. The baseline is plain RPCs, which cost one request and 200 instances per lookup.
 import { expect, test } from 'vitest';
+import { sizeOf } from '../helpers/settings.ts';
 import { ViewClient, ViewCluster } from '../helpers/sim/view-cluster.ts';
 
-const hostCount = 1000;
+const hostCount = sizeOf({ quick: 100, soak: 1000 });
 const instanceCount = 200;
 
 class Fleet {

@@ -29,9 +29,7 @@ export class WriteLoad {
   readonly #options: WriteLoadOptions;
   readonly #acknowledged = new Map<string, string>();
   readonly #errors: string[] = [];
-  #running = true;
-  #lastMs = performance.now();
-  #longestGapMs = 0;
+  readonly #stopped = new AbortController();
   readonly #done: Promise<unknown>;
 
   constructor(options: WriteLoadOptions) {
@@ -49,14 +47,8 @@ export class WriteLoad {
     return this.#errors;
   }
 
-  /** The longest time so far in which no write was acknowledged (ms). */
-  get longestGapMs(): number {
-    return Math.max(this.#longestGapMs, this.#running ? performance.now() - this.#lastMs : 0);
-  }
-
   async stop(): Promise<void> {
-    this.#longestGapMs = this.longestGapMs;
-    this.#running = false;
+    this.#stopped.abort();
     await this.#done;
   }
 
@@ -70,7 +62,7 @@ export class WriteLoad {
 
   async #write(writer: number): Promise<void> {
     const { targets, prefix, restMs = restMsDefault } = this.#options;
-    for (let count = 0; this.#running; count++) {
+    for (let count = 0; !this.#stopped.signal.aborted; count++) {
       const list = targets();
       const target = list[(writer + count) % list.length];
       const key = `${prefix}/${writer}/${count}`;
@@ -83,9 +75,6 @@ export class WriteLoad {
         });
         if (status !== 200 || text.trim() !== 'true') throw new Error(`${target.name}: ${status} ${text.trim()}`);
         this.#acknowledged.set(key, value);
-        const nowMs = performance.now();
-        this.#longestGapMs = Math.max(this.#longestGapMs, nowMs - this.#lastMs);
-        this.#lastMs = nowMs;
         await pause(restMs);
       } catch (error) {
         this.#errors.push(String(error));

@@ -27,6 +27,8 @@ export class Report {
   /** The latest error response of each route. The report prints it for routes that accepted few inputs. */
   readonly refusals = new Map<string, string>();
   longestStallMs = 0;
+  /** Receives the description of each stall that exceeds the limit. */
+  onStall = (description: string): void => this.fail(description);
   inputs = 0;
   /** The seed and size of the current round. Failure messages start with it, so that the round can be repeated. */
   position = '';
@@ -52,7 +54,7 @@ export class Report {
 
   stalled(stallMs: number, describeSuspects: () => string): void {
     this.longestStallMs = Math.max(this.longestStallMs, stallMs);
-    if (stallMs > stallMsMax) this.fail(`a stall of ${stallMs} ms of CPU time during:\n  ${describeSuspects()}`);
+    if (stallMs > stallMsMax) this.onStall(`a stall of ${stallMs} ms of CPU time during:\n  ${describeSuspects()}`);
   }
 
   get acceptedShare(): number {

@@ -26,9 +26,15 @@ export interface MemberConfig {
 export type MemberCommand =
   | { readonly op: 'members' | 'leave' | 'events' | 'keys' }
   | { readonly op: 'join'; readonly addresses: readonly string[] }
-  | { readonly op: 'forceLeave'; readonly name: string }
+  | { readonly op: 'forceLeave' | 'hasCoordinate'; readonly name: string }
   | { readonly op: 'tags'; readonly tags: Readonly<Record<string, string>> }
-  | { readonly op: 'event' | 'query'; readonly name: string; readonly payload: string }
+  | { readonly op: 'event'; readonly name: string; readonly payload: string | readonly number[] }
+  | {
+      readonly op: 'query';
+      readonly name: string;
+      readonly payload: string;
+      readonly tags?: Readonly<Record<string, string>>;
+    }
   | { readonly op: 'key'; readonly action: 'install' | 'use' | 'remove'; readonly key: string };
 
 interface MemberResponse {

@@ -24,7 +24,7 @@ import { reliableGossipProfile } from './reliable-gossip.ts';
 const config = JSON.parse(process.argv[2]!) as MemberConfig;
 const clock = new SystemClock();
 const userEvents: string[] = [];
-const bytes = (text: string): Uint8Array => Buffer.from(text, 'utf8');
+const bytes = (payload: string | readonly number[]): Uint8Array => Buffer.from(payload);
 const text = (payload: Uint8Array): string => Buffer.from(payload).toString('utf8');
 
 function onEvent(event: SerfEvent): void {
@@ -67,6 +67,8 @@ async function act(command: MemberCommand): Promise<unknown> {
       return null;
     case 'forceLeave':
       return serf.removeFailedNode(command.name);
+    case 'hasCoordinate':
+      return serf.cachedCoordinate(command.name) !== undefined;
     case 'tags':
       return serf.setTags(command.tags);
     case 'event':
@@ -77,6 +79,7 @@ async function act(command: MemberCommand): Promise<unknown> {
       const handle = serf.query(command.name, bytes(command.payload), {
         wantsAcks: true,
         relayFactor: 2,
+        tags: command.tags ?? {},
         timeoutMs: 3_000,
       });
       await handle.finished;

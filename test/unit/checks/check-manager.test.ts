@@ -156,6 +156,14 @@ describe('the schedule', () => {
     expect([new Set(statuses).size, runningMax]).toEqual([1000, runsMaxPerType]);
   });
 
+  test('a check keeps its status and output until enough consecutive runs have the other result', async () => {
+    programs.plan = (run) => ({ exitCode: run >= 2 && run <= 4 ? 2 : 0, output: bytes(`run ${run}`) });
+    const thresholds = { successBeforePassing: 3, failuresBeforeCritical: 3 };
+    checks.add('c', { scriptArgs: ['x'], intervalMs: 1000, ...thresholds }, critical);
+    await clock.advanceUntil(() => statuses.length === 3, 20_000);
+    expect(statuses).toEqual(['c passing: run 1', 'c critical: run 4', 'c passing: run 7']);
+  });
+
   test('a restored check runs at once and applies its thresholds to the restored status', async () => {
     programs.plan = () => ({ exitCode: 2 });
     const definition = { scriptArgs: ['x'], intervalMs: 10_000, failuresBeforeCritical: 3 };

@@ -91,15 +91,27 @@ describe('the process runner', () => {
     for (const pid of pids) await waitForExit(pid);
   });
 
-  test('the process runner does not wait for a process that left the group and holds the output open', async () => {
-    const result = await runner.run(['sh', '-c', 'setsid sleep 5 & sleep 5'], { ...limits, timeoutMs: 200 });
-    expect(result.timedOut).toBe(true);
-  });
-
-  test('a run times out although the program has exited and a detached process holds its output', async () => {
-    // The detached process ends with SIGPIPE when the runner closes the output.
-    const script = 'setsid sh -c "while echo x; do sleep 0.1; done" &';
-    expect((await runner.run(['sh', '-c', script], { ...limits, timeoutMs: 500 })).timedOut).toBe(true);
+  test.each([
+    ['is still running', 'sleep 1000'],
+    ['has exited', 'true'],
+  ])('a run times out if a detached process holds its output and the program %s', async (_, rest) => {
+    // Node.js detaches the process, because macOS has no setsid. It ends with SIGPIPE when the runner closes the output.
+    const options = "{ detached: true, stdio: 'inherit' }";
+    const detach = `child_process.spawn('sh', ['-c', 'while echo x; do sleep 0.1; done'], ${options}).unref()`;
+    const clock = new VirtualClock();
+    let printed = '';
+    const running = new SystemProcessRunner({ clock }).run(
+      ['sh', '-c', `"$0" -e "$1"; echo "pid $$"; ${rest}`, process.execPath, detach],
+      { ...limits, onOutput: (chunk) => (printed += text(chunk)) },
+    );
+    const pid = await waitUntil(
+      'the output of both processes',
+      () => printed.includes('x') && /pid (\d+)\n/.exec(printed)?.[1],
+    );
+    if (rest === 'true') await waitForExit(Number(pid));
+    // The first timer kills the program, and a second one ends the wait for its output.
+    const advancing = setInterval(() => clock.advanceSync(limits.timeoutMs), 10);
+    expect((await running.finally(() => clearInterval(advancing))).timedOut).toBe(true);
   });
 
   test('an aborted run rejects with the abort reason', async () => {

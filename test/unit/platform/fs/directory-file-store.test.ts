@@ -65,7 +65,8 @@ describe('the data directory', () => {
   test('opening the data directory creates missing parent directories, or fails immediately if that is impossible', async () => {
     await (await openDataDirectory(join(root, 'a/b/c'))).write('x', 'y', { sync: false });
     expect(readFileSync(join(root, 'a/b/c/x'), 'utf8')).toBe('y');
-    await expect(openDataDirectory('/proc/portolan/data')).rejects.toThrow(/^ENOENT/);
+    // macOS has no /proc, and its root directory is read-only.
+    await expect(openDataDirectory('/proc/portolan/data')).rejects.toThrow(process.platform === 'linux' ? /^ENOENT/ : /^E/);
   });
 
   test('the data directory is rejected if it is a regular file', async () => {

@@ -43,6 +43,16 @@ const cases: Readonly<Record<string, Case>> = {
     tags: { 9100: [rule, `${port('s')}=8080`] },
     warning: 'the Traefik router "r" follows the health of port 9100',
   },
+  'a UDP router goes to the lowest UDP port, although a TCP port is lower': {
+    spec: { publish: { 80: ['8080'], '514/udp': ['5140'] } },
+    labels: ['udp.routers.u.entrypoints=syslog'],
+    tags: { 5140: ['udp', 'udp.routers.u.entrypoints=syslog'] },
+  },
+  'the port label of a UDP service names the UDP port, although TCP uses the same number': {
+    spec: { publish: { 53: ['5300'], '53/udp': ['5301'] } },
+    labels: ['udp.routers.u.entrypoints=dns', 'udp.services.s.loadbalancer.server.port=53'],
+    tags: { 5301: ['udp', 'udp.routers.u.entrypoints=dns', 'udp.services.s.loadbalancer.server.port=5301'] },
+  },
   'the port label gets the host port of the registered binding': {
     spec: { publish: { 80: ['127.0.0.1:7001', `${hostAddress}:7002`] } },
     labels: [rule, `${port('s')}=80`],
