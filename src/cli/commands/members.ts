@@ -4,7 +4,7 @@ import { type Member, memberStatus } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import type { DatacenterState } from '../shared/datacenter-status.ts';
+import { type DatacenterState, datacenterStates } from '../shared/datacenter-status.ts';
 import { byBytes, escapeLine, formatTable, paint } from '../text-formatting.ts';
 
 /** The exit code when no member matches. Scripts repeat the command while it returns this code to wait for a member. */
@@ -112,8 +112,6 @@ async function statusFilter(pattern: string): Promise<(status: string) => boolea
  * request. The member list is then printed without the status.
  */
 async function statesOf(client: AgentClient): Promise<readonly DatacenterState[] | undefined> {
-  // The import is lazy, because only `-wan -detailed` needs this module and the command must start quickly.
-  const { datacenterStates } = await import('../shared/datacenter-status.ts');
   return await datacenterStates(client).catch(() => undefined);
 }
 
