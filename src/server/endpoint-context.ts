@@ -1,6 +1,6 @@
-/** The dependencies of all RPC endpoints, and shared helpers for the datacenter check and query metadata. */
+/** The dependencies of all RPC endpoints, and shared helpers for query metadata and metrics. */
 import type { Clock, Metrics } from '../interfaces/index.ts';
-import { CallError, type CallName, type CallReply, type CallRequest, type QueryMeta } from '../model/index.ts';
+import type { CallName, CallReply, CallRequest, QueryMeta } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
 import type { DistancesFrom } from './endpoints/sort-by-distance.ts';
@@ -24,14 +24,6 @@ export type Handler<M extends CallName> = (
   signal: AbortSignal | undefined,
 ) => Promise<CallReply<M>>;
 export type Handlers<M extends CallName = CallName> = { readonly [N in M]: Handler<N> };
-
-/** @throws CallError if the request names another datacenter or none. */
-export function requireDatacenter(
-  { datacenter }: Pick<Endpoint, 'datacenter'>,
-  request: { readonly Datacenter: string },
-): void {
-  if (request.Datacenter !== datacenter) throw new CallError('No path to datacenter');
-}
 
 /** Builds the query metadata of a response. */
 export function queryMeta({ log }: Endpoint, index: number): QueryMeta {

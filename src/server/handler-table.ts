@@ -1,6 +1,6 @@
 /**
  * Builds the table that maps each RPC method to its handler. The handlers enforce ACLs, the size limits of request
- * fields and the memory budget.
+ * fields, the memory budget and the datacenter.
  */
 import type { AnyCallReply, AnyCallRequest } from '../rpc/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
@@ -8,7 +8,8 @@ import { filterAfterAcl } from './acl/enforcement/filter-after-acl.ts';
 import { aclHandlers, enforceAcls } from './acl/index.ts';
 import type { ConnectCa } from './ca/connect-ca.ts';
 import type { Wan } from './cluster-interface.ts';
-import { type Handlers, requireDatacenter } from './endpoint-context.ts';
+import { withDatacenterCheck } from './datacenter-check.ts';
+import type { Handlers } from './endpoint-context.ts';
 import { catalogHandlers } from './endpoints/catalog.ts';
 import { configEntryHandlers } from './endpoints/config-entry.ts';
 import { coordinateHandlers, type CoordinateUpdates } from './endpoints/coordinate.ts';
@@ -66,10 +67,11 @@ interface HandlerTableDeps {
 export function createHandlerTable(options: ServerOptions, deps: HandlerTableDeps): HandlerTable {
   const { endpoint, connectCa } = deps;
   const { resolver, store } = endpoint;
-  const limited = withFieldLimits(withWriteAdmission(unguardedHandlers(options, deps), store, options.memory), store);
+  const local = withDatacenterCheck(unguardedHandlers(options, deps), options.datacenter);
+  const limited = withFieldLimits(withWriteAdmission(local, store, options.memory), store);
   return {
     ...withServiceNameFilter(filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver), endpoint.clock),
-    ...serverCallHandlers(endpoint, connectCa),
+    ...withDatacenterCheck(serverCallHandlers(endpoint, connectCa), options.datacenter),
   };
 }
 
@@ -125,11 +127,7 @@ function unguardedHandlers(options: ServerOptions, deps: HandlerTableDeps): Hand
 
 function replicationHandlers({ endpoint, replication }: HandlerTableDeps): Handlers<'Internal.Copies'> {
   return {
-    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
-    'Internal.Copies': async (request) => {
-      requireDatacenter(endpoint, request);
-      return { Primary: endpoint.primary.datacenter, Copies: replication.states };
-    },
+    'Internal.Copies': () => Promise.resolve({ Primary: endpoint.primary.datacenter, Copies: replication.states }),
   };
 }
 

@@ -24,7 +24,7 @@ import { policyIdsOf } from './acl/policy/authorizer-cache.ts';
 import { permissionDenied, tokenNotFound } from './acl/resolver.ts';
 import { bootstrapIndexOf, managementToken, rejectConfiguredBootstrap } from './acl/tokens.ts';
 import type { ConnectCa } from './ca/connect-ca.ts';
-import { queryMeta, requireDatacenter } from './endpoint-context.ts';
+import { queryMeta } from './endpoint-context.ts';
 import { type AutoEncryptSettings, signClientCertificate } from './endpoints/auto-encrypt.ts';
 import { type CommandLog, neverContactedNs } from './log/command-log.ts';
 
@@ -62,7 +62,6 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     reply: (found: readonly T[]) => R,
     signal: AbortSignal | undefined,
   ): Promise<R & QueryMeta> => {
-    requireDatacenter(endpoint, request);
     requireAcl();
     await require(request.Token, 'acl:read');
     const response = await queries.run(
@@ -81,7 +80,6 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     // oxlint-disable-next-line require-await -- the interface requires a promise
     'Status.RaftStats': async () => ({ ...raftStats(log), ...endpoint.identity() }),
     'Catalog.ServiceList': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       await resolver.prefetch(request.Token ?? '');
       // An unknown token is rejected before the query blocks.
       resolver.resolve(request.Token ?? '');
@@ -99,12 +97,10 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       return { ...meta, Services: visible.map((Name) => ({ Name })) };
     },
     'ConnectCA.SignIntermediate': async (request) => {
-      requireDatacenter(endpoint, request);
       await require(request.Token, 'operator:write');
       return await connectCa.signIntermediate(request.CSR);
     },
-    'ACL.Bootstrap': async (request) => {
-      requireDatacenter(endpoint, request);
+    'ACL.Bootstrap': async () => {
       requireAcl();
       requirePrimary(endpoint);
       rejectConfiguredBootstrap(endpoint);
@@ -115,7 +111,6 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       return toLegacyAcl(store.acl.tokenRecord(Token.SecretID) ?? Token);
     },
     'ACL.TokenBatchRead': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       requireAcl();
       await require(request.Token, 'acl:read');
       const meta = await queries.run(request, (watch) => queryMeta(endpoint, store.acl.tokensIndex(watch)), signal);
@@ -136,7 +131,6 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       ),
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'ACL.PolicyResolve': async (request) => {
-      requireDatacenter(endpoint, request);
       const token = callerOf(request.Token);
       const linkedIds = new Set([...policyIdsOf(token), ...rolesOf(token).flatMap((role) => idsOf(role.Policies))]);
       const Policies = request.PolicyIDs.filter((id) => linkedIds.has(id))
@@ -153,15 +147,13 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       ),
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'ACL.RoleResolve': async (request) => {
-      requireDatacenter(endpoint, request);
       const requested = new Set(request.RoleIDs);
       return {
         ...queryMeta(endpoint, 0),
         Roles: rolesOf(callerOf(request.Token)).filter(({ ID }) => requested.has(ID)),
       };
     },
-    'ACL.GetPolicy': (request) => {
-      requireDatacenter(endpoint, request);
+    'ACL.GetPolicy': () => {
       requireAcl();
       return Promise.reject(
         new CallError(

@@ -42,7 +42,8 @@ test('the agent starts without loading TLS, compression or YAML', async () => {
     await plain.start();
     // The agent has not loaded the YAML chunk yet. It must hold that file open, so that it can still load the chunk
     // after an upgrade has deleted the file.
-    if (process.platform === 'linux') expect(openFiles(plain)).toContainEqual(expect.stringMatching(/\/yaml-\w+\.cjs$/));
+    if (process.platform === 'linux')
+      expect(openFiles(plain)).toContainEqual(expect.stringMatching(/\/yaml-\w+\.cjs$/));
     await plain.end('SIGTERM');
     await waitUntil('the list of modules', () => /loaded:.*\n/.test(plain.log));
     expect(plain.log).toMatch(/loaded:.*NativeModule http,/);

@@ -10,7 +10,7 @@ import {
   namedResources,
   singleResources,
 } from '../../model/index.ts';
-import { type Handler, type Handlers, requireDatacenter } from '../endpoint-context.ts';
+import type { Handler, Handlers } from '../endpoint-context.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
 import { legacyHandlers } from './legacy-tokens.ts';
 import { authMethodHandlers, bindingRuleHandlers, loginHandlers } from './login/rpc-handlers.ts';
@@ -28,7 +28,6 @@ export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
     ...loginHandlers(endpoint),
     ...legacyHandlers(endpoint),
     'ACL.Authorize': async (request) => {
-      requireDatacenter(endpoint, request);
       await endpoint.resolver.prefetch(request.Token ?? '');
       const authorizer = endpoint.resolver.resolve(request.Token ?? '');
       if (request.Requests.length > authorizationsMax) {
@@ -39,10 +38,7 @@ export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
         Allow: authorizer === null || isAllowed(authorizer, authorization),
       }));
     },
-    'ACL.ReplicationStatus': (request) => {
-      requireDatacenter(endpoint, request);
-      return Promise.resolve(endpoint.replicationStatus());
-    },
+    'ACL.ReplicationStatus': () => Promise.resolve(endpoint.replicationStatus()),
   };
   return endpoint.resolver.enabled ? handlers : disabled(handlers);
 }

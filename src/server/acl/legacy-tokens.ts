@@ -12,7 +12,7 @@ import {
   type LegacyACL,
 } from '../../model/index.ts';
 import { aclTokenHash, isLegacyToken } from '../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
 import { parseRulesSliced } from './policy/rule-parser.ts';
 import { nowTimestamp } from './tokens.ts';
@@ -21,7 +21,6 @@ export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'A
   const { store, log, queries, random, resolver, clock } = endpoint;
   return {
     'ACL.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
       const { Op } = request;
       if (Op === 'delete') {
         if (request.ACL.ID === '') throw new CallError('Missing ACL ID');
@@ -44,9 +43,8 @@ export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'A
       }
       return ID;
     },
-    'ACL.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'ACL.Get': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.acl.tokenBySecret(request.ACL, watch);
@@ -54,10 +52,8 @@ export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'A
           return { ...queryMeta(endpoint, index), ACLs: isVisible ? [toLegacyAcl(result)] : [] };
         },
         signal,
-      );
-    },
+      ),
     'ACL.List': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { tokens, ...meta } = await queries.run(
         request,
         (watch) => {

@@ -2,7 +2,7 @@
 import { runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
 import { type ACLPolicy, type ACLRole, CallError, globalManagementPolicyId } from '../../model/index.ts';
 import { aclPolicyHash, aclRoleHash, isUuid } from '../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
 import { requireIdentities, requireName, resolveLinks } from './name-and-link-validation.ts';
 import { parseRulesSliced } from './policy/rule-parser.ts';
@@ -15,7 +15,6 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
   const { store, log, queries } = endpoint;
   return {
     'ACL.PolicyRead': (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { PolicyID = '', PolicyName = '' } = request;
       return queries.run(
         request,
@@ -28,7 +27,6 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
       );
     },
     'ACL.PolicySet': async (request) => {
-      requireDatacenter(endpoint, request);
       requireName('Policy', request.Policy.Name);
       // Parsing yields to the event loop, so other writes can change the store in the meantime. The policy is therefore
       // validated against the store only after parsing.
@@ -38,7 +36,6 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
       return store.acl.policyRecord(policy.ID) ?? policy;
     },
     'ACL.PolicyDelete': async (request) => {
-      requireDatacenter(endpoint, request);
       const policy = store.acl.policy(request.PolicyID).result;
       if (policy === null) return '';
       if (policy.ID === globalManagementPolicyId) {
@@ -47,9 +44,8 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
       await log.propose({ type: 'ACLPolicyDelete', request: { PolicyIDs: [policy.ID] } });
       return policy.Name;
     },
-    'ACL.PolicyList': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'ACL.PolicyList': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.acl.policies(watch);
@@ -58,8 +54,7 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
           return { ...queryMeta(endpoint, index), Policies: result };
         },
         signal,
-      );
-    },
+      ),
   };
 }
 
@@ -88,7 +83,6 @@ export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
   const { store, log, queries, clock } = endpoint;
   return {
     'ACL.RoleRead': (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { RoleID = '', RoleName = '' } = request;
       return queries.run(
         request,
@@ -101,20 +95,17 @@ export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
       );
     },
     'ACL.RoleSet': async (request) => {
-      requireDatacenter(endpoint, request);
       const role = validatedRole(endpoint, request.Role);
       await log.propose({ type: 'ACLRoleSet', request: { Roles: [role] } });
       return store.acl.role(role.ID).result ?? role;
     },
     'ACL.RoleDelete': async (request) => {
-      requireDatacenter(endpoint, request);
       const role = store.acl.role(request.RoleID).result;
       if (role === null) return '';
       await log.propose({ type: 'ACLRoleDelete', request: { RoleIDs: [role.ID] } });
       return role.Name;
     },
     'ACL.RoleList': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const all = await queries.run(
         request,
         (watch) => {

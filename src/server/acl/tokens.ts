@@ -13,7 +13,7 @@ import {
   reservedIdPrefix,
 } from '../../model/index.ts';
 import { aclTokenHash, isUuid } from '../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Handlers, queryMeta } from '../endpoint-context.ts';
 import { type AclEndpoint, requirePrimary } from './endpoint-context.ts';
 import { requireIdentities, resolveLinks } from './name-and-link-validation.ts';
 import { policyIdsOf } from './policy/authorizer-cache.ts';
@@ -85,8 +85,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
   const visible = (token: ACLToken | null): ACLToken | null =>
     token === null || resolver.isExpired(token) ? null : token;
   return {
-    'ACL.BootstrapTokens': async (request) => {
-      requireDatacenter(endpoint, request);
+    'ACL.BootstrapTokens': async () => {
       requirePrimary(endpoint);
       rejectConfiguredBootstrap(endpoint);
       const bootstrapIndex = bootstrapIndexOf(endpoint);
@@ -103,9 +102,8 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       await log.propose({ type: 'ACLBootstrap', request: { Token: token, ResetIndex } });
       return readStoredToken(endpoint, token.AccessorID);
     },
-    'ACL.TokenRead': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'ACL.TokenRead': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } =
@@ -117,10 +115,8 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
           return { ...queryMeta(endpoint, index), Token: visible(result), Redacted: false, SourceDatacenter };
         },
         signal,
-      );
-    },
+      ),
     'ACL.TokenClone': async (request) => {
-      requireDatacenter(endpoint, request);
       const { AccessorID, Description } = request.ACLToken;
       const token = visible(store.acl.tokenByAccessor(AccessorID).result);
       if (token === null) throw tokenNotFound();
@@ -143,12 +139,10 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       });
     },
     'ACL.TokenSet': async (request) => {
-      requireDatacenter(endpoint, request);
       if (!primary.allowsLocalTokens) throw new CallError('Local tokens are disabled');
       return await setToken(endpoint, { create: request.Create, token: request.ACLToken });
     },
     'ACL.TokenDelete': async (request) => {
-      requireDatacenter(endpoint, request);
       const { TokenID } = request;
       if (!isUuid(TokenID)) throw new CallError('Accessor ID is missing or an invalid UUID');
       if (TokenID === anonymousTokenAccessor) {
@@ -166,7 +160,6 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       return TokenID;
     },
     'ACL.TokenList': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const all = await queries.run(
         request,
         (watch) => {

@@ -20,7 +20,7 @@ import {
   spiffeUri,
 } from '../../model/index.ts';
 import type { CommandResult } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 import {
   hasDifferentRoot,
   type CaSettings,
@@ -118,23 +118,17 @@ export class ConnectCa {
     const endpoint = this.#endpoint;
     return {
       'ConnectCA.Roots': async (request, signal) => {
-        requireDatacenter(endpoint, request);
         await this.#requireReady();
         return await endpoint.queries.run(request, (watch) => this.#readRoots(watch), signal);
       },
-      'ConnectCA.ConfigurationGet': async (request) => {
-        requireDatacenter(endpoint, request);
-        return this.#requireEnabled();
-      },
+      'ConnectCA.ConfigurationGet': async () => this.#requireEnabled(),
       'ConnectCA.ConfigurationSet': async (request) => {
-        requireDatacenter(endpoint, request);
         const { ClusterID, State } = this.#requireEnabled();
         requireUnchangedState(request.Config.State, State);
         await this.#setConfiguration({ ...request.Config, ClusterID, State: null });
         return null;
       },
       'ConnectCA.Sign': async (request) => {
-        requireDatacenter(endpoint, request);
         await this.#requireReady();
         return await this.#issueLeaf(this.#validateLeafCsr(await parseLeafCsr(request.CSR)));
       },

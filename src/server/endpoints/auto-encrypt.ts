@@ -1,9 +1,8 @@
 /**
  * `AutoEncrypt.Sign`: issues the first certificate of a client agent, over a connection without a client certificate.
  */
-import { type AutoEncryptReply, CallError, type ServerCalls } from '../../model/index.ts';
+import { type AutoEncryptReply, CallError, noPathToDatacenter, type ServerCalls } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
-import { requireDatacenter } from '../endpoint-context.ts';
 
 /** The settings that are sent to a client agent with its first certificate. */
 export interface AutoEncryptSettings {
@@ -27,7 +26,7 @@ export async function signClientCertificate(
   signal: AbortSignal | undefined,
 ): Promise<AutoEncryptReply> {
   const { datacenter, caller, settings } = server;
-  requireDatacenter(server, request);
+  if (request.Datacenter !== datacenter) throw new CallError(noPathToDatacenter);
   if (settings === undefined) {
     throw new CallError('AutoEncrypt.AllowTLS must be enabled in order to use this endpoint');
   }

@@ -14,7 +14,7 @@ import {
   serviceNodeFilterFields,
 } from '../../model/index.ts';
 import { type IndexedResult, meshNodes } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { deregister } from './node-removal.ts';
 import { changesNode, validatedRegister } from './register-validation.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
@@ -44,14 +44,12 @@ function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catal
   const { store, log } = endpoint;
   return {
     'Catalog.Register': async (request) => {
-      requireDatacenter(endpoint, request);
       const valid = validatedRegister(request);
       // A registration that changes nothing needs no permission, so it must not reach the log.
       if (!valid.Service && !valid.Checks?.length && !changesNode(store.node(valid.Node), valid)) return null;
       return await timed(endpoint, registerSample, () => log.propose({ type: 'Register', request: valid }));
     },
     'Catalog.Deregister': async (request) => {
-      requireDatacenter(endpoint, request);
       if (!request.Node) throw new CallError('Must provide node');
       return await timed(endpoint, deregisterSample, () => deregister(store, log, request));
     },
@@ -65,7 +63,6 @@ function listHandlers(
   return {
     'Catalog.ListDatacenters': () => Promise.resolve([datacenter]),
     'Catalog.ListNodes': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const filter = filterOf(request.Filter, nodeFilterFields);
       const pairs = metaPairs(request.NodeMetaFilters);
       const key = filter || pairs ? JSON.stringify([pairs, request.Filter]) : '';
@@ -87,7 +84,6 @@ function listHandlers(
       return { ...reply, Nodes: await sortNear(endpoint, nodes, (node) => node.Node, request.Source) };
     },
     'Catalog.ListServices': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const pairs = metaPairs(request.NodeMetaFilters);
       if (pairs === undefined) {
         return await queries.run(
@@ -113,7 +109,6 @@ function listHandlers(
       return { ...meta, Services: await runSliced(clock, merging) };
     },
     'Catalog.ServiceNodes': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { ServiceName: name, ServiceAddress: address = '', Connect = false } = request;
       if (name === '' && address === '') throw new CallError('Must provide service name');
       if (name !== '') {
@@ -186,7 +181,6 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
 
   return {
     'Catalog.NodeServices': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       if (request.Node === '') throw new CallError('Must provide node');
       if (request.Filter) {
         const { found, ...meta } = await readNodeServices(request, signal);
@@ -204,7 +198,6 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
       );
     },
     'Catalog.NodeServiceList': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       if (request.Node === '') throw new CallError('Must provide node');
       const { found, ...meta } = await readNodeServices(request, signal);
       return { ...meta, NodeServices: { Node: found?.Node ?? null, Services: found?.list ?? null } };

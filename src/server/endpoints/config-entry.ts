@@ -14,7 +14,7 @@ import {
   type ServiceConfigResponse,
 } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 
 /** The only valid name of a `proxy-defaults` entry. */
 const proxyDefaultsName = 'global';
@@ -44,7 +44,6 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
     });
   return {
     'ConfigEntry.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
       const Entry = normalizeConfigEntry(request.Entry);
       const problem = configEntryProblem(Entry);
       if (problem !== null) throw new CallError(problem);
@@ -53,7 +52,6 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
       return await timed(endpoint, applySample, async () => (await write({ ...request, Op, Entry })) ?? false);
     },
     'ConfigEntry.Delete': async (request) => {
-      requireDatacenter(endpoint, request);
       const Entry = normalizeConfigEntry(request.Entry);
       return await timed(endpoint, deleteSample, async () => {
         const expectedIndex = request.Op === 'delete-cas' ? (request.Entry.ModifyIndex ?? 0) : undefined;
@@ -62,7 +60,6 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
       });
     },
     'ConfigEntry.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
       requireKind(request.Kind);
       return queries.run(
         request,
@@ -74,7 +71,6 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
       );
     },
     'ConfigEntry.List': (request, signal) => {
-      requireDatacenter(endpoint, request);
       if (request.Kind !== '') requireKind(request.Kind);
       return queries.run(
         request,
@@ -85,28 +81,24 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
         signal,
       );
     },
-    'ConfigEntry.ListAll': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'ConfigEntry.ListAll': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.configEntries.list('', watch);
           return { ...queryMeta(endpoint, index), Entries: result };
         },
         signal,
-      );
-    },
-    'ConfigEntry.ResolveServiceConfig': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'ConfigEntry.ResolveServiceConfig': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, config } = resolveServiceConfig(store, request, watch);
           return { ...queryMeta(endpoint, Math.max(1, index)), ...config };
         },
         signal,
-      );
-    },
+      ),
   };
 }
 

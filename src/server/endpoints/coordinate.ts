@@ -5,7 +5,7 @@
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 import { CallError, coordinateDistance, type NodeCoordinate, unmeasuredCoordinate } from '../../model/index.ts';
 import { hasExpectedDimensions, isFiniteCoordinate, joinKey, type StateStore } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { DistancesFrom } from './sort-by-distance.ts';
 
@@ -104,7 +104,6 @@ export function coordinateHandlers(
   return {
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Coordinate.Update': async (request) => {
-      requireDatacenter(endpoint, request);
       const { Node, Segment = '', Coord } = request;
       if (Coord === null || !isFiniteCoordinate(Coord)) throw new CallError('invalid coordinate');
       if (!hasExpectedDimensions(Coord)) throw new CallError('incompatible coordinate');
@@ -112,27 +111,23 @@ export function coordinateHandlers(
       return null;
     },
     'Coordinate.ListDatacenters': () => Promise.resolve(datacenters),
-    'Coordinate.ListNodes': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'Coordinate.ListNodes': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.coordinates.list(watch);
           return { ...queryMeta(endpoint, index), Coordinates: result };
         },
         signal,
-      );
-    },
-    'Coordinate.Node': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'Coordinate.Node': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.coordinates.ofNode(request.Node, watch);
           return { ...queryMeta(endpoint, index), Coordinates: result };
         },
         signal,
-      );
-    },
+      ),
   };
 }

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { CallError, type DiscoveryChainRequest } from '../../model/index.ts';
 import { type ChainRequest, type CompiledChain, compileDiscoveryChain } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 
 /** The number of hex digits in a CustomizationHash. */
 const hashDigits = 8;
@@ -22,7 +22,6 @@ export function discoveryChainHandlers(
   const { store, queries, datacenter } = endpoint;
   return {
     'DiscoveryChain.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
       if (request.Name === '') throw new CallError('Must provide service name');
       if ((request.EvaluateInDatacenter ?? '').length > datacenterLengthMax) {
         throw new CallError(`the datacenter to compile the chain for is longer than ${datacenterLengthMax} characters`);

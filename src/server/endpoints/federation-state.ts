@@ -5,7 +5,7 @@
 import type { Clock, Logger } from '../../interfaces/index.ts';
 import { CallError, type CheckServiceNode } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary/routing.ts';
 
@@ -26,35 +26,29 @@ export function federationStateHandlers(endpoint: Endpoint): Handlers<Calls> {
   const { store, queries, log } = endpoint;
   return {
     'FederationState.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
       if (!request.State) throw new CallError('missing federation state');
       return (await log.propose({ type: 'FederationState', request })) ?? false;
     },
-    'FederationState.Get': (request, signal) => {
-      requireDatacenter(endpoint, { Datacenter: request.TargetDatacenter });
-      return queries.run(
+    'FederationState.Get': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.federationStates.get(request.Datacenter, watch);
           return { ...queryMeta(endpoint, index), State: result ?? null };
         },
         signal,
-      );
-    },
-    'FederationState.List': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'FederationState.List': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.federationStates.list(watch);
           return { ...queryMeta(endpoint, index), States: result };
         },
         signal,
-      );
-    },
-    'FederationState.ListMeshGateways': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'FederationState.ListMeshGateways': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.federationStates.list(watch);
@@ -66,8 +60,7 @@ export function federationStateHandlers(endpoint: Endpoint): Handlers<Calls> {
           return { ...queryMeta(endpoint, index), DatacenterNodes };
         },
         signal,
-      );
-    },
+      ),
   };
 }
 

@@ -9,7 +9,7 @@ import {
   type ServiceInfo,
 } from '../../model/index.ts';
 import { gatewayServices, requireGatewayWithinLimit, type SummarySources, summarySources } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 import { instancesOf, summaryOf } from './catalog-summary.ts';
 import { filterOf } from './result-filter.ts';
 
@@ -35,19 +35,16 @@ export function gatewayHandlers(
   };
 
   return {
-    'Catalog.GatewayServices': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'Catalog.GatewayServices': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = gatewayServices(store, request.ServiceName, watch);
           return { ...queryMeta(endpoint, index), Services: result };
         },
         signal,
-      );
-    },
+      ),
     'Internal.ServiceDump': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const filter = filterOf(request.Filter, checkServiceNodeFilterFields);
       const kind = request.UseServiceKind === true ? (request.ServiceKind ?? '') : undefined;
       const { sources, ...meta } = await sourcesFor(request, signal);
@@ -61,12 +58,10 @@ export function gatewayHandlers(
       return { ...meta, Nodes };
     },
     'Internal.Summary': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { sources, ...meta } = await sourcesFor(request, signal);
       return { ...meta, ...(await summaryOf(clock, sources)) };
     },
     'Internal.GatewayServiceDump': (request, signal) => {
-      requireDatacenter(endpoint, request);
       if (request.ServiceName === '') throw new CallError('Must provide gateway name');
       return queries.run(
         request,

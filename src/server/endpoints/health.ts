@@ -12,7 +12,7 @@ import {
   type QueryMeta,
 } from '../../model/index.ts';
 import { type IndexedResult, ingressHealth, meshHealth } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { RequiredView } from '../sliced-reads.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
 import { sortNear } from './sort-by-distance.ts';
@@ -35,7 +35,6 @@ export function healthHandlers(
     read: (watch?: string[]) => IndexedResult<readonly HealthCheck[]>,
     view?: RequiredView,
   ): Promise<QueryMeta & { readonly HealthChecks: readonly HealthCheck[] }> => {
-    requireDatacenter(endpoint, request);
     const filter = filterOf(request.Filter, healthCheckFilterFields);
     const pairs = metaPairs(request.NodeMetaFilters);
     if (pairs !== undefined) await queries.prepare({ read: 'nodes' });
@@ -67,7 +66,6 @@ export function healthHandlers(
       }),
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Health.ServiceChecks': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       if (request.TagFilter) throw new CallError('Tag filtering is not supported');
       return queryChecks(request, signal, (watch) => store.serviceChecks(request.ServiceName, watch), {
         read: 'checksOfService',
@@ -75,7 +73,6 @@ export function healthHandlers(
       });
     },
     'Health.ServiceNodes': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { ServiceName: name, Connect = false, Ingress = false } = request;
       if (name === '') throw new CallError('Must provide service name');
       const service = { name: 'service', value: name };

@@ -16,7 +16,7 @@ import {
   type StoredHostReport,
 } from '../../model/index.ts';
 import { hostReport } from '../../model/wire/index.ts';
-import { type Endpoint, type Handlers, requireDatacenter } from '../endpoint-context.ts';
+import type { Endpoint, Handlers } from '../endpoint-context.ts';
 import type { Consensus } from '../log/command-log.ts';
 
 /** The maximum encoded size of all reports, in bytes. It is enough for about 700 hosts with 100 containers each. */
@@ -129,14 +129,10 @@ export function hostReportHandlers(
   return {
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Internal.ReportHost': async (request) => {
-      requireDatacenter(endpoint, request);
       reports.put(request);
       return null;
     },
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
-    'Internal.HostReports': async (request) => {
-      requireDatacenter(endpoint, request);
-      return reports.read(request);
-    },
+    'Internal.HostReports': async (request) => reports.read(request),
   };
 }

@@ -12,7 +12,7 @@ import {
   intentionProblems,
   type IntentionRequest,
 } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { filterOf, select } from './result-filter.ts';
 
 const applySample: readonly string[] = ['consul', 'intention', 'apply'];
@@ -54,17 +54,14 @@ export function intentionHandlers(
   };
 
   return {
-    'Intention.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, applySample, async () => {
+    'Intention.Apply': async (request) =>
+      await timed(endpoint, applySample, async () => {
         const intention = complete(request);
         await log.propose({ type: 'Intention', request: { ...request, Intention: intention } });
         return request.Op === 'create' ? intention.ID! : '';
-      });
-    },
-    'Intention.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      }),
+    'Intention.Get': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.intentions.get(request.IntentionID ?? '', watch);
@@ -72,10 +69,8 @@ export function intentionHandlers(
           return { ...queryMeta(endpoint, index), Intentions: [result] };
         },
         signal,
-      );
-    },
+      ),
     'Intention.List': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const filter = filterOf(request.Filter, intentionFilterFields);
       const reply = await queries.run(
         request,
@@ -89,7 +84,6 @@ export function intentionHandlers(
       return { ...reply, Intentions: await selected };
     },
     'Intention.Match': (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { Match } = request;
       if (!Match) throw new CallError('Match must be specified on args');
       return queries.run(
@@ -105,7 +99,6 @@ export function intentionHandlers(
       );
     },
     'Intention.Check': async (request) => {
-      requireDatacenter(endpoint, request);
       const { Check } = request;
       if (!Check) throw new CallError('Check must be specified on args');
       if (Check.SourceType !== 'consul') {

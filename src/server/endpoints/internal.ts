@@ -1,14 +1,13 @@
 /** Handles the `Internal.*` methods that return nodes with their services and checks for the UI. */
 import { nodeInfoFilterFields } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 import { filterOf, hasPairs, metaPairs, select } from './result-filter.ts';
 
 export function internalHandlers(endpoint: Endpoint): Handlers<'Internal.NodeInfo' | 'Internal.NodeDump'> {
   const { store, queries, clock } = endpoint;
   return {
-    'Internal.NodeInfo': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'Internal.NodeInfo': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.nodeInfo(request.Node, watch);
@@ -16,10 +15,8 @@ export function internalHandlers(endpoint: Endpoint): Handlers<'Internal.NodeInf
         },
         signal,
         { read: 'nodeInfo', name: request.Node },
-      );
-    },
+      ),
     'Internal.NodeDump': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const filter = filterOf(request.Filter, nodeInfoFilterFields);
       const pairs = metaPairs(request.NodeMetaFilters);
       const key = filter || pairs ? JSON.stringify(['dump', pairs, request.Filter]) : '';

@@ -3,7 +3,7 @@ import { runSliced } from '../../interfaces/index.ts';
 import type { ByteString } from '../../lib/index.ts';
 import { CallError, type DirEntry, kvOps, type QueryOptions } from '../../model/index.ts';
 import { listKeyNames } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 
 const applySample: readonly string[] = ['kvs', 'apply'];
 
@@ -21,7 +21,6 @@ export function kvsHandlers(endpoint: Endpoint): Handlers<'KVS.Apply' | 'KVS.Get
     );
   return {
     'KVS.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
       if (!(kvOps as readonly string[]).includes(request.Op)) {
         throw new CallError(`Invalid KVS operation '${request.Op as string}'`);
       }
@@ -29,23 +28,17 @@ export function kvsHandlers(endpoint: Endpoint): Handlers<'KVS.Apply' | 'KVS.Get
       if (request.Op === 'lock' && lockDelays.isDelayed(request.DirEnt.Key)) return false;
       return await timed(endpoint, applySample, async () => (await log.propose({ type: 'KVS', request })) ?? false);
     },
-    'KVS.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'KVS.Get': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.kvGet(request.Key, watch);
           return { ...queryMeta(endpoint, index), Entries: result };
         },
         signal,
-      );
-    },
-    'KVS.List': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return list(request, request.Key, signal);
-    },
+      ),
+    'KVS.List': (request, signal) => list(request, request.Key, signal),
     'KVS.ListKeys': async (request, signal) => {
-      requireDatacenter(endpoint, request);
       const { Entries, ...meta } = await list(request, request.Prefix, signal);
       if (Entries === null) return { ...meta, Keys: null };
       const names = listKeyNames(keysOf(Entries), request.Prefix, request.Seperator ?? '');

@@ -3,7 +3,7 @@
  */
 import { CallError, type RaftServer } from '../../model/index.ts';
 import { suffrage } from '../../raft/index.ts';
-import { type Endpoint, type Handlers, requireDatacenter } from '../endpoint-context.ts';
+import type { Endpoint, Handlers } from '../endpoint-context.ts';
 import type { LanServers } from '../lan-servers.ts';
 import type { Autopilot } from '../leader/autopilot.ts';
 import type { Consensus } from '../log/command-log.ts';
@@ -57,38 +57,26 @@ export function operatorHandlers(
   };
 
   return {
-    'Operator.RaftGetConfiguration': async (request) => {
-      requireDatacenter(endpoint, request);
-      return { Servers: servers(), Index: log.configurationIndex };
-    },
+    'Operator.RaftGetConfiguration': async () => ({ Servers: servers(), Index: log.configurationIndex }),
     'Operator.RaftRemovePeerByAddress': async (request) => {
-      requireDatacenter(endpoint, request);
       const peer = servers().find(({ Address }) => Address === request.Address);
       return await removePeer(peer, `address ${JSON.stringify(request.Address ?? '')}`);
     },
     'Operator.RaftRemovePeerByID': async (request) => {
-      requireDatacenter(endpoint, request);
       const peer = servers().find(({ ID }) => ID !== '' && ID === request.ID);
       return await removePeer(peer, `id ${JSON.stringify(request.ID ?? '')}`);
     },
     'Operator.TransferLeader': async (request) => {
-      requireDatacenter(endpoint, request);
       await consensus.transferLeadership(request.ID || undefined);
       return { Success: true };
     },
-    'Operator.AutopilotGetConfiguration': async (request) => {
-      requireDatacenter(endpoint, request);
+    'Operator.AutopilotGetConfiguration': async () => {
       const { config } = store.autopilot;
       if (config === undefined) throw new CallError('autopilot config not initialized yet');
       return config;
     },
-    'Operator.AutopilotSetConfiguration': async (request) => {
-      requireDatacenter(endpoint, request);
-      return (await log.propose({ type: 'Autopilot', request })) ?? false;
-    },
-    'Operator.ServerHealth': async (request) => {
-      requireDatacenter(endpoint, request);
-      return autopilot.health;
-    },
+    'Operator.AutopilotSetConfiguration': async (request) =>
+      (await log.propose({ type: 'Autopilot', request })) ?? false,
+    'Operator.ServerHealth': async () => autopilot.health,
   };
 }

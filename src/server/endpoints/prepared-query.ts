@@ -17,7 +17,7 @@ import {
   type ServiceQuery,
 } from '../../model/index.ts';
 import { meshHealth, requireQuerySession, templateSizeProblem } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { failOver, type OtherDatacenters } from './query-failover.ts';
 import { hasPairs, metaPairs } from './result-filter.ts';
 import { sortNear } from './sort-by-distance.ts';
@@ -86,7 +86,6 @@ export function preparedQueryHandlers(
 
   return {
     'PreparedQuery.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
       const { Op } = request;
       let { Query } = request;
       if (Op === 'create') {
@@ -103,9 +102,8 @@ export function preparedQueryHandlers(
       await timed(endpoint, applySample, () => log.propose({ type: 'PreparedQuery', request: { ...request, Query } }));
       return Query.ID;
     },
-    'PreparedQuery.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'PreparedQuery.Get': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.queries.get(request.QueryID, watch);
@@ -113,29 +111,23 @@ export function preparedQueryHandlers(
           return { ...queryMeta(endpoint, index), Queries: [result] };
         },
         signal,
-      );
-    },
-    'PreparedQuery.List': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'PreparedQuery.List': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.queries.list(watch);
           return { ...queryMeta(endpoint, index), Queries: result };
         },
         signal,
-      );
-    },
+      ),
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
-    'PreparedQuery.Explain': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, explainSample, () =>
+    'PreparedQuery.Explain': async (request) =>
+      await timed(endpoint, explainSample, () =>
         Promise.resolve({ ...queryMeta(endpoint, 0), Query: resolve(request) }),
-      );
-    },
-    'PreparedQuery.Execute': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, executeSample, async () => {
+      ),
+    'PreparedQuery.Execute': async (request) =>
+      await timed(endpoint, executeSample, async () => {
         const query = resolve(request);
         const reply = await executeLocally(query, request.Connect ?? false);
         if (reply.Nodes.length === 0) return await failOver(query, reply, request, others);
@@ -143,15 +135,12 @@ export function preparedQueryHandlers(
         const sorted = await sortNear(endpoint, reply.Nodes, ({ Node }) => Node.Node, source);
         const own = source.Datacenter === datacenter ? moveNodeFirst(sorted, source.Node) : sorted;
         return { ...reply, Nodes: limited(own, request.Limit) };
-      });
-    },
-    'PreparedQuery.ExecuteRemote': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, executeRemoteSample, async () => {
+      }),
+    'PreparedQuery.ExecuteRemote': async (request) =>
+      await timed(endpoint, executeRemoteSample, async () => {
         const reply = await executeLocally(request.Query, request.Connect ?? false);
         return { ...reply, Nodes: limited(reply.Nodes, request.Limit) };
-      });
-    },
+      }),
   };
 
   function requireExisting(id: string): void {

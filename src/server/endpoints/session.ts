@@ -3,7 +3,7 @@ import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/
 import type { Random } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
 import { CallError, sessionBehaviors, type SessionRequest, type SessionSpecificRequest } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import type { SessionTimers } from '../leader/session-timers.ts';
 
 /** The minimum session TTL, in ms (`session_ttl_min`). */
@@ -26,7 +26,6 @@ export function sessionHandlers(
   };
   return {
     'Session.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
       const valid = validated(request, duties.ttlMinMs);
       // Destroying an unknown session needs no permission, so it must not reach the log.
       if (valid.Op === 'destroy' && store.session(valid.Session.ID!).result === null) return '';
@@ -35,48 +34,40 @@ export function sessionHandlers(
       const command = { type: 'Session', request: { ...valid, Session } } as const;
       return await timed(endpoint, applySample, async () => (await log.propose(command)) ?? '');
     },
-    'Session.Get': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+    'Session.Get': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.session(idOf(request), watch);
           return { ...queryMeta(endpoint, index), Sessions: result };
         },
         signal,
-      );
-    },
-    'Session.List': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'Session.List': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.sessions(watch);
           return { ...queryMeta(endpoint, index), Sessions: result };
         },
         signal,
-      );
-    },
-    'Session.NodeSessions': (request, signal) => {
-      requireDatacenter(endpoint, request);
-      return queries.run(
+      ),
+    'Session.NodeSessions': (request, signal) =>
+      queries.run(
         request,
         (watch) => {
           const { index, result } = store.nodeSessions(request.Node, watch);
           return { ...queryMeta(endpoint, index), Sessions: result };
         },
         signal,
-      );
-    },
-    'Session.Renew': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, renewSample, async () => {
+      ),
+    'Session.Renew': async (request) =>
+      await timed(endpoint, renewSample, async () => {
         const { index, result } = store.session(idOf(request));
         if (result !== null) duties.timers.renew(result[0]);
         // Consul leaves `LastContact` and `KnownLeader` unset in this response.
         return { Index: index, LastContact: 0, KnownLeader: false, Sessions: result };
-      });
-    },
+      }),
   };
 }
 

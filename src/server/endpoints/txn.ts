@@ -1,7 +1,7 @@
 /** Handles `Txn.*`, which applies several operations atomically. */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import { CallError, isTxnRead, type TxnError, type TxnOp } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { requireNode, requireService } from './register-validation.ts';
 import { repeatedReadError } from './txn-read-limit.ts';
 
@@ -11,19 +11,16 @@ const readSample: readonly string[] = ['txn', 'read'];
 export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Read'> {
   const { store, log } = endpoint;
   return {
-    'Txn.Apply': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, applySample, async () => {
+    'Txn.Apply': async (request) =>
+      await timed(endpoint, applySample, async () => {
         const { ops, errors } = validateOps(endpoint, request.Ops ?? []);
         if (errors.length > 0) return { Results: null, Errors: errors };
         // Reads need no write permission, so they must not reach the log.
         if (ops.every(isTxnRead)) return store.readTxn(ops);
         return await log.propose({ type: 'Txn', request: { ...request, Ops: ops } });
-      });
-    },
-    'Txn.Read': async (request) => {
-      requireDatacenter(endpoint, request);
-      return await timed(endpoint, readSample, async () => {
+      }),
+    'Txn.Read': async (request) =>
+      await timed(endpoint, readSample, async () => {
         // A read transaction does not support blocking, so its response has no index.
         const meta = queryMeta(endpoint, 0);
         const { ops, errors } = validateOps(endpoint, request.Ops ?? []);
@@ -31,8 +28,7 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
           throw new CallError('Txn.Read accepts only read operations; send writes to Txn.Apply');
         if (errors.length > 0) return { ...meta, Results: null, Errors: errors };
         return { ...meta, ...store.readTxn(ops) };
-      });
-    },
+      }),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Handles `Internal.EventFire`, with which a server broadcasts an agent's user event to all members. */
 import { multiErrorText } from '../../lib/index.ts';
 import { CallError, userEventBytesMax, userEventPrefix } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 
 /** Sends an event to every member of the datacenter, including this server. */
 export type BroadcastEvent = (name: string, payload: Uint8Array) => void;
@@ -10,7 +10,6 @@ export function userEventHandlers(endpoint: Endpoint, broadcast: BroadcastEvent)
   return {
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Internal.EventFire': async (request) => {
-      requireDatacenter(endpoint, request);
       const name = userEventPrefix + request.Name;
       if (Buffer.byteLength(name) + request.Payload.length > userEventBytesMax) {
         const problem = `user event exceeds configured limit of ${userEventBytesMax} bytes before encoding`;

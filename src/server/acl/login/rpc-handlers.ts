@@ -11,7 +11,7 @@ import {
   emptyToken,
 } from '../../../model/index.ts';
 import { isUuid } from '../../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../../endpoint-context.ts';
+import { type Handlers, queryMeta } from '../../endpoint-context.ts';
 import { type AclEndpoint, requireLogins } from '../endpoint-context.ts';
 import { requireName } from '../name-and-link-validation.ts';
 import { permissionDenied, tokenNotFound } from '../resolver.ts';
@@ -54,7 +54,6 @@ export function authMethodHandlers(endpoint: AclEndpoint): Handlers<MethodCall> 
   const { store, log, queries } = endpoint;
   return {
     'ACL.AuthMethodRead': (request, signal) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       return queries.run(
         request,
@@ -66,14 +65,12 @@ export function authMethodHandlers(endpoint: AclEndpoint): Handlers<MethodCall> 
       );
     },
     'ACL.AuthMethodSet': async (request) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       const method = await validatedMethod(endpoint, request.AuthMethod);
       await log.propose({ type: 'ACLAuthMethodSet', request: { AuthMethods: [method] } });
       return store.acl.authMethod(method.Name).result ?? method;
     },
     'ACL.AuthMethodDelete': async (request) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       const method = store.acl.authMethod(request.AuthMethodName).result;
       if (method === null) return false;
@@ -87,7 +84,6 @@ export function authMethodHandlers(endpoint: AclEndpoint): Handlers<MethodCall> 
       return true;
     },
     'ACL.AuthMethodList': (request, signal) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       return queries.run(
         request,
@@ -137,7 +133,6 @@ export function bindingRuleHandlers(endpoint: AclEndpoint): Handlers<RuleCall> {
   const { store, log, queries } = endpoint;
   return {
     'ACL.BindingRuleRead': (request, signal) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       return queries.run(
         request,
@@ -149,14 +144,12 @@ export function bindingRuleHandlers(endpoint: AclEndpoint): Handlers<RuleCall> {
       );
     },
     'ACL.BindingRuleSet': async (request) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       const rule = validatedRule(endpoint, request.BindingRule);
       await log.propose({ type: 'ACLBindingRuleSet', request: { BindingRules: [rule] } });
       return store.acl.bindingRule(rule.ID).result ?? rule;
     },
     'ACL.BindingRuleDelete': async (request) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       const rule = store.acl.bindingRule(request.BindingRuleID).result;
       if (rule === null) return false;
@@ -164,7 +157,6 @@ export function bindingRuleHandlers(endpoint: AclEndpoint): Handlers<RuleCall> {
       return true;
     },
     'ACL.BindingRuleList': (request, signal) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       return queries.run(
         request,
@@ -208,7 +200,6 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
   const { store, log, clock, resolver, primary } = endpoint;
   return {
     'ACL.Login': async (request) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       const { Auth } = request;
       if (Auth === null || Auth === undefined) throw new CallError('Invalid Login request: Missing auth parameters');
@@ -233,7 +224,6 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
       });
     },
     'ACL.Logout': async (request) => {
-      requireDatacenter(endpoint, request);
       requireLogins(endpoint);
       const token = request.Token ? store.acl.tokenRecord(request.Token) : undefined;
       if (token === undefined || resolver.isExpired(token)) throw tokenNotFound();

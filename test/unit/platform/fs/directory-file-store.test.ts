@@ -66,7 +66,9 @@ describe('the data directory', () => {
     await (await openDataDirectory(join(root, 'a/b/c'))).write('x', 'y', { sync: false });
     expect(readFileSync(join(root, 'a/b/c/x'), 'utf8')).toBe('y');
     // macOS has no /proc, and its root directory is read-only.
-    await expect(openDataDirectory('/proc/portolan/data')).rejects.toThrow(process.platform === 'linux' ? /^ENOENT/ : /^E/);
+    await expect(openDataDirectory('/proc/portolan/data')).rejects.toThrow(
+      process.platform === 'linux' ? /^ENOENT/ : /^E/,
+    );
   });
 
   test('the data directory is rejected if it is a regular file', async () => {
