@@ -3,12 +3,16 @@
  * 4 GB, so a server would crash with most of its memory unused.
  */
 import { readFileSync } from 'node:fs';
+import { cgroupLimitBytes } from './cgroup-memory.ts';
 
 const mebibyte = 1024 * 1024;
 /** The memory that the heap leaves to compiled code, thread stacks and the young generation, in bytes. */
 const runtimeBytes = 64 * mebibyte;
 /** The share of the memory that the heap leaves to the allocators' own data and to the kernel. */
 const overheadShare = 0.05;
+
+/** V8's default heap limit is never much lower than this, in bytes, however little memory there is. */
+const defaultHeapBytesMin = 260 * mebibyte;
 
 /** The options of Node.js that set the heap limit. The group is the limit in MiB, if the option states it that way. */
 const heapOption = /--max[-_](?:old[-_]space[-_]size=(\d+)|old[-_]space[-_]size|heap[-_]size)/g;
@@ -17,7 +21,7 @@ const descriptorPath = /\/(?:dev|proc\/self)\/fd\//;
 
 /** Returns the memory limit of the process's control group, or the memory of the host if that is less. */
 export function availableBytes(): number {
-  return Math.min(process.constrainedMemory() || Infinity, process.getBuiltinModule('node:os').totalmem());
+  return Math.min(cgroupLimitBytes(), process.getBuiltinModule('node:os').totalmem());
 }
 
 /** Returns the heap limit for a process that may use `available` bytes. */
@@ -50,24 +54,26 @@ function heapOptionsOf({ execArgv, env }: Invocation): readonly RegExpMatchArray
   return [...[env['NODE_OPTIONS'] ?? '', ...execArgv].join(' ').matchAll(heapOption)];
 }
 
-/** Returns the Node.js option that raises the heap limit, or undefined if the process must keep its limit. */
-export function raisedHeapOption(invocation: Invocation, available: number, currentBytes: number): string | undefined {
+/** Returns the Node.js option that adapts the heap limit, or undefined if the process must keep its limit. */
+export function adaptedHeapOption(invocation: Invocation, available: number, currentBytes: number): string | undefined {
   if (heapOptionsOf(invocation).length > 0) return undefined;
   // Only the standard streams stay open across `execve`.
   if (invocation.channel !== undefined || invocation.argv.some((arg) => descriptorPath.test(arg))) return undefined;
   const bytes = heapBytesFor(available);
-  return bytes > currentBytes ? `--max-old-space-size=${Math.floor(bytes / mebibyte)}` : undefined;
+  // V8 does not see the limit of a parent group, and would let garbage grow beyond it.
+  const isTooHigh = currentBytes > Math.max(available, defaultHeapBytesMin);
+  return bytes > currentBytes || isTooHigh ? `--max-old-space-size=${Math.floor(bytes / mebibyte)}` : undefined;
 }
 
 /**
- * Starts the program again with a higher heap limit, because V8 cannot change the limit of a running process. The
+ * Starts the program again with another heap limit, because V8 cannot change the limit of a running process. The
  * process keeps its ID, so supervisors notice nothing. This function returns only if the limit stays as it is, which
  * includes versions of Node.js before 22.15, because they lack `execve`.
  */
 export function restartWithHeapLimit(): void {
   const { execve } = process as { execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never };
   if (execve === undefined || process.platform === 'win32') return;
-  const option = raisedHeapOption(process, availableBytes(), heapLimitBytes());
+  const option = adaptedHeapOption(process, availableBytes(), heapLimitBytes());
   if (option === undefined) return;
   execve(process.execPath, [process.argv0, option, ...process.execArgv, ...process.argv.slice(1)], process.env);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { raisedHeapOption } from '../../../../src/platform/runtime/memory-limits.ts';
+import { adaptedHeapOption } from '../../../../src/platform/runtime/memory-limits.ts';
 
 const mb = 1024 * 1024;
 const plain = { argv: ['node', 'portolan', 'agent'], execArgv: [], env: {} };
@@ -8,8 +8,9 @@ test.each([
   [512, 246, '--max-old-space-size=422'],
   [24_000, 4_074, '--max-old-space-size=22736'],
   [128, 246, undefined],
+  [300, 4_074, '--max-old-space-size=221'],
 ])('with %i MB of memory and a heap limit of %i MB, the option is %s', (available, current, option) => {
-  expect(raisedHeapOption(plain, available * mb, current * mb)).toBe(option);
+  expect(adaptedHeapOption(plain, available * mb, current * mb)).toBe(option);
 });
 
 test.each([
@@ -20,5 +21,5 @@ test.each([
   ['an inherited descriptor', { argv: [...plain.argv, '-config-file=/dev/fd/3'] }],
   ['a channel to the parent process', { channel: {} }],
 ])('a process with %s keeps its heap limit', (_, invocation) => {
-  expect(raisedHeapOption({ ...plain, ...invocation }, 512 * mb, 246 * mb)).toBeUndefined();
+  expect(adaptedHeapOption({ ...plain, ...invocation }, 512 * mb, 246 * mb)).toBeUndefined();
 });
