@@ -226,6 +226,8 @@ export interface AgentApi {
   reload(): Promise<readonly string[]>;
   /** Streams log lines (text or JSON, without line feed) at `level` and above until the returned function is called. */
   monitor(options: { readonly level: LogLevel; readonly json: boolean }, onLine: (line: string) => void): () => void;
+  /** Returns whether a response of this size may be built in memory. Others are streamed. If omitted, all may. */
+  readonly mayBuffer?: (bytes: number) => boolean;
 }
 
 /** A request the agent refused, with the HTTP status and text that Consul gives. */

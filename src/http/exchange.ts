@@ -24,6 +24,8 @@ export interface ResponseObserver {
   onReady(): void;
   /** Called when a buffered response is written. It is not called for streams or if the client has disconnected. */
   onWritten(response: WrittenResponse): void;
+  /** Called instead if the response is sent in chunks. */
+  onChunked(): void;
 }
 
 export interface WrittenResponse {

@@ -37,6 +37,7 @@ export interface RequestContext {
   /** Returns the body size limit of the request's route. */
   readonly bodyLimit: () => BodyLimit;
   readonly unfinishedBodies: SharedMemoryBudget;
+  readonly mayBuffer: ((bytes: number) => boolean) | undefined;
 }
 
 export class ApiRequest {
@@ -80,6 +81,11 @@ export class ApiRequest {
    */
   get clock(): Clock {
     return this.#context.clock;
+  }
+
+  /** Returns whether the agent has the memory for a response of this size. */
+  get mayBuffer(): RequestContext['mayBuffer'] {
+    return this.#context.mayBuffer;
   }
 
   /** The part of the path after the endpoint's prefix as text, such as a service name, a node name or an ID. */

@@ -99,6 +99,7 @@ export class ResponseWriter {
       return;
     }
     if (result.chunks !== undefined) {
+      exchange.observer?.onChunked();
       response.writeHead(result.status, headers);
       this.#writeDeadlines.watch(socket, response, { length: 0 });
       this.#writeChunks(response, result.chunks);
@@ -172,7 +173,7 @@ export class ResponseWriter {
     if (!incoming.complete) incoming.resume();
   }
 
-  #writeChunks(response: ServerResponse, chunks: AsyncIterable<Uint8Array>): void {
+  #writeChunks(response: ServerResponse, chunks: AsyncIterable<Uint8Array | string>): void {
     pipeline(Readable.from(chunks), response, (error) => {
       if (error && !response.destroyed) this.#logger.error('Failed to send a complete response', { error });
     });
@@ -219,7 +220,7 @@ export class ResponseWriter {
  * Node.js throw an uncaught error when they garbage collect an open file. The first chunk is read, because a generator
  * that has not started does not run its cleanup code.
  */
-async function discard(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+async function discard(chunks: AsyncIterable<Uint8Array | string>): Promise<void> {
   try {
     for await (const _ of chunks) break;
   } catch {

@@ -93,6 +93,14 @@ export class Body {
   }
 }
 
+/** A JSON body that is encoded while it is sent, because the agent lacks the memory to hold it. */
+export interface StreamedBody {
+  /** Starts the encoding. Each response that shares the body calls it. */
+  readonly open: () => AsyncIterable<string>;
+}
+
+export type JsonBody = Body | StreamedBody;
+
 /** The destination of a streamed response. */
 export interface StreamSink {
   /** Returns false if the client reads too slowly, in which case the line is dropped. */
@@ -111,7 +119,7 @@ export interface HttpResponse {
    */
   readonly stream?: (sink: StreamSink) => () => void;
   /** Replaces `body` with an uncompressed stream of any size. The response is truncated if the stream fails. */
-  readonly chunks?: AsyncIterable<Uint8Array>;
+  readonly chunks?: AsyncIterable<Uint8Array | string>;
   /** Close the connection afterwards, because the rest of the request was not read. */
   readonly close?: boolean;
 }
@@ -142,6 +150,8 @@ export function text(status: number, content: string, headers: readonly Header[]
 /** The JSON formatting that a request selects. */
 export interface JsonLayout {
   readonly pretty: boolean;
+  /** Whether the JSON of the records must not be cached, because memory is short. */
+  readonly skipsCache?: boolean;
 }
 
 export function json(layout: JsonLayout, value: unknown, headers: readonly Header[] = [], status = 200): HttpResponse {
@@ -149,15 +159,19 @@ export function json(layout: JsonLayout, value: unknown, headers: readonly Heade
 }
 
 /** Like {@link json}, for a body that is already encoded or is still being encoded. */
-export function jsonBody(body: Body, headers?: readonly Header[], status?: number): HttpResponse;
-export function jsonBody(body: Body | Promise<Body>, headers?: readonly Header[]): HttpResponse | Promise<HttpResponse>;
+export function jsonBody(body: JsonBody, headers?: readonly Header[], status?: number): HttpResponse;
 export function jsonBody(
-  body: Body | Promise<Body>,
+  body: JsonBody | Promise<JsonBody>,
+  headers?: readonly Header[],
+): HttpResponse | Promise<HttpResponse>;
+export function jsonBody(
+  body: JsonBody | Promise<JsonBody>,
   headers: readonly Header[] = [],
   status = 200,
 ): HttpResponse | Promise<HttpResponse> {
   if (body instanceof Promise) return body.then((built) => jsonBody(built, headers, status));
-  return { status, headers: [jsonHeader, ...headers], body };
+  const content = body instanceof Body ? { body } : { body: null, chunks: body.open() };
+  return { status, headers: [jsonHeader, ...headers], ...content };
 }
 
 /** An error that becomes a plain text response with the given status. */

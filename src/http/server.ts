@@ -92,6 +92,7 @@ class FastifyHttpServer implements HttpServer {
       fastPath,
       defaultToken: () => agent.acl?.defaultToken() ?? '',
       nodeName: agent.nodeName,
+      mayBuffer: agent.mayBuffer,
     });
     const onParseError = (error: HttpParseError, socket: Duplex): void =>
       respondToParseError(error, socket, {

@@ -9,7 +9,7 @@ export { followQuery } from './follow-query.ts';
 export type { FileStore } from './file-store.ts';
 export type { HttpClient } from './http-client.ts';
 export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.ts';
-export type { MemoryGuard, MemoryUsage, ProcessMemory } from './memory.ts';
+export type { DataKind, MemoryGuard, MemoryUsage, ProcessMemory } from './memory.ts';
 export type { MetricLabels, Metrics } from './metrics.ts';
 export { type ProblemCode, type ProblemReport, type ProblemReporter, ReportedProblems } from './problems.ts';
 export type { ProcessResult, ProcessRunner } from './process-runner.ts';

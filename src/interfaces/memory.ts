@@ -21,12 +21,15 @@ export interface ProcessMemory {
   collectGarbage(): Promise<void>;
 }
 
+/** `discovery` is what lookups and failover depend on. It may exceed the budget, so that keys cannot displace it. */
+export type DataKind = 'discovery' | 'other';
+
 /** Decides whether a server has the memory for more data. Applying a committed entry must never depend on it. */
 export interface MemoryGuard {
   /** Returns true if a write may add data. If it returns false, only {@link writeRefusal} can decide. */
   admitsWrite(): boolean;
-  /** Returns why no data may be added, or undefined if it may. It can wait for a garbage collection. */
-  writeRefusal(): Promise<string | undefined>;
+  /** Returns why no such data may be added, or undefined if it may. It can wait for a garbage collection. */
+  writeRefusal(kind: DataKind): Promise<string | undefined>;
   /** Reports that data was removed, so that the next refusal is not based on an earlier measurement. */
   dataRemoved(): void;
   /**

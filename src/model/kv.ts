@@ -22,3 +22,6 @@ export interface KVSRequest extends WriteRequest {
   readonly Op: KvOp;
   readonly DirEnt: Partial<Omit<DirEntry, 'Key'>> & { readonly Key: ByteString };
 }
+
+/** The `Flags` of the keys of a semaphore. All client libraries use this value. */
+export const semaphoreFlags = 0xe0_f6_9a_2b_aa_41_4d_e0n;

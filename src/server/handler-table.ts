@@ -55,7 +55,7 @@ export type Dispatch = <M extends SecureCallName>(
 interface HandlerTableDeps {
   readonly endpoint: AclEndpoint;
   readonly lan: LanServers;
-  readonly duties: Pick<BackgroundTasks, 'autopilot' | 'sessionTimers'>;
+  readonly duties: Pick<BackgroundTasks, 'autopilot' | 'sessionTimers' | 'tombstoneGc'>;
   readonly connectCa: ConnectCa;
   readonly replication: Replication;
   readonly coordinateUpdates: CoordinateUpdates;
@@ -68,7 +68,8 @@ export function createHandlerTable(options: ServerOptions, deps: HandlerTableDep
   const { endpoint, connectCa } = deps;
   const { resolver, store } = endpoint;
   const local = withDatacenterCheck(unguardedHandlers(options, deps), options.datacenter);
-  const limited = withFieldLimits(withWriteAdmission(local, store, options.memory), store);
+  const admission = { store, memory: options.memory, tombstoneGc: deps.duties.tombstoneGc };
+  const limited = withFieldLimits(withWriteAdmission(local, admission), store);
   return {
     ...withServiceNameFilter(filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver), endpoint.clock),
     ...withDatacenterCheck(serverCallHandlers(endpoint, connectCa), options.datacenter),

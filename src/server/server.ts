@@ -34,6 +34,7 @@ import { GracefulLeave } from './graceful-leave.ts';
 import { createHandlerTable, type Dispatch, type MethodHandler } from './handler-table.ts';
 import { insecureHandlers } from './internal-calls.ts';
 import { LanServers, raftAddress } from './lan-servers.ts';
+import { LargeKeyLists } from './large-key-lists.ts';
 import { Bootstrapper } from './leader/bootstrapper.ts';
 import { BackgroundTasks } from './leader/background-tasks.ts';
 import { Leadership } from './leader/leadership.ts';
@@ -148,6 +149,7 @@ export function createServer(options: ServerOptions): Server {
     } catch (error) {
       return Promise.reject(error);
     }
+    if (method === 'KVS.List') return largeKeyLists.read(request as never, signal) as never;
     const forwarded = forwarding.route(method, request, handler, signal);
     if (request === original) return forwarded;
     return forwarded.catch((error: unknown) => {
@@ -275,6 +277,7 @@ export function createServer(options: ServerOptions): Server {
     otherDatacenters,
     dispatch,
   });
+  const largeKeyLists = new LargeKeyLists({ datacenter, store, log, forwarding, handlers });
   const insecure = insecureHandlers(datacenter, { call: dispatch }, options.autoEncrypt);
   const snapshots = new ServerSnapshots({
     log,

@@ -1,9 +1,10 @@
 /**
- * Refuses write calls that add data while the leader is short of memory. Deletes, changes of health and updates that do
- * not enlarge a record still pass, so that lookups stay correct and an operator can make room. The leader's own writes,
- * such as node health and replication from the primary datacenter, do not go through these calls.
+ * Refuses write calls that add data while the leader is short of memory. Registrations, sessions and locks have a higher
+ * limit than other data. Deletes, changes of health and updates that do not enlarge a record always pass, so that
+ * lookups stay correct and an operator can make room. The leader's own writes, such as node health and replication from
+ * the primary datacenter, do not go through these calls.
  */
-import type { MemoryGuard } from '../interfaces/index.ts';
+import type { DataKind, MemoryGuard } from '../interfaces/index.ts';
 import {
   CallError,
   type CallName,
@@ -13,6 +14,7 @@ import {
   leaderOutOfMemory,
   nodeMaintenanceCheckId,
   type NodeService,
+  semaphoreFlags,
   serviceMaintenanceCheckPrefix,
   type TxnOp,
 } from '../model/index.ts';
@@ -20,9 +22,13 @@ import { callKinds } from '../rpc/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { Handler, Handlers } from './endpoint-context.ts';
 import { storedRecordsOf } from './field-size-limits.ts';
+import type { TombstoneGc } from './leader/tombstone-gc.ts';
 
 /** A service may grow by this many characters in an update, which allows for a new address, port or version tag. */
 const serviceGrowthMax = 256;
+
+/** A lock counts as such up to this size of its key and value, in bytes. Larger ones store data. */
+const lockBytesMax = 4096;
 
 const removalCall = /Delete$|Deregister$|Logout$/;
 const removalOperation = /^(?:delete|destroy)/;
@@ -44,14 +50,28 @@ const upsertCalls: ReadonlySet<CallName> = new Set([
   'Session.Apply',
 ]);
 
-export function withWriteAdmission(handlers: Handlers, store: StateStore, memory: MemoryGuard | undefined): Handlers {
+/** The calls of `upsertCalls` that discovery depends on. A workload logs in before it registers. */
+const discoveryCalls: ReadonlySet<CallName> = new Set(['ACL.Login', 'Session.Apply']);
+
+interface WriteAdmissionDeps {
+  readonly store: StateStore;
+  readonly memory: MemoryGuard | undefined;
+  readonly tombstoneGc: Pick<TombstoneGc, 'reapSoon'>;
+}
+
+export function withWriteAdmission(handlers: Handlers, { store, memory, tombstoneGc }: WriteAdmissionDeps): Handlers {
   if (memory === undefined) return handlers;
   const guarded = <M extends CallName>(name: M): Handler<M> => {
     const handler: Handler<M> = handlers[name];
     if (callKinds[name] !== 'write') return handler;
     const handleShortage: Handler<M> = async (request, signal) => {
-      const refusal = addsData(store, name, request) ? await memory.writeRefusal() : undefined;
-      if (refusal !== undefined) throw new CallError(`${leaderOutOfMemory}: ${refusal}`);
+      const kind = addedData(store, name, request);
+      const refusal = kind && (await memory.writeRefusal(kind));
+      if (refusal !== undefined) {
+        // Deleted keys stay in memory as tombstones, which no request can remove.
+        tombstoneGc.reapSoon(() => memory.dataRemoved());
+        throw new CallError(`${leaderOutOfMemory}: ${refusal}`);
+      }
       const reply = await handler(request, signal);
       if (removesData(name, request)) memory.dataRemoved();
       return reply;
@@ -70,39 +90,49 @@ function removesData<M extends CallName>(name: M, request: CallRequest<M>): bool
   );
 }
 
-function addsData<M extends CallName>(store: StateStore, name: M, request: CallRequest<M>): boolean {
+/** Returns the kind of data that a request adds, or undefined if it adds none. */
+function addedData<M extends CallName>(store: StateStore, name: M, request: CallRequest<M>): DataKind | undefined {
   if (name === 'KVS.Apply') {
     const { Op, DirEnt } = request as CallRequest<'KVS.Apply'>;
-    return addsKey(store, Op, DirEnt);
+    return addedByKey(store, Op, DirEnt);
   }
-  if (name === 'Txn.Apply') return ((request as CallRequest<'Txn.Apply'>).Ops ?? []).some((op) => opAdds(store, op));
+  if (name === 'Txn.Apply') {
+    const kinds = ((request as CallRequest<'Txn.Apply'>).Ops ?? []).map((op) => addedByOp(store, op));
+    return kinds.includes('other') ? 'other' : kinds.find(Boolean);
+  }
   if (name === 'Catalog.Register') {
     const { Node, Service, Check, Checks } = request as CallRequest<'Catalog.Register'>;
-    return (
+    const adds =
       store.node(Node) === undefined ||
       (!!Service && addsService(store, Node, Service)) ||
-      [Check, ...(Checks ?? [])].some((check) => !!check && addsCheck(store, Node, check))
-    );
+      [Check, ...(Checks ?? [])].some((check) => !!check && addsCheck(store, Node, check));
+    return adds ? 'discovery' : undefined;
   }
-  return upsertCalls.has(name) && !removesData(name, request) && !storedRecordsOf(store, name, request).some(Boolean);
+  if (!upsertCalls.has(name) || removesData(name, request) || storedRecordsOf(store, name, request).some(Boolean)) {
+    return undefined;
+  }
+  return discoveryCalls.has(name) ? 'discovery' : 'other';
 }
 
-function opAdds(store: StateStore, { KV, Node, Service, Check, Intention }: TxnOp): boolean {
+function addedByOp(store: StateStore, { KV, Node, Service, Check, Intention }: TxnOp): DataKind | undefined {
+  if (KV) return addedByKey(store, KV.Verb, KV.DirEnt);
+  if (Intention?.Op === 'create') return 'other';
   const writes = ({ Verb }: { readonly Verb: string }): boolean => Verb === 'set' || Verb === 'cas';
-  return (
-    (!!KV && addsKey(store, KV.Verb, KV.DirEnt)) ||
+  const adds =
     (!!Node && writes(Node) && store.node(Node.Node.Node) === undefined) ||
     (!!Service && writes(Service) && addsService(store, Service.Node, Service.Service)) ||
-    (!!Check && writes(Check) && addsCheck(store, Check.Check.Node, Check.Check)) ||
-    Intention?.Op === 'create'
-  );
+    (!!Check && writes(Check) && addsCheck(store, Check.Check.Node, Check.Check));
+  return adds ? 'discovery' : undefined;
 }
 
-function addsKey(store: StateStore, verb: string, { Key, Value }: KVSRequest['DirEnt']): boolean {
-  if (!kvWriteVerbs.has(verb)) return false;
-  const stored = store.kvGet(Key).result?.[0];
-  if (stored === undefined) return verb !== 'unlock';
-  return (Value?.length ?? 0) > (stored.Value?.length ?? 0);
+function addedByKey(store: StateStore, verb: string, entry: KVSRequest['DirEnt']): DataKind | undefined {
+  if (!kvWriteVerbs.has(verb)) return undefined;
+  const valueBytes = entry.Value?.length ?? 0;
+  const stored = store.kvGet(entry.Key).result?.[0];
+  if (stored === undefined ? verb === 'unlock' : valueBytes <= (stored.Value?.length ?? 0)) return undefined;
+  // A semaphore keeps the list of its holders in a key without a session.
+  const isLock = verb === 'lock' || verb === 'unlock' || (verb === 'cas' && entry.Flags === semaphoreFlags);
+  return isLock && entry.Key.length + valueBytes <= lockBytesMax ? 'discovery' : 'other';
 }
 
 function addsService(store: StateStore, node: string, service: Partial<Pick<NodeService, 'ID' | 'Service'>>): boolean {

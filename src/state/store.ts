@@ -479,6 +479,11 @@ export class StateStore {
     return this.#indexed(this.#kvPrefixIndex(prefix, entries), entries.length === 0 ? null : entries);
   }
 
+  /** Returns a sample of the entries under `prefix`, to estimate their size. */
+  firstKeys(prefix: ByteString, limit: number): readonly Pick<DirEntry, 'Key' | 'Value'>[] {
+    return this.#kv.firstUnder(prefix, limit);
+  }
+
   /**
    * Returns the session as a one-element list, or null.
    * @throws CallError if the ID is not a UUID.

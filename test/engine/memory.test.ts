@@ -1,6 +1,7 @@
-// Runs a server from the image in a container with 512 MB, where the kernel enforces the limit. The tests build on each
-// other.
+// Runs servers from the image in containers whose memory limit the kernel enforces. The tests of each group build on
+// each other.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { globalAgent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -28,8 +29,55 @@ function keysOfSizingPage(): number {
   return ((memoryMb - Number(baseMb)) / Number(gbPerMillion)) * 1_000;
 }
 
+let build: BuildEngine;
+beforeAll(async () => {
+  if (!skip) build = await BuildEngine.start({ kind, agentImage: 'cached' });
+}, 240_000);
+afterAll(() => build?.engine.close());
+
+async function startServer(name: string, port: number, limitMb: number): Promise<HttpTarget> {
+  const limits = [`--memory=${limitMb}m`, `--memory-swap=${limitMb}m`, '--no-healthcheck'];
+  const command = ['agent', '-server', '-bootstrap', '-client=0.0.0.0', '-hcl=performance { raft_multiplier = 1 }'];
+  await build.engine.run(`--name=${name}`, ...limits, '-p', `${port}:8500`, 'portolan', ...command);
+  const server = { host: build.engine.hostAddress, port };
+  await waitUntil('a leader', () => hasLeader(server));
+  return server;
+}
+
+async function expectRunning(name: string): Promise<void> {
+  const state = await build.engine.docker('inspect', '--format={{.State.Status}} {{.State.OOMKilled}}', name);
+  expect(state, await build.engine.api.logs(name)).toBe('running false');
+}
+
+describe.skipIf(skip)('a server in a container with 256 MB', { timeout: 300_000 }, () => {
+  test('concurrent reads of all keys cause no refusal and no exit near the budget', async () => {
+    const server = { ...(await startServer('small', 8501, 256)), agent: globalAgent };
+    const Value = Buffer.alloc(4096, 'v').toString('base64');
+    const keys = 14_000;
+    for (let first = 0; first < keys; first += 50) {
+      const body = Array.from({ length: 50 }, (_, at) => ({ KV: { Verb: 'set', Key: `app/${first + at}`, Value } }));
+      expect((await sendRequest(server, 'PUT', '/v1/txn', { body })).status).toBe(200);
+    }
+    let isReading = true;
+    const reads = Promise.all(
+      ['recurse', 'recurse&stale', 'recurse&pretty'].map(async (query) => {
+        const { json } = await sendRequest(server, 'GET', `/v1/kv/app/?${query}`);
+        return (json as unknown[]).length;
+      }),
+    ).finally(() => (isReading = false));
+    reads.catch(() => undefined);
+    const statuses = new Set<number>();
+    // oxlint-disable-next-line no-unmodified-loop-condition -- the end of the reads changes it
+    for (let count = 0; isReading; count++) {
+      statuses.add((await sendRequest(server, 'PUT', `/v1/kv/small/${count}`, { body: 'value' })).status);
+    }
+    expect([await reads, [...statuses]]).toEqual([[keys, keys, keys], [200]]);
+    await expectRunning('small');
+    await build.engine.docker('rm', '-f', 'small');
+  });
+});
+
 describe.skipIf(skip)('a server in a container with 512 MB', { timeout: 300_000 }, () => {
-  let build: BuildEngine;
   let directory: string;
   let server: HttpTarget;
   const backup = (): string => join(directory, 'backup.snap');
@@ -46,23 +94,12 @@ describe.skipIf(skip)('a server in a container with 512 MB', { timeout: 300_000 
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'portolan-memory-'));
-    build = await BuildEngine.start({ kind, agentImage: 'cached' });
-    const limits = [`--memory=${memoryMb}m`, `--memory-swap=${memoryMb}m`, '--no-healthcheck'];
-    const command = ['agent', '-server', '-bootstrap', '-client=0.0.0.0', '-hcl=performance { raft_multiplier = 1 }'];
-    await build.engine.run('--name=server', ...limits, '-p', '8500:8500', 'portolan', ...command);
-    server = { host: build.engine.hostAddress, port: 8500 };
-    await waitUntil('a leader', () => hasLeader(server));
+    server = await startServer('server', 8500, memoryMb);
   }, 240_000);
 
-  afterEach(async () => {
-    const state = await build.engine.docker('inspect', '--format={{.State.Status}} {{.State.OOMKilled}}', 'server');
-    expect(state, await build.engine.api.logs('server')).toBe('running false');
-  });
+  afterEach(() => expectRunning('server'));
 
-  afterAll(async () => {
-    await build?.engine.close();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   test('the heap limit follows the limit of the container', async () => {
     const limit = await waitUntil('the gauge', async () => {

@@ -21,6 +21,7 @@ export function assembleAgentApi(
   return {
     ...members,
     nodeName: config.nodeName,
+    mayBuffer: (bytes) => context.memory.mayBuffer(bytes),
     datacenter: config.datacenter,
     isServer: config.server.enabled,
     events,

@@ -11,6 +11,7 @@
  */
 import type {
   Clock,
+  DataKind,
   MemoryGuard,
   MemoryUsage,
   Metrics,
@@ -24,6 +25,12 @@ const mebibyte = 1024 * 1024;
 const programBytes = 32 * mebibyte;
 /** The share of the budget from which the agent warns. */
 const warningShare = 0.8;
+/** The share of the budget up to which each kind of data is admitted. */
+const admittedShares: Readonly<Record<DataKind, number>> = { other: 1, discovery: 1.2 };
+/** Buffered responses may fill the memory up to this share of the budget, so that they cause no refusal. */
+const responsesShare = 0.95;
+/** One buffered response may take this share of the memory that is left for them. */
+const oneResponseShare = 0.25;
 /** Above the warning threshold, growth by this share of the budget starts a measurement in the background. */
 const remeasureShare = 0.1;
 /** Writes and restores may exceed their limit by this share of it before they wait for a measurement. */
@@ -90,20 +97,21 @@ export class MemoryMonitor implements MemoryGuard {
   }
 
   admitsWrite(): boolean {
-    this.poll();
-    const { share } = this.#live;
-    if (share >= 1 || this.#current.share >= Math.max(1, share + overshootShare)) return false;
+    if (!this.#isBelow(admittedShares.other)) return false;
     this.#changes++;
     return true;
   }
 
-  async writeRefusal(): Promise<string | undefined> {
+  async writeRefusal(kind: DataKind): Promise<string | undefined> {
+    const limit = admittedShares[kind];
+    // Such a write is not counted as a change, because each would make the next refusal of a key measure again.
+    if (kind === 'discovery' && this.#isBelow(limit)) return undefined;
     // A collection does not free what became garbage while it ran. The first measurement may have started while writes
     // were still admitted, but they wait during the second one.
     for (let attempt = 0; attempt < 2; attempt++) {
-      if (this.#live.share >= 1 && this.#measuredChanges === this.#changes) break;
+      if (this.#live.share >= limit && this.#measuredChanges === this.#changes) break;
       await this.#measure();
-      if (this.#live.share >= 1) continue;
+      if (this.#live.share >= limit) continue;
       this.#changes++;
       return undefined;
     }
@@ -112,6 +120,13 @@ export class MemoryMonitor implements MemoryGuard {
 
   dataRemoved(): void {
     this.#changes++;
+  }
+
+  /** Returns whether a response of this size may be built in memory. Otherwise it must be streamed. */
+  mayBuffer(bytes: number): boolean {
+    this.poll();
+    const { budgetBytes, usedBytes } = this.#current;
+    return bytes <= (budgetBytes * responsesShare - usedBytes) * oneResponseShare;
   }
 
   async monitorRestore(snapshotBytes: number): Promise<(loadedBytes: number) => Promise<string | undefined>> {
@@ -136,6 +151,13 @@ export class MemoryMonitor implements MemoryGuard {
       // The size of the new state is extrapolated from the part that has been loaded.
       return restoreShortage(usage, grownBytes, snapshotBytes * Math.max(1, grownBytes / loadedBytes));
     };
+  }
+
+  /** Returns whether the live data is known to be below this share of the budget, without a new measurement. */
+  #isBelow(limit: number): boolean {
+    this.poll();
+    const { share } = this.#live;
+    return share < limit && this.#current.share < Math.max(limit, share + overshootShare);
   }
 
   #read(): Load {
@@ -179,7 +201,7 @@ export class MemoryMonitor implements MemoryGuard {
     if (!isLow) problems.clear('memory_low');
     if (!isFull && !isLow) return;
     const consequence = isServer
-      ? 'A leader that has reached its budget refuses writes that add data.'
+      ? `A leader that has reached its budget refuses new keys, and at ${admittedShares.discovery * 100}% also new registrations, sessions and locks.`
       : 'It crashes if it exceeds the budget.';
     problems.raise({
       code: isFull ? 'memory_full' : 'memory_low',

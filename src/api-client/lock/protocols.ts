@@ -4,13 +4,13 @@
  * compare-and-set. The KV flags record which protocol a key belongs to, and the other protocol refuses to use that key.
  */
 import { parseGoJson } from '../../codec/index.ts';
+import { semaphoreFlags } from '../../model/index.ts';
 import { type AgentClient, type ClientQuery, UnexpectedResponseError } from '../agent-client.ts';
 import { normalizeKey } from '../kv-key-normalization.ts';
 import { requestTimeoutMs } from './session.ts';
 
-/** The KV flags that mark a key as a lock or a semaphore, as defined by Consul's client library. */
+/** The KV flags that mark a key as a lock, as defined by Consul's client library. */
 const lockFlags = 0x2d_dc_cb_c0_58_a5_0c_18n;
-const semaphoreFlags = 0xe0_f6_9a_2b_aa_41_4d_e0n;
 /**
  * The maximum number of compare-and-set attempts to release a semaphore. Few clients write the holder list, so more
  * conflicts indicate a different problem.

@@ -148,6 +148,10 @@ class ResponseSharer implements ResponseObserver {
     this.#deps.coalescer.close(this.#request);
   }
 
+  onChunked(): void {
+    this.#deps.coalescer.respond(this.#request, null);
+  }
+
   onWritten({ status, headers, body, closesConnection, metric }: WrittenResponse): void {
     const request = this.#request;
     const { cache, coalescer: queries, clock, metrics } = this.#deps;

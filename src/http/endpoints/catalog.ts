@@ -220,9 +220,13 @@ async function nodeServices(api: EndpointContext, request: ApiRequest): Promise<
   return jsonBody(nodeServicesBody(translator.node(found.Node), services, request), headers);
 }
 
-/** Maps the values lazily, as they are encoded. */
-function* mapValuesLazily<T>(values: ByName<T>, change: (value: T) => T): Generator<readonly [string, T], undefined> {
-  for (const [name, value] of values) yield [name, change(value)];
+/** Maps the values lazily, each time that they are encoded. */
+function mapValuesLazily<T>(values: ByName<T>, change: (value: T) => T): Iterable<readonly [string, T]> {
+  return {
+    *[Symbol.iterator]() {
+      for (const [name, value] of values) yield [name, change(value)];
+    },
+  };
 }
 
 async function nodeServiceList(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {

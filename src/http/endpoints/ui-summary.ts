@@ -26,7 +26,7 @@ import { BodyCache } from '../json/body-cache.ts';
 import { listsBody } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type HttpResponse, type Body, jsonBody } from '../response.ts';
+import { type HttpResponse, type JsonBody, jsonBody } from '../response.ts';
 import { readWithStaleFallback } from './ui-nodes.ts';
 
 /** The response body. */
@@ -82,7 +82,8 @@ async function readSummary(api: EndpointContext, request: ApiRequest): Promise<H
   const known = listsByServices.get(Services);
   const lists = known?.Containers === Containers ? known : { Services, Nodes, Containers };
   listsByServices.set(Services, lists);
-  const build = (): Body | Promise<Body> => listsBody(lists, { pretty, clock: api.clock });
+  const build = (): JsonBody | Promise<JsonBody> =>
+    listsBody(lists, { pretty, clock: api.clock, mayBuffer: request.mayBuffer });
   return jsonBody(pretty ? build() : bodies.bodyOf(lists, build), metaHeaders(reply, null));
 }
 

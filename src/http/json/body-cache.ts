@@ -1,6 +1,6 @@
 /** Caches response bodies by the immutable value that they encode. All such caches share one size limit. */
 import { CacheBudget } from '../../lib/index.ts';
-import type { Body } from '../response.ts';
+import { Body, type JsonBody } from '../response.ts';
 
 /** The total size of all cached bodies and their compressed forms, in bytes. It holds about 25,000 instances. */
 const budget = new CacheBudget(64 * 1024 * 1024);
@@ -9,13 +9,13 @@ const bodyOverheadBytes = 512;
 
 export class BodyCache<K extends object> {
   readonly #bodies = budget.createCache<K, Body>((body) => bodyOverheadBytes + body.lengthWithGzip);
-  readonly #building = new WeakMap<K, Promise<Body>>();
+  readonly #building = new WeakMap<K, Promise<JsonBody>>();
 
   /**
    * Returns the cached body for `key`, or builds it.
    * @returns a promise while a large body is being built. Concurrent callers share it.
    */
-  bodyOf(key: K, build: () => Body | Promise<Body>): Body | Promise<Body> {
+  bodyOf(key: K, build: () => JsonBody | Promise<JsonBody>): JsonBody | Promise<JsonBody> {
     const known = this.#bodies.get(key) ?? this.#building.get(key);
     if (known !== undefined) return known;
     const body = build();
@@ -25,7 +25,8 @@ export class BodyCache<K extends object> {
     return stored;
   }
 
-  #store(key: K, built: Body): Body {
+  #store(key: K, built: JsonBody): JsonBody {
+    if (!(built instanceof Body)) return built;
     const body = built.forCache(onCompressed);
     this.#bodies.set(key, body);
     return body;

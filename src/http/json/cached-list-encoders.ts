@@ -2,9 +2,9 @@
  * Encodes list bodies. Records are immutable, so the JSON of each record and each list is cached by identity, and an
  * unchanged response costs only one write.
  */
-import { type HttpResponse, type Body, type Header, jsonBody } from '../response.ts';
+import { type HttpResponse, type JsonBody, type Header, jsonBody } from '../response.ts';
 import { BodyCache } from './body-cache.ts';
-import { type BodyContext, joinChunks, joinChunksForClient } from './time-sliced-body.ts';
+import { type BodyContext, buildBody, buildBodyForClient } from './time-sliced-body.ts';
 import {
   whitespaceOf,
   listChunks,
@@ -13,7 +13,6 @@ import {
   stringChunks,
   RecordEncoder,
   uncachedList,
-  withFinalNewline,
 } from './chunk-encoders.ts';
 
 /**
@@ -24,13 +23,13 @@ abstract class BodyEncoder<T extends object> {
   readonly #compact = new BodyCache<T>();
   readonly #pretty = new BodyCache<T>();
 
-  protected abstract encode(value: T, context: BodyContext): Body | Promise<Body>;
+  protected abstract encode(value: T, context: BodyContext): JsonBody | Promise<JsonBody>;
 
   /**
    * Returns the body for `value`, which must never change afterwards.
    * @returns a promise while a large body is being built. Concurrent callers share it.
    */
-  body(value: T, context: BodyContext): Body | Promise<Body> {
+  body(value: T, context: BodyContext): JsonBody | Promise<JsonBody> {
     return (context.pretty ? this.#pretty : this.#compact).bodyOf(value, () => this.encode(value, context));
   }
 }
@@ -44,8 +43,8 @@ export class ListEncoder<T extends object> extends BodyEncoder<readonly T[]> {
     this.#recordEncoder = new RecordEncoder(...views);
   }
 
-  protected encode(list: readonly T[], context: BodyContext): Body | Promise<Body> {
-    return joinChunks(withFinalNewline(listChunks(list, this.#recordEncoder, context, 0), context), context.clock);
+  protected encode(list: readonly T[], context: BodyContext): JsonBody | Promise<JsonBody> {
+    return buildBody(context, (layout) => listChunks(list, this.#recordEncoder, layout, 0));
   }
 }
 
@@ -58,11 +57,8 @@ export class StringListEncoder<T extends string> extends BodyEncoder<readonly T[
     this.#textOf = textOf;
   }
 
-  protected encode(list: readonly T[], context: BodyContext): Body | Promise<Body> {
-    return joinChunks(
-      withFinalNewline(stringChunks(list, this.#textOf, whitespaceOf(context, 0)), context),
-      context.clock,
-    );
+  protected encode(list: readonly T[], context: BodyContext): JsonBody | Promise<JsonBody> {
+    return buildBody(context, (layout) => stringChunks(list, this.#textOf, whitespaceOf(layout, 0)));
   }
 }
 
@@ -75,19 +71,16 @@ export class MapEncoder<T extends object> extends BodyEncoder<NamedRecords<T>> {
     this.#recordEncoder = new RecordEncoder(...views);
   }
 
-  protected encode(records: NamedRecords<T>, context: BodyContext): Body | Promise<Body> {
-    return joinChunks(withFinalNewline(mapChunks(records, this.#recordEncoder, context, 0), context), context.clock);
+  protected encode(records: NamedRecords<T>, context: BodyContext): JsonBody | Promise<JsonBody> {
+    return buildBody(context, (layout) => mapChunks(records, this.#recordEncoder, layout, 0));
   }
 
   /**
    * Encodes the records that `keep` accepts, without caching the body. Both filtering and encoding periodically yield
    * to the event loop.
    */
-  bodyOf(records: NamedRecords<T>, context: BodyContext, keep: (record: T) => boolean): Body | Promise<Body> {
-    return joinChunksForClient(
-      context,
-      withFinalNewline(mapChunks(records, this.#recordEncoder, context, 0, keep), context),
-    );
+  bodyOf(records: NamedRecords<T>, context: BodyContext, keep: (record: T) => boolean): JsonBody | Promise<JsonBody> {
+    return buildBodyForClient(context, (layout) => mapChunks(records, this.#recordEncoder, layout, 0, keep));
   }
 }
 
@@ -102,7 +95,7 @@ export function jsonList<T extends object>(
   headers: readonly Header[] = [],
 ): HttpResponse | Promise<HttpResponse> {
   return jsonBody(
-    joinChunksForClient(context, withFinalNewline(uncachedList(list, view)(context, 0), context)),
+    buildBodyForClient(context, (layout) => uncachedList(list, view)(layout, 0)),
     headers,
   );
 }

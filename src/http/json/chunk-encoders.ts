@@ -6,7 +6,7 @@ import { encodeGoJson, encodeGoJsonString } from '../../codec/index.ts';
 import { CacheBudget, flattenString, hashName, type WeakCache } from '../../lib/index.ts';
 import type { JsonLayout } from '../response.ts';
 
-type Chunks = Generator<string, undefined>;
+export type Chunks = Generator<string, undefined>;
 
 /** A large field of a record, which is encoded in chunks. */
 export type ChunkedField = (layout: JsonLayout, depth: number) => Chunks;
@@ -69,9 +69,11 @@ export class RecordEncoder<T extends object> {
     } else yield this.#chunk(before, record, number, layout, depth);
   }
 
-  #chunk(before: string, record: T, number: number | null, { pretty }: JsonLayout, depth: number): string {
-    if (pretty) return before + prettyAt(depth, this.#view(record));
-    if (this.#compact === undefined || number === null) return before + encodeGoJson(this.#view(record));
+  #chunk(before: string, record: T, number: number | null, layout: JsonLayout, depth: number): string {
+    if (layout.pretty) return before + prettyAt(depth, this.#view(record));
+    if (this.#compact === undefined || number === null || layout.skipsCache === true) {
+      return before + encodeGoJson(this.#view(record));
+    }
     let text = this.#compact.get(record, number);
     if (text === undefined) {
       text = flattenString(encodeGoJson(this.#view(record)));

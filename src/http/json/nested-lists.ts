@@ -2,8 +2,8 @@
 import { hashName } from '../../lib/index.ts';
 import type { HealthCheck, Node, NodeInfo, NodeService } from '../../model/index.ts';
 import type { AgentSelf } from '../agent-api.ts';
-import type { Body } from '../response.ts';
-import { type BodyContext, joinChunks, joinChunksForClient } from './time-sliced-body.ts';
+import type { JsonBody } from '../response.ts';
+import { type BodyContext, buildBody, buildBodyForClient } from './time-sliced-body.ts';
 import {
   fieldChunks,
   whitespaceOf,
@@ -14,14 +14,16 @@ import {
   stringChunks,
   RecordEncoder,
   uncachedList,
-  withFinalNewline,
 } from './chunk-encoders.ts';
 import { ListEncoder } from './cached-list-encoders.ts';
 import { checkView, memberView, nodeInfoView, nodeView, serviceView } from './record-view.ts';
 
 /** Builds a body for a single client from an object in which some fields are {@link ChunkedField}. */
-export function fieldsBody(fields: Readonly<Record<string, unknown>>, context: BodyContext): Body | Promise<Body> {
-  return joinChunksForClient(context, withFinalNewline(fieldChunks(fields, context, 0), context));
+export function fieldsBody(
+  fields: Readonly<Record<string, unknown>>,
+  context: BodyContext,
+): JsonBody | Promise<JsonBody> {
+  return buildBodyForClient(context, (layout) => fieldChunks(fields, layout, 0));
 }
 
 const rows = new RecordEncoder<object>((row) => row, {
@@ -32,16 +34,16 @@ const rows = new RecordEncoder<object>((row) => row, {
 export function listsBody(
   lists: Readonly<Record<string, readonly object[]>>,
   context: BodyContext,
-): Body | Promise<Body> {
+): JsonBody | Promise<JsonBody> {
   const fields = Object.entries(lists).map(([name, list]): [string, ChunkedField] => [
     name,
     (inner, depth) => listChunks(list, rows, inner, depth),
   ]);
-  return joinChunks(withFinalNewline(fieldChunks(Object.fromEntries(fields), context, 0), context), context.clock);
+  return buildBody(context, (layout) => fieldChunks(Object.fromEntries(fields), layout, 0));
 }
 
 /** Builds the body of `/v1/agent/self`. The configuration can contain thousands of definitions. */
-export function agentSelfBody(self: AgentSelf, context: BodyContext): Body | Promise<Body> {
+export function agentSelfBody(self: AgentSelf, context: BodyContext): JsonBody | Promise<JsonBody> {
   const chunked = ([name, value]: [string, unknown]): [string, unknown] => {
     if (!/^(?:services|checks)$/i.test(name)) return [name, value];
     return [name, uncachedList(value as readonly object[], (definition) => definition)];
@@ -103,7 +105,7 @@ function longNodeInfo(node: NodeInfo): Readonly<Record<string, unknown>> {
 }
 
 /** Encodes one node with its services and checks. */
-export function nodeInfoBody(node: NodeInfo, context: BodyContext): Body | Promise<Body> {
+export function nodeInfoBody(node: NodeInfo, context: BodyContext): JsonBody | Promise<JsonBody> {
   return fieldsBody(longNodeInfo(node), context);
 }
 
@@ -112,7 +114,7 @@ export function nodeServicesBody(
   node: Node,
   byId: NamedRecords<NodeService>,
   context: BodyContext,
-): Body | Promise<Body> {
+): JsonBody | Promise<JsonBody> {
   const Services: ChunkedField = (inner, depth) => mapChunks(byId, services, inner, depth);
   return fieldsBody({ Node: nodeView(node), Services }, context);
 }
@@ -122,7 +124,7 @@ export function nodeServiceListBody(
   node: Node | null,
   list: readonly NodeService[] | null,
   context: BodyContext,
-): Body | Promise<Body> {
+): JsonBody | Promise<JsonBody> {
   const Services: ChunkedField | null =
     list === null ? null : (inner, depth) => listChunks(list, services, inner, depth);
   const fields = { Node: node === null ? null : nodeView(node), Services };

@@ -1,10 +1,12 @@
 /**
  * Builds large response bodies in short time slices, between which the event loop runs. Encoding 100,000 services at
- * once would block gossip, checks and DNS for seconds. Small bodies are built synchronously.
+ * once would block gossip, checks and DNS for seconds. Small bodies are built synchronously. A body for
+ * which the agent lacks the memory is streamed instead.
  */
-import { type Clock, runSliced } from '../../interfaces/index.ts';
+import { type Clock, pacer, runSliced } from '../../interfaces/index.ts';
 import { ClientDisconnectedError } from '../request.ts';
-import { Body, type JsonLayout } from '../response.ts';
+import { Body, type JsonBody, type JsonLayout, singleWriteBytesMax } from '../response.ts';
+import { type Chunks, withFinalNewline } from './chunk-encoders.ts';
 
 /**
  * The number of characters that are collected before they are converted to bytes. Until then V8 keeps them as many
@@ -17,14 +19,24 @@ export interface BodyContext extends JsonLayout {
   readonly clock: Clock;
   /** Whether the client has disconnected. */
   readonly abandoned?: boolean;
+  /** Returns whether the agent has the memory for a body of this size. By default it has. */
+  readonly mayBuffer?: ((bytes: number) => boolean) | undefined;
+}
+
+/** Encodes a value, possibly more than once. The value must not change until the response has been sent. */
+type Encode = (layout: JsonLayout) => Chunks;
+
+/** @returns a promise if the work needs more than one time slice. */
+export function buildBody(context: BodyContext, encode: Encode): JsonBody | Promise<JsonBody> {
+  return bufferOrStream(context, encode, withFinalNewline(encode(context), context));
 }
 
 /**
- * Like {@link joinChunks}, for a body that only one client receives. If that client disconnects, the work stops with a
+ * Like {@link buildBody}, for a body that only one client receives. If that client disconnects, the work stops with a
  * {@link ClientDisconnectedError}.
  */
-export function joinChunksForClient(context: BodyContext, chunks: Iterable<string>): Body | Promise<Body> {
-  return joinChunks(whileConnected(context, chunks), context.clock);
+export function buildBodyForClient(context: BodyContext, encode: Encode): JsonBody | Promise<JsonBody> {
+  return bufferOrStream(context, encode, whileConnected(context, withFinalNewline(encode(context), context)));
 }
 
 function* whileConnected(context: BodyContext, chunks: Iterable<string>): Generator<string, void> {
@@ -34,26 +46,51 @@ function* whileConnected(context: BodyContext, chunks: Iterable<string>): Genera
   }
 }
 
-/**
- * Joins strings into a body. Their source data must not change until the body is complete.
- * @returns a promise if the work needs more than one time slice.
- */
-export function joinChunks(chunks: Iterable<string>, clock: Clock): Body | Promise<Body> {
-  return runSliced(clock, joinSteps(chunks));
+function bufferOrStream(
+  { clock, pretty, mayBuffer }: BodyContext,
+  encode: Encode,
+  chunks: Iterable<string>,
+): JsonBody | Promise<JsonBody> {
+  function* steps(): Generator<void, JsonBody> {
+    const slices: Buffer[] = [];
+    let bytes = 0;
+    for (const text of slicesOf(chunks)) {
+      if (text === undefined) {
+        yield;
+        continue;
+      }
+      slices.push(Buffer.from(text, 'utf8'));
+      bytes += slices.at(-1)!.length;
+      if (bytes > singleWriteBytesMax && mayBuffer?.(bytes) === false) return { open };
+    }
+    return new Body(slices.length === 1 ? slices[0]! : slices);
+  }
+  const open = (): AsyncIterable<string> => {
+    const layout = { pretty, skipsCache: true };
+    return stream(withFinalNewline(encode(layout), layout), clock);
+  };
+  return runSliced(clock, steps());
 }
 
-function* joinSteps(chunks: Iterable<string>): Generator<void, Body> {
-  const slices: Buffer[] = [];
+async function* stream(chunks: Iterable<string>, clock: Clock): AsyncGenerator<string, void> {
+  const pause = pacer(clock);
+  for (const text of slicesOf(chunks)) {
+    if (text !== undefined) yield text;
+    const paused = pause();
+    if (paused !== undefined) await paused;
+  }
+}
+
+/** Joins chunks into slices. It also yields undefined after each chunk, so that the caller can pause. */
+function* slicesOf(chunks: Iterable<string>): Generator<string | undefined, void> {
   let text = '';
   for (const chunk of chunks) {
     text += chunk;
     if (text.length >= sliceCharsMin) {
-      slices.push(Buffer.from(text, 'utf8'));
+      yield text;
       text = '';
     }
-    yield;
+    yield undefined;
   }
-  if (slices.length === 0) return new Body(text);
-  slices.push(Buffer.from(text, 'utf8'));
-  return new Body(slices);
+  yield text;
 }

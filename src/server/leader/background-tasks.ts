@@ -42,7 +42,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
   readonly #options: ServerOptions;
   readonly #deps: BackgroundTasksDeps;
   readonly #tokenReaper: TokenReaper;
-  readonly #tombstoneGc: TombstoneGc;
+  readonly tombstoneGc: TombstoneGc;
   readonly #federationState: FederationStatePublisher;
   readonly #reconciler: MemberReconciler;
   /** When the duties were started after the last election or restore, in monotonic ms. */
@@ -58,7 +58,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
     this.autopilot = createAutopilot(options, deps);
     this.sessionTimers = new SessionTimers({ ...common, metrics });
     this.#tokenReaper = new TokenReaper(endpoint, logger);
-    this.#tombstoneGc = new TombstoneGc(common);
+    this.tombstoneGc = new TombstoneGc(common);
     this.#federationState = new FederationStatePublisher({
       ...common,
       primary,
@@ -97,7 +97,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
     const isPrimary = endpoint.primary.isLocal;
     this.#establishedMs = this.#options.clock.monotonicMs();
     if (acl?.enabled === true) this.#tokenReaper.start();
-    this.#tombstoneGc.start();
+    this.tombstoneGc.start();
     this.sessionTimers.start();
     if (autopilot !== undefined && store.autopilot.config === undefined) await this.#writeAutopilotConfig(autopilot);
     if (isPrimary) for (const entry of configEntries) await this.#createConfigEntry(entry);
@@ -111,7 +111,7 @@ export class BackgroundTasks implements Duties<MemberChange> {
     this.#establishedMs = Number.POSITIVE_INFINITY;
     this.#deps.replication.stop();
     this.#tokenReaper.stop();
-    this.#tombstoneGc.stop();
+    this.tombstoneGc.stop();
     this.sessionTimers.stop();
     this.autopilot.stop();
     this.#federationState.stop();

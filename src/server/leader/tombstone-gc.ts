@@ -12,6 +12,9 @@ export const tombstoneTtlMs = 15 * 60_000;
 /** The length of the time window, in ms, within which deletions share one timer. */
 export const tombstoneGranularityMs = 30_000;
 
+/** How long a tombstone is kept at least while memory is full, in ms. A watcher repeats its query within that time. */
+const shortageTtlMs = 3000;
+
 export class TombstoneGc {
   readonly #store: StateStore;
   readonly #log: CommandLog;
@@ -24,6 +27,7 @@ export class TombstoneGc {
    */
   readonly #slots = new Map<number, { index: number; readonly timer: Timer }>();
   #cancelWatch: (() => void) | undefined;
+  #earlyReap: Timer | undefined;
 
   constructor(options: {
     readonly store: StateStore;
@@ -50,6 +54,23 @@ export class TombstoneGc {
     this.#cancelWatch = undefined;
     for (const { timer } of this.#slots.values()) timer.cancel();
     this.#slots.clear();
+    this.#earlyReap?.cancel();
+    this.#earlyReap = undefined;
+  }
+
+  /** Removes the current tombstones within a few seconds, because memory is full. */
+  reapSoon(onReaped: () => void): void {
+    if (this.#earlyReap !== undefined || this.#slots.size === 0) return;
+    const index = Math.max(...[...this.#slots.values()].map((slot) => slot.index));
+    this.#earlyReap = this.#clock.after(shortageTtlMs, () => {
+      this.#earlyReap = undefined;
+      for (const [dueMs, slot] of this.#slots) {
+        if (slot.index > index) continue;
+        slot.timer.cancel();
+        this.#slots.delete(dueMs);
+      }
+      void this.#reap(index).then(onReaped);
+    });
   }
 
   #watch(): void {
@@ -76,13 +97,16 @@ export class TombstoneGc {
   async #expire(dueMs: number): Promise<void> {
     const slot = this.#slots.get(dueMs);
     this.#slots.delete(dueMs);
-    if (slot === undefined) return;
+    if (slot !== undefined) await this.#reap(slot.index);
+  }
+
+  async #reap(index: number): Promise<void> {
     try {
-      const request = { Datacenter: this.#datacenter, Op: 'reap', ReapIndex: slot.index } as const;
+      const request = { Datacenter: this.#datacenter, Op: 'reap', ReapIndex: index } as const;
       await this.#log.propose({ type: 'Tombstone', request });
     } catch (error) {
       // No retry is needed, because the timer of the next deletion also reaps these tombstones.
-      this.#logger.warn('failed to reap tombstones', { index: slot.index, error });
+      this.#logger.warn('failed to reap tombstones', { index, error });
     }
   }
 }

@@ -79,6 +79,11 @@ export class KvTable {
     return entries;
   }
 
+  /** Returns up to `limit` entries under `prefix`. Their locks may belong to sessions that have ended. */
+  firstUnder(prefix: ByteString, limit: number): readonly DirEntry[] {
+    return this.#entries.firstOfPrefix(prefix, limit).map(([entry]) => entry);
+  }
+
   /** Incrementally builds the cached list of a prefix that has many entries. See {@link ListCache.prebuild}. */
   prebuild(prefix: ByteString): Generator<void, void> | undefined {
     return this.#endedSessions.size > 0 ? this.#releaseAndPrebuild(prefix) : this.#prebuildList(prefix);

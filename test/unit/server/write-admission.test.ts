@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { byteStringFromUtf8 } from '../../../src/lib/index.ts';
-import { type CallName, leaderOutOfMemory } from '../../../src/model/index.ts';
+import { type CallName, leaderOutOfMemory, semaphoreFlags } from '../../../src/model/index.ts';
 import { type SingleServer, singleServer } from './single-server.ts';
 
 let single: SingleServer;
@@ -31,7 +31,7 @@ beforeEach(async () => {
   single = singleServer({
     memory: {
       admitsWrite: () => !isFull,
-      writeRefusal: async () => 'details',
+      writeRefusal: async (kind) => kind,
       dataRemoved: () => void removals++,
       monitorRestore: async () => async () => undefined,
     },
@@ -44,24 +44,37 @@ beforeEach(async () => {
   isFull = true;
 });
 
-test.each<[string, Call]>([
-  ['a new key', kv('set', 'new')],
-  ['a longer value', kv('cas', 'old', 'longer value')],
-  [
-    'a transaction with a new key',
-    txn({ KV: { Verb: 'delete', DirEnt: entry('old') } }, { KV: { Verb: 'set', DirEnt: entry('new') } }),
-  ],
-  ['a transaction with a new service', txn({ Service: { Verb: 'set', Node: 'n', Service: { ...web, ID: 'web2' } } })],
-  ['a new node', register({ Node: 'other' })],
-  ['a new service instance', register({ Service: { ...web, ID: 'web2' } })],
-  ['a much larger service instance', register({ Service: { ...web, Tags: ['x'.repeat(2_000)] } })],
-  ['a new check', register({ Checks: [check('tcp', 'passing')] })],
-  ['a new session', createSession],
-  ['a new config entry', defaults('api')],
-])('a full leader refuses %s', async (_, call) => {
+const newService = { Service: { Verb: 'set', Node: 'n', Service: { ...web, ID: 'web2' } } };
+const newKey = { KV: { Verb: 'set', DirEnt: entry('new') } };
+
+test.each<[string, string, Call]>([
+  ['a new key', 'other', kv('set', 'new')],
+  ['a longer value', 'other', kv('cas', 'old', 'longer value')],
+  ['a transaction with a new key', 'other', txn({ KV: { Verb: 'delete', DirEnt: entry('old') } }, newKey)],
+  ['a transaction with a new service and a new key', 'other', txn(newService, newKey)],
+  ['a lock with a large value', 'other', kv('lock', 'new', 'x'.repeat(5_000))],
+  ['a new config entry', 'other', defaults('api')],
+  ['a transaction with a new service', 'discovery', txn(newService)],
+  ['a new node', 'discovery', register({ Node: 'other' })],
+  ['a new service instance', 'discovery', register({ Service: { ...web, ID: 'web2' } })],
+  ['a much larger service instance', 'discovery', register({ Service: { ...web, Tags: ['x'.repeat(2_000)] } })],
+  ['a new check', 'discovery', register({ Checks: [check('tcp', 'passing')] })],
+  ['a new session', 'discovery', createSession],
+  ['a new lock', 'discovery', kv('lock', 'new', 'holder')],
+  ['a new holder of a semaphore', 'discovery', kv('cas', 'old', 'two holders', { Flags: semaphoreFlags })],
+])('a full leader refuses %s at the limit for the kind %s', async (_, kind, call) => {
   const { lastIndex } = single.store;
-  await expect(send(call)).rejects.toThrow(`${leaderOutOfMemory}: details`);
+  await expect(send(call)).rejects.toThrow(`${leaderOutOfMemory}: ${kind}`);
   expect(single.store.lastIndex).toBe(lastIndex);
+});
+
+test('a refusal removes the earlier tombstones within seconds', async () => {
+  await send(kv('delete', 'old'));
+  await single.clock.advance(10_000);
+  expect(single.store.tombstones()).toHaveLength(1);
+  await expect(send(kv('set', 'new'))).rejects.toThrow(leaderOutOfMemory);
+  await single.clock.advance(3000);
+  expect([single.store.tombstones(), removals]).toEqual([[], 2]);
 });
 
 test.each<[string, number, () => Call]>([

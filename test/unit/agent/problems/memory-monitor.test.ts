@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { MemoryMonitor } from '../../../../src/agent/problems/memory-monitor.ts';
-import type { MemoryUsage, ProcessMemory } from '../../../../src/interfaces/index.ts';
+import type { DataKind, MemoryUsage, ProcessMemory } from '../../../../src/interfaces/index.ts';
 import { CacheBudget } from '../../../../src/lib/index.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -46,9 +46,9 @@ beforeEach(() => {
 });
 
 const codes = (): string[] => problems.current.map(({ code }) => code);
-async function write(): Promise<string | undefined> {
+async function write(kind: DataKind = 'other'): Promise<string | undefined> {
   await clock.advance(20);
-  return monitor.admitsWrite() ? undefined : await monitor.writeRefusal();
+  return monitor.admitsWrite() ? undefined : await monitor.writeRefusal(kind);
 }
 async function pollAfter(ms: number): Promise<void> {
   await clock.advance(ms);
@@ -69,6 +69,26 @@ test('a server that fills up warns first, and refuses writes close to its budget
   expect(codes()).toEqual(['memory_full']);
   expect(await write()).toMatch(/^it uses 20\d MB of a budget of 200 MB, which follows from its memory of 512 MB\./);
   expect(memory.collections).toBeLessThan(8);
+});
+
+test('data for discovery is admitted up to 120% of the budget, without further collections', async () => {
+  memory.live = 210;
+  await write();
+  const { collections } = memory;
+  for (let count = 0; count < 20; count++) {
+    expect([await write('discovery'), await write()]).toEqual([undefined, expect.any(String)]);
+  }
+  expect(memory.collections).toBe(collections);
+  memory.live = 241;
+  expect(await write('discovery')).toMatch(/^it uses 241 MB/);
+});
+
+test('a response may be buffered only if it leaves room below the budget', async () => {
+  await pollAfter(20);
+  expect([monitor.mayBuffer(30 * mb), monitor.mayBuffer(50 * mb)]).toEqual([true, false]);
+  memory.live = 189;
+  await pollAfter(20);
+  expect(monitor.mayBuffer(mb)).toBe(false);
 });
 
 test('below the warning threshold, no collection is requested', async () => {

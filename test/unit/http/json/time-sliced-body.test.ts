@@ -3,16 +3,19 @@
  * equal the bodies built in one pass.
  */
 import { randomBytes } from 'node:crypto';
+import { text } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
-import { joinChunks } from '../../../../src/http/json/time-sliced-body.ts';
+import { buildBody } from '../../../../src/http/json/time-sliced-body.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/cached-list-encoders.ts';
 import { agentSelfBody } from '../../../../src/http/json/nested-lists.ts';
 import { ClientDisconnectedError } from '../../../../src/http/request.ts';
 import { Body } from '../../../../src/http/response.ts';
 import { OrderedMap } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
+
+const joinChunks = (pieces, clock) => buildBody({ pretty: false, clock }, () => pieces.values());
 
 describe('a body of 100,000 records', () => {
   test('encoding a body of 100,000 records yields to the event loop repeatedly', async () => {
@@ -117,4 +120,19 @@ test('encoding a body for a single client stops when that client disconnects', a
   plan.abandoned = true;
   await expect(body).rejects.toThrow(ClientDisconnectedError);
   expect(encoded).toBeLessThan(1_000);
+});
+
+test.each([false, true])('a body for which memory is short is streamed and not cached (pretty: %s)', async (pretty) => {
+  const records = Array.from({ length: 2_000 }, (_, at) => ({ at, text: 'é'.repeat(1000) }));
+  let encoded = 0;
+  const encoder = new ListEncoder<object>((record) => (encoded++, record));
+  const clock = new BusyClock();
+  const body = await encoder.body(records, { pretty, clock, mayBuffer: (bytes) => bytes < 1e6 });
+  expect(encoded).toBeLessThan(600);
+  for (let reader = 0; reader < 2; reader++) {
+    encoded = 0;
+    expect(await text(body.open())).toBe(encodeGoJson(records, { pretty }));
+    expect(encoded).toBe(records.length);
+  }
+  expect(await encoder.body(records, { pretty, clock })).toBeInstanceOf(Body);
 });
