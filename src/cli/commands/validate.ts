@@ -1,4 +1,12 @@
-import { type AgentFlags, ConfigError, configFormats, type LoadedConfig, withLocation } from '../../config/index.ts';
+import {
+  type AgentFlags,
+  type ClusterSecret,
+  ConfigError,
+  configFormats,
+  type LoadedConfig,
+  withLocation,
+} from '../../config/index.ts';
+import { clusterSecretReader } from '../../platform/fs/cluster-secret-file.ts';
 import { readConfig } from '../../platform/fs/config-loader.ts';
 import { CliError, command } from '../command.ts';
 
@@ -7,13 +15,14 @@ export const validate = command({
   operands: 'FILE_OR_DIRECTORY ...',
   summary: 'Validate configuration files',
   description: [
-    'Loads configuration files and directories in the same way as the agent, and reports errors and warnings.',
+    'Loads configuration files and directories in the same way as the agent, and reports errors and warnings. Like the agent, it includes the cluster secret in PORTOLAN_CLUSTER_SECRET or PORTOLAN_CLUSTER_SECRET_FILE.',
   ],
   flags: {
+    'cluster-secret-file': { kind: 'string', value: 'FILE', help: 'Include the settings of this cluster secret.' },
     'config-format': { kind: 'string', value: 'FORMAT', help: `Format of all files: ${configFormats.join(', ')}.` },
     quiet: { kind: 'bool', help: 'Print nothing, not even warnings, if the configuration is valid.' },
   },
-  async run({ values, args, out, warn }) {
+  async run({ values, args, out, warn, io }) {
     if (args.length === 0) throw new CliError('Must specify at least one config file or directory');
     const given = values['config-format'];
     const format = configFormats.find((each) => each === given);
@@ -22,7 +31,8 @@ export const validate = command({
     }
     let warnings: readonly string[];
     try {
-      const loaded = readFiles(args, format === undefined ? {} : { 'config-format': format });
+      const secret = clusterSecretReader(values['cluster-secret-file'], { ...io.env })();
+      const loaded = readFiles(args, format === undefined ? {} : { 'config-format': format }, secret);
       ({ warnings } = loaded);
       // The agent is loaded lazily, because it is large and no other command needs it.
       const { certificateWarnings, requireStartable } = await import('../../agent/index.ts');
@@ -48,12 +58,12 @@ export const validate = command({
  * Reads the configuration files. The files may be only a part of the configuration, so a missing data directory is not
  * an error. A placeholder directory is used instead, and a warning is added.
  */
-function readFiles(paths: readonly string[], flags: AgentFlags): LoadedConfig {
+function readFiles(paths: readonly string[], flags: AgentFlags, secret: ClusterSecret | undefined): LoadedConfig {
   try {
-    return readConfig(flags, paths);
+    return readConfig(flags, paths, secret);
   } catch (error) {
     if (!(error instanceof ConfigError) || error.code !== 'missing-data-dir') throw error;
-    const loaded = readConfig({ ...flags, 'data-dir': '/' }, paths);
+    const loaded = readConfig({ ...flags, 'data-dir': '/' }, paths, secret);
     const note =
       'data_dir is not set in these files; set it in another file, or start the agent with -data-dir or -dev';
     return { ...loaded, warnings: [...loaded.warnings, note] };

@@ -113,3 +113,14 @@ test('a secret is accepted after an editor has wrapped it and saved it as UTF-16
   expect(read('exported/ca.pem')).toBe(read('secrets/ca.pem'));
   expect(portolan('validate exported').stdout).toBe('Configuration is valid!\n');
 });
+
+test('validate includes the cluster secret, as the agent does', () => {
+  writeFileSync(join(directory, 'expect.hcl'), 'data_dir = "data"\nbootstrap_expect = 3\n');
+  expect(portolan('validate expect.hcl').stderr).toContain("requires 'server = true'");
+  expect(portolan('validate -cluster-secret-file=secrets/server.secret expect.hcl').status).toBe(0);
+  expect(portolan('validate expect.hcl', { PORTOLAN_CLUSTER_SECRET: read('secrets/server.secret') }).status).toBe(0);
+  expect(portolan('validate expect.hcl', { PORTOLAN_CLUSTER_SECRET_FILE: 'missing' })).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('Cannot read the cluster secret'),
+  });
+});
