@@ -28,14 +28,15 @@ export class SystemProcessRunner implements ProcessRunner {
   readonly #clock: Clock;
   /**
    * Programs do not inherit variables with configuration, because it usually includes tokens and the gossip key, and
-   * their output is published. `spawn` omits a variable whose value is undefined.
+   * their output is published. With `NOTIFY_SOCKET`, they could change the state of the agent's systemd unit. `spawn`
+   * omits a variable whose value is undefined.
    */
   readonly #withheldVariables: Readonly<Record<string, undefined>>;
 
   /** @param options.configVariables The names of the variables that `-hcl-env` reads. */
   constructor(options: { readonly clock: Clock; readonly configVariables?: readonly string[] }) {
     this.#clock = options.clock;
-    const names = [...imageConfigVariables, ...(options.configVariables ?? [])];
+    const names = ['NOTIFY_SOCKET', ...imageConfigVariables, ...(options.configVariables ?? [])];
     this.#withheldVariables = Object.fromEntries(names.map((name) => [name, undefined]));
   }
 

@@ -62,7 +62,7 @@ async function startServer(config: object, extraArgs: readonly string[] = []): P
 }
 
 /** Creates a client agent that requests its certificate from `server`. */
-async function createClient(server: TestAgent, name: string, token: string): Promise<TestAgent> {
+async function createClient(server: TestAgent, name: string, token: string, config = {}): Promise<TestAgent> {
   const client = await TestAgent.create({
     mode: 'client',
     config: {
@@ -70,6 +70,7 @@ async function createClient(server: TestAgent, name: string, token: string): Pro
       encrypt,
       retry_join: [`127.0.0.1:${server.ports.serf_lan}`],
       ports: { server: server.ports.server },
+      ...config,
     },
     args: [manualBlock('auto_encrypt { tls = true }').replace('SECRET-ID-OF-THIS-NODE', token)],
   });
@@ -199,6 +200,13 @@ describe('auto_encrypt', () => {
       /certificate request to a server failed.*\n|received a signed certificate/.test(client.log),
     );
     expect(client.log).toMatch(/Permission denied.*acl\.tokens\.agent/);
+  });
+
+  test('a client of another datacenter gets no certificate and logs what to set', async () => {
+    const client = await createClient(leader, 'web-3', nodeToken, { datacenter: 'other' });
+    client.launch();
+    await waitUntil('a response', () => /certificate request to a server failed.*\n/.test(client.log));
+    expect(client.log).toContain('set datacenter, which is "other"');
   });
 
   test.each(['leader', 'follower'])(

@@ -185,7 +185,7 @@ export class AutoEncrypt {
   }
 
   async #tryAllServers(): Promise<boolean> {
-    const { nodeName, hasConfiguredCa, sign, logger, problems } = this.#options;
+    const { hasConfiguredCa, sign, logger, problems } = this.#options;
     const { signal } = this.#stop;
     const { key, signingRequest } = await this.#createSigningRequest(unknownTrustDomain);
     // Without any CA, the first join address that responds is trusted.
@@ -209,7 +209,7 @@ export class AutoEncrypt {
           return true;
         } catch (error) {
           if (signal.aborted) return false;
-          const fix = fixForSigningError(error, nodeName);
+          const fix = fixForSigningError(error, this.#options);
           failure = { error: `${server.address}: ${messageOf(error)}`, fix };
           log('auto_encrypt: a certificate request to a server failed', { server: server.address, error, fix });
         }
@@ -281,11 +281,15 @@ export class AutoEncrypt {
   }
 }
 
-function fixForSigningError(error: unknown, nodeName: string): string {
+function fixForSigningError(error: unknown, { nodeName, datacenter }: AutoEncryptOptions): string {
   if (isAclDenial(error)) {
     return `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`;
   }
   const message = messageOf(error);
+  // The first error is a server certificate for another name, and the second comes from a server that was not verified.
+  if (/does not match certificate's altnames|No path to datacenter/.test(message)) {
+    return `set datacenter, which is "${datacenter}", and domain to the values that the servers use`;
+  }
   if (/timeout|timed out|refused|no route to host|unreachable/i.test(message)) return unreachableFix;
   if (/unknown authority|self.signed|unable to (verify|get)|signature failure/i.test(message)) {
     return 'use the secret or the CA of these servers, because the configured one belongs to another cluster';

@@ -423,7 +423,10 @@ export function connectionErrorMessage(endpoint: EngineEndpoint, code: string | 
       return `cannot connect to the Docker daemon at ${url}: the socket does not exist. Start Docker, mount the socket's directory into this container, or set DOCKER_HOST`;
     }
     if (code === 'EACCES' || code === 'EPERM') {
-      return `permission denied at ${url}: add the socket's group with "docker run --group-add ${groupOf(endpoint.socketPath)}", or on a host run "sudo usermod -aG docker $USER" and log in again`;
+      const hostFix = endpoint.socketPath.endsWith('/podman.sock')
+        ? "set SocketGroup= of podman.socket to a group of the agent's user"
+        : 'run "sudo usermod -aG docker $USER" and log in again';
+      return `permission denied at ${url}: add the socket's group with "docker run --group-add ${groupOf(endpoint.socketPath)}", or on a host ${hostFix}`;
     }
     if (code === 'ECONNREFUSED' && isUnlinked(endpoint.socketPath)) {
       return `cannot connect to the Docker daemon at ${url}: the mounted socket file is stale, because the daemon has deleted it on the host. Restart this container. To avoid this, mount the socket's directory: -v /var/run:/host/run:ro -e DOCKER_HOST=unix:///host/run/docker.sock`;

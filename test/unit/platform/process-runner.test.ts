@@ -41,15 +41,18 @@ describe('the process runner', () => {
     expect(text(result.output)).toBe(`${process.env['PATH']}:yes\n`);
   });
 
-  test.each(['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG'])('a program does not inherit %s', async (name) => {
-    vi.stubEnv(name, 'encrypt = "gossip-key"');
-    try {
-      const result = await runner.run(['sh', '-c', `echo "\${${name}-unset}"`], limits);
-      expect(text(result.output)).toBe('unset\n');
-    } finally {
-      vi.unstubAllEnvs();
-    }
-  });
+  test.each(['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG', 'NOTIFY_SOCKET'])(
+    'a program does not inherit %s',
+    async (name) => {
+      vi.stubEnv(name, 'encrypt = "gossip-key"');
+      try {
+        const result = await runner.run(['sh', '-c', `echo "\${${name}-unset}"`], limits);
+        expect(text(result.output)).toBe('unset\n');
+      } finally {
+        vi.unstubAllEnvs();
+      }
+    },
+  );
 
   test('the process runner passes the input and streams the output', async () => {
     const seen: string[] = [];

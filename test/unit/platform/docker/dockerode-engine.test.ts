@@ -305,6 +305,8 @@ describe('connection errors', () => {
     const endpoint = engineEndpoint({ DOCKER_HOST: `unix://${dir}/docker.sock` });
     const advice = connectionErrorMessage(endpoint, 'EACCES', 'connect EACCES');
     expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+"/);
+    const podman = engineEndpoint({ DOCKER_HOST: `unix://${dir}/podman.sock` });
+    expect(connectionErrorMessage(podman, 'EACCES', 'connect EACCES')).toContain('SocketGroup= of podman.socket');
   });
 
   test.each([
