@@ -116,6 +116,13 @@ groups:
         annotations:
           summary: "An ACL token of {{ $labels.instance }} expires soon or has expired"
           description: "`portolan doctor` on this host names the token and its expiry time."
+      - alert: PortolanConfigurationNotApplied
+        expr: consul_agent_problems{code=~"reload_failed|listen_address_missing"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} does not run as its configuration says"
+          description: "A reload has failed, or a listen address is missing. `portolan doctor` on this host shows the setting."
       - alert: PortolanMemoryLow
         expr: consul_agent_problems{code="memory_low"} > 0
         for: 5m

@@ -11,6 +11,7 @@ import { createProbeDeps } from '../platform/probe-dependencies.ts';
 import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';
 import { readConfig, readConfigSliced } from '../platform/fs/config-loader.ts';
 import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
+import { asJournalError, isJournal } from '../platform/log/journal.ts';
 import { createLogger, type LogSystem } from '../platform/log/logger.ts';
 import { SystemProcessRunner } from '../platform/process-runner.ts';
 import { SystemClock } from '../platform/system-clock.ts';
@@ -26,7 +27,9 @@ import { logCrashes } from './crash-log.ts';
 import { requireLogLevel, CurrentConfig } from './current-config.ts';
 import { createLeaveFile } from './leave-file.ts';
 import { AgentLifecycle, type Components } from './lifecycle.ts';
+import { reportMissingListenAddresses, withReloadProblem } from './problems/configuration-problems.ts';
 import { setHealthGauges } from './problems/health-metrics.ts';
+import { Readiness } from './readiness.ts';
 import { SignalHandler, installSignalHandlers, signalPolicyOf } from './signals.ts';
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
@@ -59,9 +62,10 @@ type OnStarted = (role: { readonly isSecondary: boolean }) => void;
 export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: OnStarted): Promise<number> {
   let loaded: StartupConfig;
   let ecsTask: EcsTaskNode | undefined;
+  const printError = (text: string): unknown => io.stderr.write(isJournal(2, io.env) ? asJournalError(text) : text);
   const parsed = parseFlags(agentFlags, argv);
   if (parsed.args.length > 0) {
-    io.stderr.write(`==> Unexpected extra arguments: [${parsed.args.join(' ')}]\n`);
+    printError(`==> Unexpected extra arguments: [${parsed.args.join(' ')}]\n`);
     return 1;
   }
   const paths = parsed.given
@@ -77,7 +81,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     if (ecsTask !== undefined) loaded = readAtStart(parsed.values, paths, readSecret(), ecsTask);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    io.stderr.write(`==> ${error.message}\n`);
+    printError(`==> ${error.message}\n`);
     // The hint appears only on a terminal, so that scripts get Consul's exact message.
     if (io.isTTY && error.code === 'missing-data-dir') {
       io.stderr.write('    Use -dev to try the agent without storing data, or -data-dir=DIRECTORY to store data.\n');
@@ -95,9 +99,9 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     lock?.release();
     return code;
   } catch (error) {
-    io.stderr.write(`==> ${messageOf(error)}\n`);
+    printError(`==> ${messageOf(error)}\n`);
     const fix = startupErrorHint(error, loaded.config);
-    if (fix !== undefined) io.stderr.write(`    ${fix}\n`);
+    if (fix !== undefined) printError(`    ${fix}\n`);
     return 1;
   }
 }
@@ -139,7 +143,7 @@ class RunningAgent {
     this.#log = createLogger({
       level: logLevelOf(log.level),
       json: log.json,
-      stdout: { write: (text) => io.stdout.write(text), isTTY: io.isTTY },
+      stdout: { write: (text) => io.stdout.write(text), isTTY: io.isTTY, isJournal: isJournal(1, io.env) },
       clock: this.#systemClock,
       ...(log.file === ''
         ? {}
@@ -218,8 +222,11 @@ class RunningAgent {
     });
     const local: LocalComponents = assembleLocal(context, cluster);
     telemetry.system.addCollector(() => setHealthGauges(context, cluster, local));
+    reportMissingListenAddresses(config, context.problems);
+    const reload = (): Promise<readonly string[]> =>
+      withReloadProblem(context.problems, this.#lifecycle.reload(components));
     const apis = assembleApis(context, cluster, local, {
-      reload: () => this.#lifecycle.reload(components),
+      reload,
       leave: async () => {
         await createLeaveFile(this.#io.env, logger);
         signals.leave();
@@ -233,7 +240,7 @@ class RunningAgent {
       clock,
       policy: signalPolicyOf(config, this.#io.env, logger),
       actions: {
-        reload: async () => void (await this.#lifecycle.reload(components)),
+        reload: async () => void (await reload()),
         leave: () => this.#lifecycle.shutDown(components, 'leave'),
         exit: (code) => this.#lifecycle.exit(code),
         abort: (code) => {
@@ -251,10 +258,13 @@ class RunningAgent {
       ...local,
       ...apis,
       signals,
-      ready: () => {
-        this.#onStarted?.({ isSecondary: isSecondaryServer(config) });
-        return notifyReady({ logger, variables: this.#io.env });
-      },
+      readiness: new Readiness({
+        join: config.join,
+        joined: Promise.race([cluster.joins[0]!.joined, cluster.knownServers.otherServerFound]),
+        notify: (status) => notifyReady({ logger, status, variables: this.#io.env }),
+        clock,
+      }),
+      onStarted: () => this.#onStarted?.({ isSecondary: isSecondaryServer(config) }),
     };
     return components;
   }

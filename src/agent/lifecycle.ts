@@ -26,6 +26,7 @@ import { fileRulesOf } from './local/file-definition-validation.ts';
 import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
 import type { RestoredContainers } from './local/restored-containers.ts';
+import type { Readiness } from './readiness.ts';
 import { tokensOf } from './security/acl-settings.ts';
 import type { CertificateMonitor } from './security/certificate-monitor.ts';
 import type { TokenMonitor } from './security/token-monitor.ts';
@@ -69,8 +70,9 @@ export interface Components {
   readonly containerDns: ContainerDns | undefined;
   readonly signals: SignalHandler;
   readonly joins: readonly RetryJoin[];
-  /** Notifies the supervisor that the agent is ready. */
-  ready(): Promise<void>;
+  readonly readiness: Readiness;
+  /** Called when the start-up has succeeded. */
+  onStarted(): void;
 }
 
 export class AgentLifecycle {
@@ -141,9 +143,8 @@ export class AgentLifecycle {
       this.#print('==> Portolan agent running!');
       void this.#printUsageHint(components.registrators);
       void this.#startRetryJoins(components);
-      // Readiness is reported without waiting for `retry_join`, so that a system boot is not delayed. The agent can
-      // serve its own host before it has joined a cluster.
-      await components.ready();
+      components.onStarted();
+      void components.readiness.reportWhenJoined();
     }
 
     const code = await this.#exited;
@@ -229,6 +230,7 @@ export class AgentLifecycle {
           logger.info(`Started ${what} server`, { address, network: address.startsWith('/') ? 'unix' : 'tcp' });
         }
       },
+      () => components.readiness.startDeadline(),
       () => this.#startJoins(components),
     ];
     for (const step of steps) {

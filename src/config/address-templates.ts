@@ -27,9 +27,10 @@ export interface TemplateHost {
 
 /**
  * Expands the `{{ … }}` parts of `text`; text without them is returned as it is. The result is trimmed.
+ * @param onEmpty receives each part whose result is empty.
  * @throws TemplateError
  */
-export function expandTemplate(text: string, host: TemplateHost): string {
+export function expandTemplate(text: string, host: TemplateHost, onEmpty?: (part: string) => void): string {
   if (!text.includes('{{')) return text.trim();
   const fail = (reason: string): TemplateError =>
     new TemplateError(
@@ -39,7 +40,12 @@ export function expandTemplate(text: string, host: TemplateHost): string {
   const parts = text.split(/\{\{-?|-?\}\}/);
   if (parts.length % 2 === 0) throw fail('unclosed action');
   return parts
-    .map((part, index) => (index % 2 === 0 ? part : evaluate(part, host, fail)))
+    .map((part, index) => {
+      if (index % 2 === 0) return part;
+      const result = evaluate(part, host, fail);
+      if (result === '') onEmpty?.(`{{ ${part.trim()} }}`);
+      return result;
+    })
     .join('')
     .trim();
 }

@@ -25,13 +25,19 @@ export function buildAddresses(
     }
   };
   const bind = bindAddress(settings.bind_addr ?? '', host);
-  const client = problems.addresses('client_addr', settings.client_addr ?? '').filter((address) => {
+  const emptyTemplates: { key: string; template: string }[] = [];
+  const listenAddresses = (key: 'client_addr' | `addresses.${'dns' | 'http' | 'https' | 'grpc'}`): string[] =>
+    problems.addresses(key, settings[key] ?? '', (template) => {
+      warn(`${key}: ${template} returned no address`, key);
+      emptyTemplates.push({ key, template });
+    });
+  const client = listenAddresses('client_addr').filter((address) => {
     if (!address.startsWith('unix://')) return true;
     problems.add('client_addr cannot be a unix socket', { key: 'client_addr' });
     return false;
   });
   const listeners = (key: 'dns' | 'http' | 'https' | 'grpc'): readonly string[] => {
-    const own = problems.addresses(`addresses.${key}`, settings[`addresses.${key}`] ?? '');
+    const own = listenAddresses(`addresses.${key}`);
     return own.length === 0 ? client : own;
   };
   return {
@@ -47,6 +53,7 @@ export function buildAddresses(
     http: settings['addresses.keep_loopback'] === true ? withLoopback(listeners('http')) : listeners('http'),
     https: listeners('https'),
     grpc: listeners('grpc'),
+    emptyTemplates,
     serfLan: problems.oneAddress('serf_lan', settings.serf_lan) ?? bind,
     serfWan: problems.oneAddress('serf_wan', settings.serf_wan) ?? bind,
   };

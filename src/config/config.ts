@@ -42,6 +42,8 @@ export interface ComputedFields {
     readonly http: readonly string[];
     readonly https: readonly string[];
     readonly grpc: readonly string[];
+    /** The templates in the listen addresses that returned nothing, for example because an interface is missing. */
+    readonly emptyTemplates: readonly { readonly key: string; readonly template: string }[];
     readonly serfLan: string;
     readonly serfWan: string;
   };

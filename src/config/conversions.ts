@@ -60,9 +60,9 @@ export class Conversions {
   }
 
   /** Expands a setting's template and splits it into words. On failure, records a problem and returns []. */
-  words(key: string, text: string): string[] {
+  words(key: string, text: string, onEmpty?: (template: string) => void): string[] {
     try {
-      return expandTemplate(text, this.#host)
+      return expandTemplate(text, this.#host, onEmpty)
         .split(/\s+/)
         .filter((word) => word !== '');
     } catch (error) {
@@ -72,9 +72,12 @@ export class Conversions {
     }
   }
 
-  /** Returns a setting's addresses, which must be IPs or `unix://` paths. */
-  addresses(key: string, text: string): string[] {
-    return this.words(key, text).filter((word) => {
+  /**
+   * Returns a setting's addresses, which must be IPs or `unix://` paths.
+   * @param onEmpty receives each template that returns no address.
+   */
+  addresses(key: string, text: string, onEmpty?: (template: string) => void): string[] {
+    return this.words(key, text, onEmpty).filter((word) => {
       if (word.startsWith('unix://') || ipFamily(word) !== 0) return true;
       this.add(`${key}: invalid ip address: ${word}`, { key });
       return false;

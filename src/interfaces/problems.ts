@@ -51,6 +51,10 @@ export type ProblemCode =
   | 'instance_unreachable'
   /** The DNS server for containers cannot listen, or has no resolver for other names. This problem has no subject. */
   | 'container_dns_failure'
+  /** The latest reload of the configuration failed. This problem has no subject. */
+  | 'reload_failed'
+  /** A template in a listen address returned nothing at start-up. The subject is the setting. */
+  | 'listen_address_missing'
   /** Two agents have the same node ID. This problem has no subject. */
   | 'duplicate_node_id'
   /** Another live agent has this agent's name. This problem has no subject. */

@@ -10,6 +10,8 @@ const notifyTimeoutMs = 5000;
 
 export interface NotifyOptions {
   readonly logger: Logger;
+  /** The text that `systemctl status` shows. */
+  readonly status: string;
   /** The process environment. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** The path of `systemd-notify`, which tests override. */
@@ -17,11 +19,11 @@ export interface NotifyOptions {
 }
 
 /** Sends `READY=1` if systemd expects it. A failure is logged, and the promise never rejects. */
-export function notifyReady({ logger, variables, command = 'systemd-notify' }: NotifyOptions): Promise<void> {
+export function notifyReady({ logger, status, variables, command = 'systemd-notify' }: NotifyOptions): Promise<void> {
   const socket = variables['NOTIFY_SOCKET'];
   if (socket === undefined || socket === '') return Promise.resolve();
   return new Promise((resolve) => {
-    const child = spawn(command, ['--ready'], {
+    const child = spawn(command, ['--ready', `--status=${status}`], {
       stdio: 'ignore',
       timeout: notifyTimeoutMs,
       env: { NOTIFY_SOCKET: socket, PATH: variables['PATH'] ?? '/usr/bin:/bin' },

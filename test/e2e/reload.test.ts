@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 
 const ports = { sidecar_min_port: 21_000, sidecar_max_port: 21_000 };
@@ -33,6 +33,17 @@ describe('failed reloads', () => {
     expect(await agent.put('/v1/agent/reload')).toMatchObject({ status: 500, text: expect.stringContaining(message) });
     expect(await idsOf(agent, 'services')).toEqual(['web', 'web-sidecar-proxy']);
     expect((await agent.get('/v1/agent/self')).json).not.toMatchObject({ Meta: { version: '2' } });
+  });
+
+  test('a failed reload is a problem until a reload succeeds', async () => {
+    agent.configure({ ports, encrypt: 'AAAA' });
+    await agent.put('/v1/agent/reload');
+    expect((await agent.get('/v1/agent/problems')).json).toMatchObject({
+      problems: [{ code: 'reload_failed', cause: expect.stringContaining('encrypt has invalid key') }],
+    });
+    agent.configure({ ports });
+    await agent.put('/v1/agent/reload');
+    expect((await agent.get('/v1/agent/problems')).json).toMatchObject({ problems: [] });
   });
 });
 
@@ -69,5 +80,15 @@ describe('consistency between reload and start-up', () => {
   test('a check of a service that never existed still prevents the start', async () => {
     server.configure({ checks: [checkOf('typo')] });
     await expect(server.restart()).rejects.toThrow('the agent exited with code 1');
+  });
+});
+
+test('a listen address whose interface was missing at start-up is a problem, also after a reload', async () => {
+  const addresses = { dns: '127.0.0.1 {{ GetInterfaceIP "absent0" }}' };
+  const started = await TestAgent.start({ mode: 'dev', config: { addresses } });
+  onTestFinished(() => started.close());
+  await started.put('/v1/agent/reload');
+  expect((await started.get('/v1/agent/problems')).json).toMatchObject({
+    problems: [{ code: 'listen_address_missing', subject: 'addresses.dns', cause: expect.stringContaining('absent0') }],
   });
 });

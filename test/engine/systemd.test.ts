@@ -17,10 +17,18 @@ const run = promisify(execFile);
 const systemd = '/usr/lib/systemd/systemd';
 const units = '/usr/lib/systemd/system';
 /**
- * The systemd targets that the Portolan unit depends on. Only these files are copied, not the units that they would
- * start.
+ * The systemd targets that the Portolan unit depends on, and the journal. Only these files are copied, not the units
+ * that they would start.
  */
-const neededUnits = ['basic.target', 'sysinit.target', 'network-online.target', 'multi-user.target', 'shutdown.target'];
+const neededUnits = [
+  'basic.target',
+  'sysinit.target',
+  'network-online.target',
+  'multi-user.target',
+  'shutdown.target',
+  'systemd-journald.service',
+  'systemd-journald.socket',
+];
 
 function skipReason(): string | undefined {
   const missing = [systemd, '/usr/bin/systemctl', '/usr/bin/systemd-notify'].find((path) => !existsSync(path));
@@ -63,6 +71,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
         return inside('systemctl', 'is-active', 'multi-user.target').catch(() => undefined);
       },
     );
+    await inside('systemctl', 'start', 'systemd-journald');
   }, limitMs);
 
   afterAll(async () => {
@@ -91,6 +100,15 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
       'etc/passwd': 'root:x:0:0::/root:/bin/sh\nportolan:x:8500:8500::/var/lib/portolan:/bin/false\n',
       'etc/group': 'root:x:0:\nportolan:x:8500:\ndocker:x:999:\n',
       'etc/machine-id': `${'0123456789abcdef'.repeat(2)}\n`,
+      'etc/systemd/system/writer.service': [
+        '[Unit]',
+        'Wants=portolan.service',
+        'After=portolan.service',
+        '[Service]',
+        'Type=oneshot',
+        'RemainAfterExit=yes',
+        'ExecStart=/usr/local/bin/portolan kv put written yes',
+      ].join('\n'),
       'etc/portolan/portolan.env': 'PORTOLAN_ADVERTISE_ADDR=127.0.0.1\n',
       'etc/portolan/config/own.hcl': [
         'data_dir = "/var/lib/portolan"',
@@ -102,13 +120,9 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     };
     for (const [path, text] of Object.entries(files)) await writeFile(join(root, path), text);
     await copyFile(join(repository, 'deploy/portolan.service'), join(root, 'etc/systemd/system/portolan.service'));
-    // Override the unit to log to a file, because there is no journal here, and to keep its open file limit within the
-    // test's own limit.
+    // Keep the unit's open file limit within the test's own limit.
     await mkdir(join(root, 'etc/systemd/system/portolan.service.d'));
-    await writeFile(
-      join(root, 'etc/systemd/system/portolan.service.d/test.conf'),
-      '[Service]\nStandardOutput=append:/var/log/portolan.log\nStandardError=inherit\nLimitNOFILE=4096\n',
-    );
+    await writeFile(join(root, 'etc/systemd/system/portolan.service.d/test.conf'), '[Service]\nLimitNOFILE=4096\n');
     await mkdir(join(dir, 'local/bin'), { recursive: true });
     await mkdir(join(dir, 'local/lib/portolan'), { recursive: true });
     await copyFile(process.execPath, join(dir, 'local/bin/node'));
@@ -121,9 +135,20 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
   }
 
   const inside = (...command: readonly string[]): Promise<string> => engine.api.exec('host', command);
-  const log = (): Promise<string> => inside('cat', '/var/log/portolan.log').catch(() => '');
-  const show = async (property: string): Promise<string> =>
-    inside('systemctl', 'show', '--value', '-p', property, 'portolan');
+  const log = (...options: readonly string[]): Promise<string> =>
+    inside('journalctl', '--quiet', '--output=cat', '_SYSTEMD_UNIT=portolan.service', ...options).catch(() => '');
+  const waitForLog = (text: string, ...options: readonly string[]) =>
+    pollCommand(`"${text}" in the journal`, async () => (await log(...options)).includes(text));
+  const show = (property: string, unit = 'portolan'): Promise<string> =>
+    inside('systemctl', 'show', '--value', '-p', property, unit);
+  const writeConfig = (name: string, text: string): Promise<string> =>
+    inside('sh', '-c', 'echo "$1" > "$2"', '-', text, `/etc/portolan/config/${name}`);
+  const removeConfig = (name: string): Promise<string> => inside('rm', `/etc/portolan/config/${name}`);
+  /** Returns the output of `doctor`, whose exit code depends on the problems. */
+  const doctor = (): Promise<string> => inside('sh', '-c', 'portolan doctor -metadata=never || true');
+  const signalOther = (signal: string): Promise<string> => inside('sh', '-c', `kill -${signal} $(cat /run/other.pid)`);
+  const onOther = (command: string, ...args: readonly string[]): Promise<string> =>
+    inside('portolan', ...command.split(' '), '-http-addr=127.0.0.1:9500', ...args);
 
   async function waitForProperty(property: string, wanted: string): Promise<void> {
     let last = '';
@@ -143,7 +168,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await pollCommand(
       () => `the other member to report it as ${status}\n${last}`,
       async () => {
-        last = await inside('portolan', 'members', '-http-addr=127.0.0.1:9500').catch(String);
+        last = await onOther('members').catch(String);
         return new RegExp(`^quay .* ${status} `, 'm').test(last);
       },
     );
@@ -157,18 +182,78 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     expect(await show('LoadState')).toBe('loaded');
   });
 
-  test('the unit becomes active once the agent serves local requests, and a failing join does not block other systemd jobs', async () => {
+  test('the unit becomes active although the join keeps failing, and its status says so until it has joined', async () => {
     await inside('systemctl', 'start', 'portolan');
     expect(await show('ActiveState')).toBe('active');
+    expect(await show('StatusText')).toContain('Still joining');
     expect(await inside('portolan', 'info')).toContain('agent:');
-    await pollCommand('a join that fails', async () => (await log()).includes('Join cluster failed, will retry'));
+    await waitForLog('Join cluster failed, will retry', '--priority=warning');
+    expect(await log('--priority=warning')).not.toContain('[INFO]');
     expect(await inside('systemctl', 'list-jobs')).toContain('No jobs running.');
     await engine.docker(
       ...['exec', '-d', 'host', 'portolan', 'agent', '-dev', '-node=other', '-bind=127.0.0.1'],
       ...['-serf-lan-port=9301', '-serf-wan-port=9302', '-server-port=9300', '-http-port=9500', '-dns-port=-1'],
-      '-grpc-port=-1',
+      // The failure detection of -dev is so fast that it would notice a restart.
+      ...['-grpc-port=-1', '-pid-file=/run/other.pid', '-hcl=gossip_lan { probe_interval = "1m" }'],
     );
     await waitForMemberStatus('alive');
+    await waitForProperty('StatusText', 'Running');
+  });
+
+  test('a dependent unit writes a key after a slow join', async () => {
+    await inside('systemctl', 'stop', 'portolan');
+    await signalOther('STOP');
+    await inside('systemctl', 'start', '--no-block', 'writer');
+    await pollCommand('the local API', () => inside('portolan', 'info').catch(() => undefined));
+    const whileJoining = [await show('ActiveState'), await show('ActiveState', 'writer')];
+    await signalOther('CONT');
+    expect(whileJoining).toEqual(['activating', 'inactive']);
+    await inside('systemctl', 'start', 'writer');
+    expect(await onOther('kv get', 'written')).toBe('yes');
+  });
+
+  test('a restart keeps a lock and the services with leave_on_terminate = false', async () => {
+    await writeConfig('stay.hcl', 'leave_on_terminate = false\nservice { name = "buoy" port = 80 }');
+    await inside('systemctl', 'restart', 'portolan');
+    const request = (method: string, path: string, body = ''): Promise<string> =>
+      inside('curl', '-fsS', '-X', method, '-d', body, `http://127.0.0.1:9500/v1/${path}`);
+    await pollCommand('the service', async () => (await onOther('catalog services')).includes('buoy'));
+    const session = await pollCommand('a session', () =>
+      request('PUT', 'session/create', '{"Node":"quay"}').catch(() => undefined),
+    );
+    const { ID } = JSON.parse(session) as { ID: string };
+    expect(await request('PUT', `kv/lock?acquire=${ID}`)).toBe('true');
+
+    await inside('systemctl', 'stop', 'portolan');
+    expect([await show('ActiveState'), await show('Result')]).toEqual(['inactive', 'success']);
+    expect(await onOther('catalog services')).toContain('buoy');
+    await removeConfig('stay.hcl');
+    await inside('systemctl', 'start', 'portolan');
+    expect(JSON.parse(await request('GET', 'kv/lock'))).toMatchObject([{ Session: ID }]);
+  });
+
+  test('a reload with a broken file fails, and the agent keeps serving and reports the problem', async () => {
+    const pid = await show('MainPID');
+    await writeConfig('broken.hcl', 'service { name = "x" prot = 80 }');
+    await expect(inside('systemctl', 'reload', 'portolan')).rejects.toThrow('Job for portolan.service failed');
+    expect([await show('ActiveState'), await show('MainPID')]).toEqual(['active', pid]);
+    expect(await inside('portolan', 'kv', 'get', 'written')).toBe('yes');
+    await waitForLog('Reload config failed', '--priority=err');
+    expect(await doctor()).toMatch(/Configuration reload failed[^]*service\.prot/);
+
+    await removeConfig('broken.hcl');
+    await inside('systemctl', 'reload', 'portolan');
+    await pollCommand('the end of the problem', async () => !(await doctor()).includes('Configuration reload failed'));
+  });
+
+  test('a start with a broken file fails', async () => {
+    await inside('systemctl', 'stop', 'portolan');
+    await writeConfig('broken.hcl', 'service { name = "x" colour = 80 }');
+    await expect(inside('systemctl', 'start', 'portolan')).rejects.toThrow('Job for portolan.service failed');
+    await waitForLog('invalid config key service.colour', '--priority=err');
+    await waitForProperty('Result', 'exit-code');
+    await removeConfig('broken.hcl');
+    await waitForProperty('ActiveState', 'active');
   });
 
   test('the agent runs sandboxed, with a dedicated user and data folder', async () => {
@@ -184,8 +269,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
 
   test('the environment file is read, and reload reads the configuration again', async () => {
     expect(await log()).toMatch(/Cluster Addr: 127\.0\.0\.1 /);
-    const service = 'service { name = "tide" port = 80 }';
-    await inside('sh', '-c', `echo '${service}' > /etc/portolan/config/tide.hcl`);
+    await writeConfig('tide.hcl', 'service { name = "tide" port = 80 }');
     await inside('systemctl', 'reload', 'portolan');
     await pollCommand('the new service', async () =>
       (await inside('portolan', 'catalog', 'services')).includes('tide'),
@@ -202,9 +286,10 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
   });
 
   test('stopping the unit makes the agent leave', async () => {
+    const pid = await show('MainPID');
     await inside('systemctl', 'stop', 'portolan');
     expect([await show('ActiveState'), await show('Result')]).toEqual(['inactive', 'success']);
-    expect(await log()).toContain('Graceful exit completed');
+    await waitForLog('Graceful exit completed', `_PID=${pid}`);
     await waitForMemberStatus('left');
   });
 
@@ -219,20 +304,51 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
 
   test('the unit of a server without join addresses starts at once, and stops successfully without a graceful leave', async () => {
     const config = 'data_dir = "/var/lib/portolan/server"\nserver = true\nbootstrap = true\n';
-    await inside('sh', '-c', `echo '${config}' > /etc/portolan/config/own.hcl`);
+    await writeConfig('own.hcl', config);
     await inside('systemctl', 'start', 'portolan');
-    expect(await show('ActiveState')).toBe('active');
+    expect([await show('ActiveState'), await show('StatusText')]).toEqual(['active', 'Running']);
+    const pid = await show('MainPID');
     await inside('systemctl', 'stop', 'portolan');
     expect([await show('ActiveState'), await show('Result')]).toEqual(['inactive', 'success']);
-    expect((await log()).trim().split('\n').at(-1)).not.toContain('Graceful exit completed');
+    await waitForLog('Exit code', `_PID=${pid}`);
+    expect(await log(`_PID=${pid}`)).toContain('Graceful shutdown disabled');
+  });
+
+  test('with the settings of the 0.2.0 unit, a server still starts, reloads and stops successfully', async () => {
+    const file = '/etc/systemd/system/portolan.service.d/previous.conf';
+    const settings =
+      'Environment=\nExecReload=\nExecReload=/bin/kill -HUP $MAINPID\nKillSignal=SIGINT\nSuccessExitStatus=1';
+    await inside('sh', '-c', 'echo "$1" > "$2"', '-', `[Service]\n${settings}`, file);
+    await inside('systemctl', 'daemon-reload');
+    for (const command of ['start', 'reload']) await inside('systemctl', command, 'portolan');
+    const pid = await show('MainPID');
+    await waitForLog('Configuration reloaded', `_PID=${pid}`);
+    await inside('systemctl', 'stop', 'portolan');
+    expect(await show('Result')).toBe('success');
+    await waitForLog('Exit code: code=1', `_PID=${pid}`);
+    await inside('rm', file);
+    await inside('systemctl', 'daemon-reload');
+  });
+
+  test("the documented drop-in lets the agent's user open a socket with the modes of Podman's", async () => {
+    const socket = '[Socket]\nListenStream=/run/podman/podman.sock\nSocketMode=0660\nDirectoryMode=0700';
+    const dropIn = 'SocketGroup=portolan\nExecStartPost=/bin/chmod a+x /run/podman';
+    const write = (name: string, text: string) =>
+      inside('sh', '-c', `echo "$1" > /etc/systemd/system/${name}`, '-', text);
+    await write('podman.socket', `${socket}\n${dropIn}`);
+    await write('podman.service', '[Service]\nExecStart=/bin/true');
+    await inside('systemctl', 'start', 'podman.socket');
+    await expect(
+      inside('setpriv', '--reuid=8500', '--regid=8500', '--clear-groups', 'test', '-w', '/run/podman/podman.sock'),
+    ).resolves.toBe('');
   });
 
   test('virtual addresses name the missing capability, and work with the documented drop-in', async () => {
     const service = 'service { name = "tide" address = "192.0.2.9" port = 80 }';
     const config = `${service}\nvirtual_addresses { enabled = true }`;
-    await inside('sh', '-c', `echo '${config}' > /etc/portolan/config/tide.hcl`);
+    await writeConfig('tide.hcl', config);
     await inside('systemctl', 'start', 'portolan');
-    await pollCommand('the problem', async () => (await log()).includes('AmbientCapabilities'));
+    await waitForLog('AmbientCapabilities');
 
     const capabilities = 'CAP_NET_ADMIN CAP_NET_BIND_SERVICE';
     const dropIn = `[Service]\nAmbientCapabilities=${capabilities}\nCapabilityBoundingSet=${capabilities}`;

@@ -729,7 +729,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     );
 
     test(
-      'READY=1 is sent once all listeners are open, without waiting for retry_join to succeed',
+      'READY=1 is sent at once without retry_join, and otherwise after the first join',
       async () => {
         const program = join(directory, 'systemd-notify');
         writeFileSync(program, '#!/bin/sh\necho "$*" >> "$NOTIFY_SOCKET"\n');
@@ -743,15 +743,16 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         const waiting = start('waiting', '127.0.0.130', ['127.0.0.119']);
         const alone = start('alone', '127.0.0.131', []);
         vi.unstubAllEnvs();
-        for (const [name, agent] of Object.entries({ alone, waiting })) {
-          // The shell creates the file before it writes the line.
-          const file = notifyFile(name);
-          await waitUntil(`READY=1 of ${name}`, () => existsSync(file) && readFileSync(file, 'utf8') !== '');
-          expect(readFileSync(file, 'utf8')).toBe('--ready\n');
-          expect(await statuses(agent)).toEqual({ [name]: 'alive' });
-        }
+        // The shell creates the file before it writes the line.
+        const told = (name: string): string =>
+          existsSync(notifyFile(name)) ? readFileSync(notifyFile(name), 'utf8') : '';
+        await waitUntil('READY=1 of alone', () => told('alone') !== '');
+        expect(told('alone')).toBe('--ready --status=Running\n');
+        expect(await statuses(alone)).toEqual({ alone: 'alive' });
         await waitForLog(waiting, 'Join cluster failed, will retry');
+        expect(told('waiting')).not.toContain('Running');
         await request(waiting, `agent/join/${lan(serverAddress)}`, 'PUT');
+        await waitUntil('READY=1 of waiting', () => told('waiting').includes('--ready --status=Running\n'));
         for (const agent of [waiting, alone]) agent.program.signal('SIGINT');
         expect(await Promise.all([waiting.program.ended(), alone.program.ended()])).toEqual([0, 0]);
       },

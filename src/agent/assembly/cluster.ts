@@ -115,7 +115,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     joinErrors: () => joins[0]!.errors,
     onServerUp: hooks.onServersChange,
   });
-  const knownServers = new KnownServers(config.datacenter);
+  const knownServers = new KnownServers(config);
   const nodeIdGuard = new DuplicateNodeIdGuard({
     nodeName: config.nodeName,
     nodeId,

@@ -1,37 +1,48 @@
 /** Tracks the live servers in the gossip pools, without scanning all members for each query. */
+import type { Config } from '../../config/index.ts';
 import { type MemberEvent, parseConsulServer } from '../../gossip/index.ts';
 import { memberStatus } from '../../model/index.ts';
 import type { PoolKind } from './gossip-pool.ts';
 
-export class KnownServers {
-  readonly #datacenter: string;
-  readonly #local = new Set<string>();
-  readonly #remote = new Set<string>();
-  #hadRemote = false;
+type Identity = Pick<Config, 'nodeName' | 'datacenter' | 'primaryDatacenter'>;
 
-  constructor(datacenter: string) {
-    this.#datacenter = datacenter;
+export class KnownServers {
+  /** Resolves when the LAN pool first lists a live server other than this agent. */
+  readonly otherServerFound: Promise<void>;
+  readonly #self: Identity;
+  /** The datacenter of each live server by name. The WAN map omits the servers of this datacenter. */
+  readonly #alive = { lan: new Map<string, string>(), wan: new Map<string, string>() };
+  #hadRemote = false;
+  #onOtherServer: () => void = () => undefined;
+
+  constructor(self: Identity) {
+    this.#self = self;
+    this.otherServerFound = new Promise((resolve) => (this.#onOtherServer = resolve));
   }
 
   /** The number of live servers in this datacenter, including this agent if it is one. */
   get count(): number {
-    return this.#local.size;
+    return this.#alive.lan.size;
   }
 
-  /** Whether servers of other datacenters were known, and none of them is alive now. */
+  /** Whether the primary datacenter has no live server, or all other datacenters that were known have none. */
   get hasLostOtherDatacenters(): boolean {
-    return this.#hadRemote && this.#remote.size === 0;
+    const { datacenter, primaryDatacenter } = this.#self;
+    if (primaryDatacenter !== datacenter) return ![...this.#alive.wan.values()].includes(primaryDatacenter);
+    return this.#hadRemote && this.#alive.wan.size === 0;
   }
 
   membersChanged({ type, members }: MemberEvent, pool: PoolKind): void {
-    const names = pool === 'lan' ? this.#local : this.#remote;
     for (const member of members) {
       const server = parseConsulServer(member);
       const isAlive = type !== 'member-reap' && member.Status === memberStatus.alive;
-      const belongsToPool = server !== null && (server.datacenter === this.#datacenter) === (pool === 'lan');
-      if (isAlive && belongsToPool) names.add(member.Name);
-      else names.delete(member.Name);
+      if (!isAlive || server === null || (server.datacenter === this.#self.datacenter) !== (pool === 'lan')) {
+        this.#alive[pool].delete(member.Name);
+        continue;
+      }
+      this.#alive[pool].set(member.Name, server.datacenter);
+      if (pool === 'lan' && member.Name !== this.#self.nodeName) this.#onOtherServer();
     }
-    this.#hadRemote ||= this.#remote.size > 0;
+    this.#hadRemote ||= this.#alive.wan.size > 0;
   }
 }

@@ -36,13 +36,17 @@ export interface RetryJoinOptions {
 
 /** Runs the join attempts for one gossip pool in the background until `stop` is called. */
 export class RetryJoin {
+  /** Resolves when the initial join has succeeded. */
+  readonly joined: Promise<void>;
   readonly #options: RetryJoinOptions;
   readonly #stop = new AbortController();
   #hasTried = false;
   #errors: readonly string[] = [];
+  #onJoined: () => void = () => undefined;
 
   constructor(options: RetryJoinOptions) {
     this.#options = options;
+    this.joined = new Promise((resolve) => (this.#onJoined = resolve));
   }
 
   /** Whether there are addresses to join, and the first attempt has not ended yet. */
@@ -103,6 +107,7 @@ export class RetryJoin {
         if (joined > 0) {
           const num_agents = joined;
           logger.info('Join cluster completed. Synced with initial agents', { cluster, num_agents });
+          this.#onJoined();
           return;
         }
         problem = errors.join('; ');

@@ -29,6 +29,8 @@ export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'titl
   peer_unreachable: { title: 'Server is unreachable', severity: 'warning' },
   server_behind: { title: 'Server is behind the leader', severity: 'warning' },
   voters_missing: { title: 'Too few voters', severity: 'warning' },
+  reload_failed: { title: 'Configuration reload failed', severity: 'warning' },
+  listen_address_missing: { title: 'Listen address is missing', severity: 'warning' },
   certificate_expiring: { title: 'TLS certificate expires soon', severity: 'warning' },
   token_expiring: { title: 'ACL token expires soon', severity: 'warning' },
 };

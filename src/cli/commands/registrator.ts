@@ -6,6 +6,7 @@ import {
   resolveClientOptions,
 } from '../../api-client/index.ts';
 import { type Logger, logLevels, sleep } from '../../interfaces/index.ts';
+import { isJournal } from '../../platform/log/journal.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import {
@@ -101,7 +102,7 @@ export const registrator = command({
     const log = createLogger({
       level: oneOf('log-level', values['log-level']?.toLowerCase(), logLevels) ?? 'info',
       json: values['log-json'] ?? false,
-      stdout: { write: (text) => output.write(text), isTTY: io.isTTY },
+      stdout: { write: (text) => output.write(text), isTTY: io.isTTY, isJournal: isJournal(1, io.env) },
       clock,
     });
     const logger = log.logger.named('registrator');

@@ -37,7 +37,9 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
       'The proxy for outbound HTTPS requests, such as those to the AWS API, and the hosts that bypass it. Loopback and link-local addresses always bypass it.',
     SSL_CERT_FILE: "A PEM file of CA certificates to trust instead of the system's bundle.",
     NODE_EXTRA_CA_CERTS: 'A PEM file of additional CA certificates to trust.',
-    NOTIFY_SOCKET: 'The socket on which the agent reports readiness to systemd. systemd sets it.',
+    NOTIFY_SOCKET:
+      'The socket on which the agent reports readiness to systemd. systemd sets it, and scripts do not inherit it.',
+    JOURNAL_STREAM: 'If it names the standard output, log lines start with their syslog priority. systemd sets it.',
     PATH: 'The search path for external programs, such as `systemd-notify`.',
     'container, HOSTNAME, KUBERNETES_SERVICE_HOST':
       'The container runtime sets these. The agent uses them to detect whether it runs in a container, and in which one.',

@@ -9,6 +9,7 @@ import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } fro
 import { safeFields, safeText } from './field-sanitization.ts';
 import { LogFile, type LogFileOptions } from './file.ts';
 import { lineKeys, lineTime, textLine } from './format.ts';
+import { journalPrefixes } from './journal.ts';
 
 /** The number of lines that are buffered for a monitor client in one tick. Further lines are dropped and counted. */
 export const monitorLinesMax = 512;
@@ -26,6 +27,8 @@ interface LogStdout {
   /** Returns `'dropped'`, or throws, if the line is lost. */
   write(text: string): unknown;
   readonly isTTY?: boolean;
+  /** Whether the output goes to the systemd journal, which reads each line's priority from a prefix. */
+  readonly isJournal?: boolean;
 }
 
 export interface LoggerOptions {
@@ -171,7 +174,8 @@ class LogHub implements DestinationStream {
     let isWritten = false;
     if (rank >= rankOf(this.level)) {
       const own = this.#color && !this.#json ? textLine(json, { color: true }) : plain(this.#json);
-      isWritten = this.#writeToStdout(`${indent}${own}\n`);
+      const prefix = this.#stdout.isJournal === true ? journalPrefixes[pino.levels.labels[rank] as LogLevel] : '';
+      isWritten = this.#writeToStdout(`${prefix}${indent}${own}\n`);
       this.#file?.write(`${indent}${plain(this.#json)}\n`);
     }
     for (const subscriber of this.#subscribers) {

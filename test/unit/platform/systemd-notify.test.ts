@@ -22,15 +22,15 @@ async function notify(variables: Record<string, string>, command: string): Promi
   const written: string[] = [];
   const stdout = { write: (text: string) => written.push(text) };
   const { logger } = createLogger({ level: 'info', json: false, stdout, clock: new SystemClock(), color: false });
-  await notifyReady({ logger, variables, command });
+  await notifyReady({ logger, status: 'Running', variables, command });
   return written.join('');
 }
 
-test('systemd-notify receives the socket and --ready', async () => {
+test('systemd-notify receives the socket, --ready and the status', async () => {
   const out = join(directory, 'out');
   const command = helper(`echo "$NOTIFY_SOCKET $*" > ${out}`);
   expect(await notify({ NOTIFY_SOCKET: '/run/n', PATH: '/usr/bin:/bin' }, command)).toBe('');
-  expect(readFileSync(out, 'utf8')).toBe('/run/n --ready\n');
+  expect(readFileSync(out, 'utf8')).toBe('/run/n --ready --status=Running\n');
 });
 
 test('systemd-notify is not run if NOTIFY_SOCKET is empty', async () => {

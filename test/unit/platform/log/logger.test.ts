@@ -417,3 +417,10 @@ describe('the log file', () => {
     expect(written).toHaveLength(1);
   });
 });
+
+test.each([false, true])('lines for the journal start with their priority (JSON: %s)', (json) => {
+  const lines: string[] = [];
+  const { logger } = open({ level: 'trace', json, stdout: { write: (text) => lines.push(text), isJournal: true } });
+  for (const level of ['trace', 'debug', 'info', 'warn', 'error'] as const) logger[level]('message');
+  expect(lines.map((line) => line.split(' ')[0])).toEqual(['<7>', '<7>', '', '<4>', '<3>']);
+});

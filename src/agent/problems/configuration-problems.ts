@@ -1,0 +1,33 @@
+/** Reports the cases in which the agent does not run as its configuration says. */
+import type { Config } from '../../config/index.ts';
+import type { ProblemReporter } from '../../interfaces/index.ts';
+import { messageOf, redactUrls } from '../../lib/index.ts';
+
+/** Raises a problem if the reload fails, and ends it if the reload succeeds. @throws the error of the reload. */
+export async function withReloadProblem<T>(problems: ProblemReporter, reload: Promise<T>): Promise<T> {
+  try {
+    const result = await reload;
+    problems.clear('reload_failed');
+    return result;
+  } catch (error) {
+    const reason = redactUrls(messageOf(error)).replaceAll(/\s+/g, ' ').trim();
+    problems.raise({
+      code: 'reload_failed',
+      cause: `The agent keeps its previous configuration, and its next start may fail. The error was: ${reason}`,
+      remedy: 'Correct the configuration, check it with "portolan validate", and reload again.',
+    });
+    throw error;
+  }
+}
+
+/** Reports the listen addresses that were missing at start-up. Only a restart opens them. */
+export function reportMissingListenAddresses({ addresses }: Config, problems: ProblemReporter): void {
+  for (const { key, template } of addresses.emptyTemplates) {
+    problems.raise({
+      code: 'listen_address_missing',
+      subject: key,
+      cause: `${template} in ${key} returned no address when the agent started, so it does not listen there.`,
+      remedy: 'Restart the agent once the interface exists, or remove the template. For docker0, start Docker first.',
+    });
+  }
+}
