@@ -71,16 +71,22 @@ export class ReadStore implements NamedCaller {
     if (history === undefined || method === 'PreparedQuery.Execute') return reply;
     const { Index = 0 } = reply as Partial<QueryMeta>;
     const { MinQueryIndex = 0, RequireConsistent } = request as QueryOptions;
-    // Concurrent reads may complete in any order. A reply that ACLs have replaced has the index 0.
-    if (Index > 0 && Index < history.index && (MinQueryIndex > 0 || Index < indexAtStart)) {
-      if (RequireConsistent !== true || MinQueryIndex > 0) {
+    const isBlocking = MinQueryIndex > 0;
+    // A reply that ACLs have replaced has the index 0.
+    const isOlder = Index > 0 && Index < history.index;
+    // Concurrent reads may complete in any order.
+    const wasOvertaken = !isBlocking && Index >= indexAtStart;
+    if (isOlder && !wasOvertaken) {
+      const provesReplacedState = RequireConsistent === true && !isBlocking;
+      if (!provesReplacedState) {
         if (!source.isCurrent()) throw new CallError(noClusterLeader);
         const consistent = { ...request, AllowStale: false, RequireConsistent: true, MinQueryIndex: undefined };
         return await this.call(method, consistent, signal, history);
       }
       history.discarded ??= new DiscardedIndexes();
       history.discarded.record(Index, Math.max(history.index, history.localIndex), clock.monotonicMs());
-      history.index = history.localIndex = 0;
+      history.index = 0;
+      history.localIndex = 0;
     }
     history.advance(Index, clock);
     return reply;

@@ -105,20 +105,29 @@ export class ReadTable<E extends StoredRead> {
    */
   async fetch(entry: E, options?: QueryOptions): Promise<boolean> {
     const sentMs = this.store.options.clock.monotonicMs();
-    const [writes, index] = [this.#writes, entry.history.index];
+    const writes = this.#writes;
+    const { index } = entry.history;
     const shared = this.#fetches.get(entry);
     const isRecent = shared !== undefined && sentMs - shared.sentMs <= this.policy.sharedFetchMs;
-    if (isRecent && shared.writes === writes && shared.index === index) return await shared.done.then(() => true);
+    if (isRecent && shared.writes === writes && shared.index === index) {
+      await shared.done;
+      return true;
+    }
     const done = this.#fetch(entry, { ...entry.request, ...options });
     this.#fetches.set(entry, { done, sentMs, writes, index });
-    await done.finally(() => this.#fetches.get(entry)?.done === done && this.#fetches.delete(entry));
+    try {
+      await done;
+    } finally {
+      if (this.#fetches.get(entry)?.done === done) this.#fetches.delete(entry);
+    }
     return false;
   }
 
   /** Updates a superseded entry without a request, if another table has the newest reply to the same request. */
   catchUp(entry: E): void {
+    if (!entry.isSuperseded) return;
     const keyOf = ({ method, request }: StoredRead): string => requestKey(method, { ...request, ServiceName: '' });
-    for (const { entry: copy } of entry.isSuperseded ? entry.history.copies : []) {
+    for (const { entry: copy } of entry.history.copies) {
       if (!copy.isSuperseded && keyOf(copy) === keyOf(entry)) this.update(entry, copy.reply!, copy.fetchedMs);
     }
   }
@@ -142,7 +151,8 @@ export class ReadTable<E extends StoredRead> {
     const { clock, source } = this.store.options;
     const delayMs = this.policy.delayMs?.(entry) ?? 0;
     if (delayMs > 0) await sleep(clock, delayMs);
-    const [sentMs, writes] = [clock.monotonicMs(), this.#writes];
+    const sentMs = clock.monotonicMs();
+    const writes = this.#writes;
     const send = (sent = request): Promise<Reply> => this.store.call(entry.method, sent, undefined, entry.history);
     const prefersLeader = this.policy.prefersLeader?.(entry) === true && source.isCurrent();
     const orFollower = (error: Error): Promise<Reply> => (isServerFault(error) ? send() : Promise.reject(error));

@@ -36,7 +36,8 @@ export interface WatchPolicy<E> {
 /** Keeps an entry that has a reply up to date, until `policy` ends the watch or the entry is dropped. */
 export function startWatch<E extends StoredRead>(table: ReadTable<E>, entry: E, policy: WatchPolicy<E>): void {
   if (entry.watch !== undefined || entry.dropReason !== undefined) return;
-  const watch = (entry.watch = new WatchLoop(table, entry, policy));
+  const watch = new WatchLoop(table, entry, policy);
+  entry.watch = watch;
   table.watched.add(entry);
   table.policy.onResize?.();
   void watch.run();
@@ -69,11 +70,18 @@ class WatchLoop<E extends StoredRead> implements Watch {
   }
 
   confirm(): Promise<unknown> | undefined {
-    return (this.#confirming ??= this.#open && this.#query!.confirm().then(() => (this.#confirming = undefined)));
+    if (this.#confirming === undefined && this.#open !== undefined) {
+      this.#confirming = this.#query!.confirm().then(() => {
+        this.#confirming = undefined;
+      });
+    }
+    return this.#confirming;
   }
 
   confirmIfDue(nowMs: number): boolean {
-    return nowMs - this.#entry.currentMs >= confirmAfterMs && !this.#confirming && this.confirm() !== undefined;
+    const isDue = nowMs - this.#entry.currentMs >= confirmAfterMs;
+    if (!isDue || this.#confirming !== undefined) return false;
+    return this.confirm() !== undefined;
   }
 
   restart(): void {
