@@ -18,28 +18,8 @@ import { readTlsFiles } from './security/tls-files.ts';
 const loopbackConnectionsMax = 2048;
 
 export function dnsOptions(config: Config): DnsOptions {
-  const { dns } = config;
-  return {
-    nodeName: config.nodeName,
-    datacenter: config.datacenter,
-    domain: dns.domain,
-    altDomain: dns.altDomain,
-    nodeTtlMs: dns.nodeTtlMs,
-    serviceTtlMs: dns.serviceTtlMs,
-    onlyPassing: dns.onlyPassing,
-    udpAnswerLimit: dns.udpAnswerLimit,
-    aRecordLimit: dns.aRecordLimit,
-    enableTruncate: dns.enableTruncate,
-    disableCompression: dns.disableCompression,
-    soa: dns.soa,
-    nodeMetaTxt: dns.nodeMetaTxt,
-    allowStale: dns.allowStale,
-    maxStaleMs: dns.maxStaleMs,
-    useCache: dns.useCache,
-    recursors: dns.recursors,
-    recursorTimeoutMs: dns.recursorTimeoutMs,
-    translateWanAddrs: config.addresses.translateWan,
-  };
+  const { nodeName, datacenter } = config;
+  return { ...config.dns, nodeName, datacenter, translateWanAddrs: config.addresses.translateWan };
 }
 
 export function dnsAddresses(config: Config): readonly DnsAddress[] {

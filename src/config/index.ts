@@ -13,7 +13,6 @@ export type { WatchDefinition, WatchHandler } from './service-check-watch-defini
 export { type ConfigFile, type ConfigFormat, configFormatOf, configFormats } from './sources/file-parser.ts';
 export { FlagError, isFlagError, parseFlags } from './sources/flag-parser.ts';
 export type { FlagKind, FlagTable, FlagValues } from './sources/flag-parser.ts';
-export { type Cidr, cidrContains, formatIp, type IpNumber, parseCidr, parseIp } from '../lib/index.ts';
 export { loadConfig, type LoadedConfig, loadConfigSliced, withLocation } from './load.ts';
 export { nameSources } from './keys/registrator.ts';
 export { registratorDefaults, registratorSettings } from './registrator-settings.ts';
