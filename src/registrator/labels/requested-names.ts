@@ -16,8 +16,9 @@ export function requestedNames(labels: Readonly<Record<string, string>>, env: re
     .filter((entry) => entry.startsWith(variablePrefix))
     .map((entry) => entry.split('=', 2) as [string, string?]);
   const names = [...Object.entries(labels), ...variables]
-    .filter(([key, value = '']) => isNameKey(key) && !looksSecret(key, value))
-    .flatMap(([, value = '']) => value.split(',', namesMax).map((name) => name.trim()))
+    .map(([key, value]) => ({ key, value: value ?? '' }))
+    .filter(({ key, value }) => isNameKey(key) && !looksSecret(key, value))
+    .flatMap(({ value }) => value.split(',', namesMax).map((name) => name.trim()))
     .filter((name) => /^[\w.-]{1,63}$/.test(name));
   return [...new Set(names)].slice(0, namesMax);
 }
