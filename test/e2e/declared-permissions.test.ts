@@ -68,6 +68,14 @@ beforeAll(async () => {
   const uri = `spiffe://${TrustDomain}/ns/default/dc/dc1/svc/${name}`;
   created.csr = await makeCertificateRequest(privateKey, name, { uri });
   await waitForName(`/v1/catalog/node/${agentNode}`);
+  await waitUntil('the host report', async () => {
+    const reply = await rpc.call('Internal.HostReports', {
+      Datacenter: 'dc1',
+      Node: agentNode,
+      Token: managementToken,
+    });
+    return (reply as { Reports: readonly unknown[] }).Reports.length > 0;
+  });
 });
 afterAll(async () => {
   rpc?.close();
@@ -332,6 +340,7 @@ describe('RPC methods', () => {
     'Txn.Apply': { Ops: [{ KV: { Verb: 'delete', DirEnt: { Key: name } } }] },
     'Txn.Read': { Ops: [{ KV: { Verb: 'get-tree', DirEnt: { Key: name } } }] },
     'Internal.KeyringOperation': { Operation: 'list' },
+    'Internal.HostReports': { Node: agentNode },
     'PreparedQuery.Apply': { Op: 'delete', Query: { ID: created.query } },
     'PreparedQuery.Get': { QueryID: created.query },
     'PreparedQuery.Explain': { QueryIDOrName: created.query },
