@@ -1,5 +1,6 @@
 // Tests anti-entropy against Consul servers. Portolan must write the same catalog entries as a Consul agent, neither
 // may rewrite unchanged entries, and external changes must be reverted.
+// @schedule light
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createAliasSource } from '../../src/agent/local/alias-source.ts';

@@ -1,5 +1,6 @@
 // Tests a client agent's RPC router against three Consul servers: calls, their errors, and the behaviour when servers
 // crash, pause and restart.
+// @schedule light
 import { getEventListeners, setMaxListeners } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NamedCaller } from '../../src/model/index.ts';

@@ -28,7 +28,7 @@ const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];
 
 /** The expected duration of a file that durations.json does not list, by suite, in seconds. */
 const typicalSeconds: Readonly<Record<string, number>> = { engine: 90, e2e: 10 };
-const otherSuiteSeconds = 45;
+const otherSuiteSeconds = 70;
 /** Short files of one folder share a process up to this total, in seconds, because each process takes 2 s to start. */
 const batchSecondsMax = 45;
 

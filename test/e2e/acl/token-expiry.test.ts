@@ -1,3 +1,4 @@
+// @schedule light
 import { expect, onTestFinished, test } from 'vitest';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
