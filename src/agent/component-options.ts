@@ -4,7 +4,6 @@ import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import { type HttpListener, httpOptionDefaults, type HttpOptions } from '../http/index.ts';
 import type { LogLevel } from '../interfaces/index.ts';
 import { isUnspecified, portolanVersion } from '../lib/index.ts';
-import { openFilesMax } from '../platform/runtime/open-file-limit.ts';
 import {
   type HostAddress,
   optionsOfSettings,
@@ -28,16 +27,21 @@ export function dnsAddresses(config: Config): readonly DnsAddress[] {
 }
 
 /** A limit that the operator has chosen also applies to loopback. Half of the file descriptors stay free for other uses. */
-function loopbackLimitOf({ limits }: Config): number {
+function loopbackLimitOf({ limits }: Config, openFilesMax: number): number {
   if (limits.httpMaxConnsPerClient !== httpOptionDefaults.maxConnsPerClient) return 0;
-  return Math.max(limits.httpMaxConnsPerClient, Math.min(loopbackConnectionsMax, Math.floor(openFilesMax() / 2)));
+  return Math.max(limits.httpMaxConnsPerClient, Math.min(loopbackConnectionsMax, Math.floor(openFilesMax / 2)));
 }
 
 /**
  * @param uiDirectory the directory of the built-in web UI.
  * @throws ConfigError if the certificates are unusable.
  */
-export function httpOptions(config: Config, uiDirectory: string, isInContainer = false): HttpOptions {
+export function httpOptions(
+  config: Config,
+  uiDirectory: string,
+  isInContainer = false,
+  openFilesMax = Infinity,
+): HttpOptions {
   const { tls, ui } = config;
   return {
     datacenter: config.datacenter,
@@ -49,7 +53,7 @@ export function httpOptions(config: Config, uiDirectory: string, isInContainer =
     allowedOrigins: config.http.allowedOrigins,
     useCache: config.http.useCache,
     maxConnsPerClient: config.limits.httpMaxConnsPerClient,
-    maxLoopbackConns: loopbackLimitOf(config),
+    maxLoopbackConns: loopbackLimitOf(config, openFilesMax),
     kvMaxValueSize: config.limits.kvMaxValueBytes,
     txnMaxRequestSize: config.limits.txnMaxBytes,
     discoveryMaxStaleMs: config.discoveryMaxStaleMs,

@@ -14,6 +14,7 @@ import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
 import { asJournalError, isJournal } from '../platform/log/journal.ts';
 import { createLogger, type LogSystem } from '../platform/log/logger.ts';
 import { SystemProcessRunner } from '../platform/process-runner.ts';
+import { openFilesMax } from '../platform/runtime/open-file-limit.ts';
 import { SystemClock } from '../platform/system-clock.ts';
 import { SystemRandom } from '../platform/system-random.ts';
 import { notifyReady } from '../platform/systemd-notify.ts';
@@ -164,7 +165,7 @@ class RunningAgent {
       logger: this.#logger,
       clock: this.#clock,
       setLogLevel: (level) => this.#log.setLevel(level),
-      httpOptions: (config) => httpOptions(config, uiDirectory),
+      httpOptions: (config) => httpOptions(config, uiDirectory, false, openFilesMax()),
       print: (line) => {
         if (!this.#settings.config.log.json) io.stdout.write(`${line}\n`);
       },

@@ -19,8 +19,10 @@ import {
 import {
   CallError,
   consulServiceId,
+  failedWith,
   type HealthCheck,
   isAclDenial,
+  leaderOutOfMemory,
   type NamedCaller,
   type NodeService,
   serfHealthCheckId,
@@ -44,6 +46,8 @@ const retryMs = 3_000;
  * during a leader election is repeated soon.
  */
 const retryMsMax = 15_000;
+/** The interval between full syncs while the leader lacks the memory for an update, in ms, plus the same jitter. */
+const outOfMemoryRetryMs = 5_000;
 /** The maximum random delay after the set of servers changes, so that the agents do not all sync at once, in ms. */
 const serversChangedMs = 3_000;
 /**
@@ -318,7 +322,8 @@ export class AntiEntropy {
   #waitMs(): number {
     const stagger = this.#random.next() * scaleFactor(this.#memberCount());
     if (this.#serversChanged) return stagger * serversChangedMs;
-    if (this.#failures === 0) return fullSyncIntervalMs * (1 + stagger);
+    const intervalMs = this.#blocked.awaitsMemory ? outOfMemoryRetryMs : fullSyncIntervalMs;
+    if (this.#failures === 0) return intervalMs * (1 + stagger);
     return backoffMs(this.#failures, retryMs, retryMsMax) * (1 + stagger);
   }
 
@@ -642,13 +647,18 @@ export class AntiEntropy {
 
   /**
    * Logs a rejection, at debug level if it is repeated. Only the next full sync retries the item, because a retry
-   * cannot succeed until the permissions or the registration change.
+   * cannot succeed until the permissions, the registration or the leader's memory change.
    */
   async #logRejected(key: string, what: string, fields: Fields, rejection: CallError, token: string): Promise<void> {
     const reason = originalErrorText(rejection.message);
-    const known = this.#blocked.has(key, reason);
+    const isOutOfMemory = failedWith(rejection, leaderOutOfMemory);
+    // That error contains the leader's current memory use, so its text varies.
+    const known = this.#blocked.has(key, isOutOfMemory ? undefined : reason);
     const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
-    if (accessorID === undefined) this.#blocked.invalid(key, reason);
+    if (isOutOfMemory) {
+      this.#blocked.outOfMemory(key, reason);
+      this.#schedule();
+    } else if (accessorID === undefined) this.#blocked.invalid(key, reason);
     else this.#reportBlocked(key, rejection, accessorID);
     const [text, more] =
       accessorID === undefined

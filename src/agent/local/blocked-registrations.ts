@@ -1,5 +1,6 @@
 /** Reports the catalog updates that the servers reject, for as long as the catalog differs from the local state. */
 import type { ProblemReporter } from '../../interfaces/index.ts';
+import { failedWith, leaderOutOfMemory } from '../../model/index.ts';
 import { duplicateNodeNameProblem } from '../problems/duplicate-node-name.ts';
 
 export class BlockedRegistrations {
@@ -14,6 +15,12 @@ export class BlockedRegistrations {
 
   get isEmpty(): boolean {
     return this.#blocked.size === 0;
+  }
+
+  /** Whether an item can succeed as soon as the leader has memory again. */
+  get awaitsMemory(): boolean {
+    for (const { error } of this.#blocked.values()) if (failedWith(error, leaderOutOfMemory)) return true;
+    return false;
   }
 
   /** Returns whether the item is blocked. If `error` is given, the item must have been rejected with that error. */
@@ -45,7 +52,7 @@ export class BlockedRegistrations {
     );
   }
 
-  /** Reports that the servers have rejected an update for a reason other than ACLs. */
+  /** Reports that the servers have rejected an update as invalid. */
   invalid(item: string, error: string): void {
     this.#raise(item, error, '', 'Correct the definition and register it again, or deregister it.');
   }
@@ -61,6 +68,10 @@ export class BlockedRegistrations {
   nodeAccepted(): void {
     if (this.#isNameTaken) this.#problems.clear('duplicate_node_name');
     this.#isNameTaken = false;
+  }
+
+  outOfMemory(item: string, error: string): void {
+    this.#raise(item, error, '', 'Run "portolan doctor" on the leader. This agent retries every few seconds.');
   }
 
   #raise(item: string, error: string, token: string, remedy: string): void {

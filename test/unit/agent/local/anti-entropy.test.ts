@@ -12,6 +12,7 @@ import {
   type CallReply,
   type CallRequest,
   type HealthCheck,
+  leaderOutOfMemory,
   type Member,
   memberStatus,
   type NamedCaller,
@@ -144,6 +145,23 @@ describe('anti-entropy', () => {
     expect([...servers.services.keys()]).toEqual(['web-1']);
     expect([...servers.checks.keys()]).toEqual(['service:web-1']);
     expect(servers.calls).toEqual(['Catalog.Register']);
+  });
+
+  test('a registration for which the leader lacks memory is retried within seconds, and blocks no other change', async () => {
+    const { clock, servers, state, antiEntropy, addService, problems } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.reject = (_, { Service }) => (Service ? `${leaderOutOfMemory}: it uses 250 MB` : undefined);
+    addService('web-2');
+    state.updateCheck('service:web-1', 'passing', 'ok');
+    await clock.advance(1);
+    expect(servers.checks.get('service:web-1')?.Status).toBe('passing');
+    await clock.advance(30_000);
+    expect(problems.current.map(({ remedy }) => remedy)).toContainEqual(expect.stringContaining('retries'));
+    servers.reject = () => undefined;
+    await clock.advance(10_001);
+    expect([[...servers.services.keys()], problems.current]).toEqual([['web-1', 'web-2'], []]);
   });
 
   test('a full sync removes unknown entries but keeps serfHealth and the consul service', async () => {
