@@ -4,7 +4,7 @@
  */
 import { runSliced } from '../interfaces/index.ts';
 import { type HealthCheck, isAnonymousToken, permissionDeniedText } from '../model/index.ts';
-import type { Authorizer } from '../server/index.ts';
+import { type Authorizer, UnresolvedAuthorizer } from '../server/index.ts';
 import type { EndpointContext } from './endpoint-context.ts';
 import type { Endpoint } from './endpoint.ts';
 import { filteredByAclsHeader } from './read-options.ts';
@@ -18,6 +18,16 @@ import { type Header, HttpError } from './response.ts';
 export async function authorize(api: EndpointContext, request: ApiRequest): Promise<Authorizer | null> {
   const { acl } = api.agent;
   return acl?.enabled === true ? await acl.resolve(request.token, request.method === 'GET') : null;
+}
+
+/**
+ * Like {@link authorize}, for a list that the permissions filter.
+ * @throws HttpError if the token cannot be checked, because an empty list would look complete.
+ */
+export async function authorizeList(api: EndpointContext, request: ApiRequest): Promise<Authorizer | null> {
+  const authorizer = await authorize(api, request);
+  if (!(authorizer instanceof UnresolvedAuthorizer)) return authorizer;
+  throw new HttpError(403, authorizer.refusal);
 }
 
 export function permissionDenied(missing?: string): HttpError {

@@ -24,7 +24,7 @@ const blockingQueriesMax = 100_000;
  * The maximum wait time while the state is not current, in ms. The response then tells the client how old the state is,
  * so that it can try another server.
  */
-const outdatedWaitMsMax = 10_000;
+export const outdatedWaitMsMax = 10_000;
 
 const blockingGauge: readonly string[] = ['rpc', 'queries_blocking'];
 const queryCounter: readonly string[] = ['rpc', 'query'];

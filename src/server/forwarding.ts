@@ -24,6 +24,7 @@ import type { LanServers } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
 import { noLeaderError } from './log/raft-log.ts';
 import { RemoteDatacenters } from './remote-datacenters.ts';
+import { StaleReadRelay } from './stale-read-relay.ts';
 
 /**
  * The divisor for the delay between retries. Each delay is random and at most the total retry time (`holdMs`) divided
@@ -60,6 +61,7 @@ export class Forwarding {
   readonly #lan: LanServers;
   readonly #cluster: Cluster | undefined;
   readonly #remote: RemoteDatacenters;
+  readonly #relay: StaleReadRelay;
   readonly #isReady: () => boolean;
   readonly #isLocalToken: (secret: string) => boolean;
   readonly #requestedWaitMs: (query: QueryOptions) => number;
@@ -97,6 +99,7 @@ export class Forwarding {
     this.#lan = deps.lan;
     this.#cluster = deps.cluster;
     this.#remote = new RemoteDatacenters(deps);
+    this.#relay = new StaleReadRelay(deps);
     this.#isReady = deps.isReady;
     this.#isLocalToken = deps.isLocalToken;
     this.#requestedWaitMs = deps.requestedWaitMs;
@@ -106,6 +109,8 @@ export class Forwarding {
     this.#logger = deps.logger;
     this.#unsubscribe = deps.log.onLeadership(() => {
       for (const onLeaderChange of this.#onLeaderChange) onLeaderChange();
+      // This starts the search for another server before a read needs it.
+      this.#relay.isAvailable();
     });
   }
 
@@ -133,9 +138,9 @@ export class Forwarding {
     return !log.isLeader && log.leaderAddress !== '' && !log.isCurrent;
   }
 
-  /** A state that is not current serves stale reads only while there is no leader to forward them to. */
+  /** A state that is not current serves stale reads only while there is no better server to forward them to. */
   get #servesStaleReads(): boolean {
-    return this.#log.hasCommittedState && !this.isBehind;
+    return this.#log.hasCommittedState && !this.isBehind && !this.#relay.isAvailable();
   }
 
   /**
@@ -167,6 +172,11 @@ export class Forwarding {
         if (this.#isReady()) {
           if (RequireConsistent === true) await this.#verify();
           return await onLeader(request, (sent) => handleLocally(sent, signal));
+        }
+        if (isStaleRead && this.#relay.isAvailable()) {
+          const reply = await this.#relay.read(method, request, signal);
+          if (reply === undefined) continue;
+          return reply;
         }
         if (isStaleRead && (hasLeaderFailed || this.#servesStaleReads)) return await handleLocally(request, signal);
         const leader = this.#leader();
@@ -242,6 +252,7 @@ export class Forwarding {
 
   stop(): void {
     this.#stopped = true;
+    this.#relay.stop();
     this.#remote.stop();
     this.#unsubscribe();
   }

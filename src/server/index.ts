@@ -29,6 +29,7 @@ export { MemoryLog } from './log/memory-log.ts';
 export { RaftLog } from './log/raft-log.ts';
 export { RaftProblems } from './log/raft-problems.ts';
 export { LanServers } from './lan-servers.ts';
+export { UnresolvedAuthorizer } from './acl/remote-resolver.ts';
 export { createServer, type Server, type ServerOptions } from './server.ts';
 export type { Snapshots, SnapshotTarget } from './snapshots.ts';
 export { tombstoneGranularityMs, tombstoneTtlMs } from './leader/tombstone-gc.ts';

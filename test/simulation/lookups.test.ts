@@ -8,6 +8,8 @@ import { type LookupReport, LookupSimulation } from './support/lookups/lookup-si
 const seeds = seedsOf({ quick: faultKinds.length, soak: 500 });
 /** The test timeout, in ms. Each seed takes about 0.4 s, and a slow machine may take many times that. */
 const timeoutMs = 120_000 + seeds.length * 5000;
+/** Two of five seeds run with ACLs. */
+const run = (seed: number): Promise<LookupReport> => new LookupSimulation(seed, seed % 5 < 2).run();
 
 test.each([
   [2201, 'a server is frozen before its first Raft event'],
@@ -21,8 +23,8 @@ test.each([
 
 test(`lookups follow the rules under random faults (${seeds.length} seeds)`, { timeout: timeoutMs }, async () => {
   const reports: LookupReport[] = [];
-  for (const seed of seeds) reports.push(await new LookupSimulation(seed).run());
-  expect(await new LookupSimulation(seeds[0]!).run(), 'the same seed produces the same run').toEqual(reports[0]);
+  for (const seed of seeds) reports.push(await run(seed));
+  expect(await run(seeds[0]!), 'the same seed produces the same run').toEqual(reports[0]);
   if (seeds.length < faultKinds.length) return;
   // Check that every kind of event occurred, because otherwise the run proves nothing.
   const events = new Set(reports.flatMap((report) => Object.keys(report)));

@@ -1,6 +1,7 @@
 /** Creates the HTTP and DNS servers, and the configured watches, which are clients of the HTTP API. */
 import { createDnsServer } from '../../dns/index.ts';
 import { type AgentApi, createHttpServer } from '../../http/index.ts';
+import { openFilesMax } from '../../platform/runtime/open-file-limit.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { dnsOptions, httpListeners, httpOptions } from '../component-options.ts';
 import type { Components } from '../lifecycle.ts';
@@ -21,8 +22,8 @@ export function assembleApis(
   const { cacheGeneration, tokens, role, cache } = cluster;
   const cachedCaller = cache.asCaller(() => settings.config.dns.cacheMaxAgeMs);
   const dnsDependencies = {
-    caller: role.serviceView?.dnsCaller() ?? role.caller,
-    cachedCaller: role.serviceView?.dnsCaller(cachedCaller) ?? cachedCaller,
+    caller: role.dnsCaller(),
+    cachedCaller: role.dnsCaller(cachedCaller),
     token: () => tokens.dns,
     cacheGeneration,
     clock,
@@ -38,7 +39,7 @@ export function assembleApis(
     snapshots: role.snapshots,
     cache,
     agent: assembleAgentApi(context, cluster, local, { ...actions, virtualAddresses }),
-    options: httpOptions(config, uiDirectory, context.addresses.facts.container.inContainer),
+    options: httpOptions(config, uiDirectory, context.addresses.facts.container.inContainer, openFilesMax()),
     cacheGeneration,
     clock,
     random,

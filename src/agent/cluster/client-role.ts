@@ -68,6 +68,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
   };
   return {
     caller: view,
+    dnsCaller: (agentCache) => view.dnsCaller(agentCache),
     agentCache: lookups.cache,
     serviceView: view,
     ownInstances: lookups.ownInstances,

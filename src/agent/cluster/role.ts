@@ -15,6 +15,11 @@ import type { MeshCertificates } from '../security/certificate-validity.ts';
 
 export interface ClusterRole {
   readonly caller: NamedCaller;
+  /**
+   * Returns the caller for DNS, whose results follow this host's registrations during an outage.
+   * @param agentCache is set for `dns_config.use_cache`.
+   */
+  dnsCaller(agentCache?: NamedCaller): NamedCaller;
   /** A client agent's cache for `?cached` reads. A server's cache needs only `caller`, so the role does not build it. */
   readonly agentCache?: AgentCache;
   /** A client agent's local copy of the services that it looks up. A server needs none, because it has all state. */

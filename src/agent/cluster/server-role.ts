@@ -251,18 +251,20 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     connectionsPerClientMax: config.limits.rpcMaxConnsPerClient,
     streamsPerClientMax: config.limits.rpcMaxStreamsPerClient,
   });
-  const lookups = createServerLookups({ server, config, clock });
+  const hasLeader = (): boolean => backing.log.leaderAddress !== '';
+  const lookups = createServerLookups({ server, hasLeader, config, clock });
   let listener: StreamListener | undefined;
 
   return {
     caller: server.caller,
+    dnsCaller: lookups.dnsCaller,
     serviceView: undefined,
     ownInstances: lookups.ownInstances,
     setLocalHost: lookups.setLocalHost,
     serviceGeneration: (service, usesIndex) => serviceGenerations.of(service, usesIndex),
     snapshots: server.snapshots,
-    hasLeader: () => backing.log.leaderAddress !== '',
-    servesReadsLocally: (allowStale) => server.servesReads(allowStale),
+    hasLeader,
+    servesReadsLocally: lookups.servesReadsLocally,
     resolveToken: (secret) => server.resolveToken(secret),
     accessorOf: (secret) => server.accessorOf(secret),
     aclGeneration: () => server.aclGeneration,

@@ -5,7 +5,6 @@
 import type { Clock } from '../../interfaces/index.ts';
 import type { Node, PartialResult, QueryMeta, QueryOptions } from '../../model/index.ts';
 import type { ServerHealth } from '../../router/index.ts';
-import type { Authorizer } from '../../server/index.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
 import { type DnsEntry, type DnsReply, readableReply } from './dns-fallback-cache.ts';
 import type { LocalInstanceOverlay } from './local-instance-overlay.ts';
@@ -31,28 +30,25 @@ interface LastKnownOptions {
 
 export class LastKnown {
   readonly #options: LastKnownOptions;
-  /** Whether a result with local corrections has been served, and the catalog may still lack those changes. */
-  #isCorrecting = false;
 
   constructor(options: LastKnownOptions) {
     this.#options = options;
   }
 
-  /**
-   * Whether replies from the servers must still be corrected with this host's registrations. After an outage this
-   * remains true until anti-entropy has synced the local changes, so that a stopped container does not reappear in the
-   * meantime.
-   */
-  get isCorrecting(): boolean {
-    this.#isCorrecting &&= this.#options.overlay.hasUnsyncedChanges;
-    return this.#isCorrecting;
+  /** Returns whether the local registrations make a difference to the entry's result, or have made one. */
+  isAffectedLocally(entry: ViewEntry): boolean {
+    const { overlay, rights } = this.#options;
+    const authorizer = rights.of(entry.token);
+    if (entry.reply === undefined || authorizer === undefined) return entry.isCorrected;
+    return entry.isCorrected || overlay.wouldCorrect(entry.reply.Nodes, entry.name, authorizer);
   }
 
   /** Returns the result of a fetched entry, with local corrections if the server may lack recent local changes. */
   correctIfNeeded(entry: ViewEntry, request: ServiceRequest): ServiceReply {
     const { KnownLeader, Nodes } = entry.reply!;
-    const authorizer = KnownLeader && !this.isCorrecting ? undefined : this.#options.rights.of(entry.token);
-    const rows = authorizer === undefined ? Nodes : this.#correct(Nodes, entry.name, authorizer);
+    const authorizer =
+      KnownLeader && !this.#options.overlay.isCorrecting ? undefined : this.#options.rights.of(entry.token);
+    const rows = authorizer === undefined ? Nodes : this.#options.overlay.correct(Nodes, entry.name, authorizer);
     return entry.select(tagsOf(request), rows);
   }
 
@@ -66,14 +62,20 @@ export class LastKnown {
     this.#options.entries.catchUp(entry);
     const meta = this.#metaIfFreshEnough(entry.currentMs, request);
     if (meta === undefined) return undefined;
-    return { ...entry.select(tagsOf(request), this.#correct(entry.reply.Nodes, entry.name, authorizer)), ...meta };
+    return {
+      ...entry.select(tagsOf(request), this.#options.overlay.correct(entry.reply.Nodes, entry.name, authorizer)),
+      ...meta,
+    };
   }
 
   /** Returns this host's instances of a service. It is only for DNS, because HTTP clients take a list as complete. */
   ofLocalInstances(request: ServiceRequest): (ServiceReply & PartialResult) | undefined {
     const authorizer = this.#options.rights.of(request.Token ?? '');
     if (authorizer === undefined || !this.#mayServeLocally() || this.#options.isJoining()) return undefined;
-    const Nodes = withTags(this.#correct([], request.ServiceName.toLowerCase(), authorizer), tagsOf(request));
+    const Nodes = withTags(
+      this.#options.overlay.correct([], request.ServiceName.toLowerCase(), authorizer),
+      tagsOf(request),
+    );
     return Nodes.length > 0 ? { ...localMeta, Nodes, isPartial: true } : undefined;
   }
 
@@ -86,7 +88,7 @@ export class LastKnown {
     const newer = 'Node' in request ? this.#findNode(entry.token, request.Node.toLowerCase(), stored) : undefined;
     const reply = newer ? { ...localMeta, NodeServices: { Node: newer.node, Services: new Map() } } : stored?.reply;
     const meta = this.#metaIfFreshEnough((newer ?? entry).currentMs, request);
-    const correct = (rows: Rows): Rows => this.#correct(rows, undefined, authorizer);
+    const correct = (rows: Rows): Rows => this.#options.overlay.correct(rows, undefined, authorizer);
     return reply && meta && { ...readableReply(reply, authorizer, correct), ...meta };
   }
 
@@ -103,11 +105,6 @@ export class LastKnown {
       if (row !== undefined) newest = { node: row.Node, currentMs };
     }
     return newest;
-  }
-
-  #correct(rows: Rows, service: string | undefined, authorizer: Authorizer | null): Rows {
-    this.#isCorrecting = true;
-    return this.#options.overlay.correct(rows, service, authorizer);
   }
 
   /** Local registrations have no age, but `acl.down_policy` limits the age of the permissions that filter them. */

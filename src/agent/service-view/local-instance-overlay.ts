@@ -43,6 +43,8 @@ export class LocalInstanceOverlay implements OwnInstances {
   readonly #listeners = new Set<() => void>();
   readonly #services = new ServicesByName();
   #host!: LocalHost;
+  /** Whether a corrected result has been served, and the catalog may still lack the local changes. */
+  #isCorrecting = false;
   /** Caches the corrected instance lists, keyed by the original list. It is reset when their inputs change. */
   #corrections = new WeakMap<Rows, { service: string | undefined; authorizer: Authorizer | null; rows: Rows }>();
 
@@ -99,6 +101,14 @@ export class LocalInstanceOverlay implements OwnInstances {
     return { ...this.#host.node(), CreateIndex: 0, ModifyIndex: 0 };
   }
 
+  /**
+   * Whether replies from the servers must still be corrected. After an outage this remains true until anti-entropy has
+   * synced the local changes, so that a stopped container does not reappear in the meantime.
+   */
+  get isCorrecting(): boolean {
+    return (this.#isCorrecting &&= this.hasUnsyncedChanges);
+  }
+
   /** Whether the catalog lacks local changes. Rejected changes do not count, because they are never synced. */
   get hasUnsyncedChanges(): boolean {
     const { dirtyServices, dirtyChecks, removedServices, removedChecks } = this.#host.state;
@@ -113,6 +123,16 @@ export class LocalInstanceOverlay implements OwnInstances {
    * are added.
    */
   correct(rows: Rows, service: string | undefined, authorizer: Authorizer | null): Rows {
+    this.#isCorrecting = true;
+    return this.#corrected(rows, service, authorizer);
+  }
+
+  /** Returns whether {@link correct} would change the list. */
+  wouldCorrect(rows: Rows, service: string, authorizer: Authorizer | null): boolean {
+    return this.#corrected(rows, service, authorizer) !== rows;
+  }
+
+  #corrected(rows: Rows, service: string | undefined, authorizer: Authorizer | null): Rows {
     const known = this.#corrections.get(rows);
     if (known !== undefined && known.service === service && known.authorizer === authorizer) return known.rows;
     const readable = this.#withLocalRows(rows, service).filter(({ Node, Service }) =>

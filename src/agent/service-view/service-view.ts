@@ -106,7 +106,7 @@ export class ServiceView implements NamedCaller {
     const ageLimitMs = acl.enabled && acl.downPolicy === 'deny' ? acl.tokenTtlMs : Infinity;
     this.#lastKnown = new LastKnown({ ...options, entries, ageMsMax: ageLimitMs });
     // The local corrections of a result start and end with the health of the servers.
-    health.onChange(() => entries.watched.forEach((entry) => entry.notify()));
+    health.onChange(() => this.#wakeLocallyAffected());
   }
 
   call<M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> {
@@ -162,9 +162,8 @@ export class ServiceView implements NamedCaller {
       if (!needsSync) return;
       const service = state.services.get(serviceId)?.service.Service;
       this.#entries.invalidate(this.#ownWrites.affectedBy([{ node: this.#config.nodeName, serviceId, service }]));
-      if (this.#options.health.isCurrent && !this.#lastKnown.isCorrecting) return;
-      // The stored reply does not show whether a corrected result contains the changed instance.
-      for (const entry of this.#entries.watched) entry.notify();
+      if (this.#options.health.isCurrent && !this.#options.overlay.isCorrecting) return;
+      this.#wakeLocallyAffected();
     });
   }
 
@@ -191,6 +190,11 @@ export class ServiceView implements NamedCaller {
   dropIfTokenUnknown(method: CallName, request: Partial<DCRequest>, error: unknown): void {
     if (!singleTokenMethods.test(method) || !failedWith(error, aclNotFound)) return;
     if (request.Datacenter === this.#config.datacenter) this.dropIfRefused(request.Token ?? '', error);
+  }
+
+  /** The readers of other entries keep waiting, because each one that is woken sends a request to the servers. */
+  #wakeLocallyAffected(): void {
+    for (const entry of this.#entries.watched) if (this.#lastKnown.isAffectedLocally(entry)) entry.notify();
   }
 
   #isEnabledFor({ Datacenter }: DCRequest): boolean {
@@ -280,7 +284,7 @@ export class ServiceView implements NamedCaller {
     if (entry.watch?.isHealthy !== true || entry.isOutdated || entry.isSuperseded) return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - entry.fetchedMs >= this.#refreshMs || nowMs - entry.currentMs >= limitMs) return false;
-    return !this.#lastKnown.isCorrecting && this.#rights.of(entry.token) !== undefined;
+    return !this.#options.overlay.isCorrecting && this.#rights.of(entry.token) !== undefined;
   }
 
   #serveWatched(entry: ViewEntry, request: ServiceRequest): ServiceReply {
@@ -302,7 +306,7 @@ export class ServiceView implements NamedCaller {
     const isShared = await this.#entries.fetch(entry);
     if (!entry.reply!.KnownLeader) {
       if (entry.watch !== undefined && this.#credit.afterQuery(entry, 'failed') === undefined) entry.watch.end();
-    } else if (earnsCredit && !isShared && !this.#lastKnown.isCorrecting) {
+    } else if (earnsCredit && !isShared && !this.#options.overlay.isCorrecting) {
       const outcome = entry.index === index ? 'unchanged' : 'changed';
       this.#credit.recordMiss(entry, intervalMs >= this.#refreshMs ? 'expired' : outcome, intervalMs);
     }

@@ -46,6 +46,11 @@ export class ViewEntry extends StoredRead<typeof serviceMethod> {
     this.#localNode = localNode;
   }
 
+  /** Whether the result that readers last received differs from the reply. */
+  get isCorrected(): boolean {
+    return this.#published !== undefined && this.#published.Nodes !== this.reply?.Nodes;
+  }
+
   /** The objects of unchanged instances are reused, so that their cached encodings stay valid. */
   protected override adopt(reply: ServiceReply): boolean {
     const previous = this.reply;

@@ -1,6 +1,6 @@
 /** `/v1/agent/virtual-addresses`: lists the names that have a virtual address on this host. */
 import type { VirtualAddress, VirtualAddressesView } from '../../model/index.ts';
-import { aclFilterHeaders, authorize } from '../agent-acl-guards.ts';
+import { aclFilterHeaders, authorizeList } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import type { ApiRequest } from '../request.ts';
@@ -11,7 +11,7 @@ export function virtualAddressEndpoints(api: EndpointContext): readonly Endpoint
 }
 
 async function list(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
-  const authorizer = await authorize(api, request);
+  const authorizer = await authorizeList(api, request);
   const { virtualAddresses } = api.agent;
   const wanted = request.query.get('service').toLowerCase();
   const all = ((await virtualAddresses?.status()) ?? []).filter(({ service }) => wanted === '' || service === wanted);

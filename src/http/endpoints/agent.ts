@@ -17,7 +17,14 @@ import {
   serviceDefinitionProblem,
 } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import { aclFilterHeaders, authorize, permissionDenied, guardOf, mayReadLocalCheck } from '../agent-acl-guards.ts';
+import {
+  aclFilterHeaders,
+  authorize,
+  authorizeList,
+  guardOf,
+  mayReadLocalCheck,
+  permissionDenied,
+} from '../agent-acl-guards.ts';
 import type { LocalRecords, Requester } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
@@ -136,7 +143,7 @@ async function listMembers(api: EndpointContext, request: ApiRequest): Promise<H
     throw new HttpError(500, problem);
   }
   if (wan && !isServer) return json(request, null);
-  const authorizer = await authorize(api, request);
+  const authorizer = await authorizeList(api, request);
   const members = api.agent.members({ wan });
   const isReadable = ({ Name }: Member): boolean => authorizer === null || authorizer.may('node:read', Name);
   const headers = await aclFilterHeaders(request, members, isReadable);
@@ -222,7 +229,7 @@ function localLists(api: EndpointContext): readonly Endpoint[] {
     methods: {
       GET: (request) =>
         api.agent.acl?.enabled === true
-          ? authorize(api, request).then((authorizer) => list(request, authorizer))
+          ? authorizeList(api, request).then((authorizer) => list(request, authorizer))
           : list(request, null),
     },
   });

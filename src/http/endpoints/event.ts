@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { failedWith, permissionDeniedText, type UserEvent } from '../../model/index.ts';
-import { aclFilterHeaders, authorize } from '../agent-acl-guards.ts';
+import { aclFilterHeaders, authorizeList } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseIndex, parseTarget, parseWaitMs } from '../read-options.ts';
@@ -59,7 +59,7 @@ async function listEvents(api: EndpointContext, request: ApiRequest): Promise<Ht
   const waitMs = parseWaitMs(request);
   const requestedIndex = parseIndex(request.query.get('index'));
   const name = request.query.get('name');
-  let authorizer = await authorize(api, request);
+  let authorizer = await authorizeList(api, request);
   const named = (): readonly UserEvent[] => api.agent.events.events.filter(({ Name }) => name === '' || Name === name);
   const isReadable = ({ Name }: UserEvent): boolean => authorizer === null || authorizer.may('event:read', Name);
   const read = (): readonly UserEvent[] => named().filter(isReadable);
@@ -71,7 +71,7 @@ async function listEvents(api: EndpointContext, request: ApiRequest): Promise<Ht
       () => indexOf(read()) !== requestedIndex,
       Math.min(waitMs || maxQueryTimeMs, maxQueryTimeMs),
     );
-    authorizer = await authorize(api, request);
+    authorizer = await authorizeList(api, request);
   }
   const events = read();
   const headers = await aclFilterHeaders(request, named(), isReadable);

@@ -14,6 +14,7 @@ import {
   CallError,
   failedWith,
   isAclDenial,
+  permissionDeniedText,
   rpcRateLimitExceeded,
 } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
@@ -37,6 +38,12 @@ export const downPolicies = ['allow', 'deny', 'extend-cache', 'async-cache'] as 
  *   background.
  */
 export type DownPolicy = (typeof downPolicies)[number];
+
+/** Denies everything to a token that no server could check. A list that it filters would wrongly look empty. */
+export class UnresolvedAuthorizer extends Authorizer {
+  /** The error to return instead of such a list. */
+  readonly refusal = `${permissionDeniedText}: no server responds that could check the token`;
+}
 
 export interface RemoteAclSettings {
   readonly enabled: boolean;
@@ -240,7 +247,8 @@ class Resolver implements RemoteResolver {
 
   #downPolicyAuthorizer(): Authorizer {
     const { downPolicy, defaultPolicy } = this.#settings;
-    return new Authorizer([], downPolicy === 'allow' || downPolicy === 'deny' ? downPolicy : defaultPolicy);
+    const policy = downPolicy === 'allow' || downPolicy === 'deny' ? downPolicy : defaultPolicy;
+    return policy === 'allow' ? new Authorizer([], policy) : new UnresolvedAuthorizer([], policy);
   }
 
   /** @throws CallError `ACL not found`. */

@@ -105,6 +105,19 @@ test('a client that has served no lookup resolves its own service and node durin
   }
 });
 
+test('a client that restarts during an outage fails lists instead of returning them empty', { timeout }, async () => {
+  process.kill(server.pid!, 'SIGSTOP');
+  try {
+    await client.stop();
+    client.launch();
+    const response = await waitUntil('the API', () => client.get('/v1/agent/services', admin).catch(() => undefined));
+    expect(response).toMatchObject({ status: 403, text: expect.stringContaining('no server responds') });
+  } finally {
+    process.kill(server.pid!, 'SIGCONT');
+  }
+  await waitUntil('the client', async () => (await client.get('/v1/agent/services', admin)).status === 200, timeout);
+});
+
 test('revoking a replaced secret keeps the services of the host', async () => {
   await portolan('cluster', 'invite', 'secrets', 'db-1');
   copyFileSync(join(directory, 'secrets/db-1.secret'), join(directory, 'secrets/old.secret'));

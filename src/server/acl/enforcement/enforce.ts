@@ -2,11 +2,12 @@
  * Enforces ACLs on RPC handlers. The token is resolved when the call begins and again before the response is sent,
  * because a blocking query may have waited for minutes. If ACLs are disabled, the handlers are not wrapped.
  */
-import { type CallName, type CallReply, type CallRequest, isAnonymousToken } from '../../../model/index.ts';
+import { CallError, type CallName, type CallReply, type CallRequest, isAnonymousToken } from '../../../model/index.ts';
 import { callKinds, isBlockingRequest } from '../../../rpc/index.ts';
 import type { StateStore } from '../../../state/index.ts';
 import type { Handler, Handlers } from '../../endpoint-context.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
+import { UnresolvedAuthorizer } from '../remote-resolver.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
 import { type Caller, type Guard, guards } from './rpc-method-guards.ts';
 
@@ -32,12 +33,14 @@ function guarded<M extends CallName>(
 ): Handler<M> {
   const guard: Guard<M> = guards[name];
   const tokenOf = (request: CallRequest<M>): string => ('Token' in request ? (request.Token ?? '') : '');
-  const callerOf = (request: CallRequest<M>): Caller => ({
-    authorizer: resolver.resolve(tokenOf(request)) as Authorizer,
-    store,
-    resolver,
-    token: tokenOf(request),
-  });
+  const callerOf = (request: CallRequest<M>): Caller => {
+    const token = tokenOf(request);
+    const authorizer = resolver.resolve(token) as Authorizer;
+    if (authorizer instanceof UnresolvedAuthorizer && guard.permission.kind === 'filtered') {
+      throw new CallError(authorizer.refusal);
+    }
+    return { authorizer, store, resolver, token };
+  };
   return async (request, signal) => {
     if (guard.isPublic?.(request) === true) return await handler(request, signal);
     let prefetching = resolver.prefetch(tokenOf(request));

@@ -12,6 +12,7 @@ import { RecordingProblems } from '../../../helpers/problems.ts';
 import { ProcessClock } from '../process-clock.ts';
 import type { Machine, ServerCluster } from '../server-cluster.ts';
 import { logger, LookupApis, metrics } from './lookup-apis.ts';
+import { aclConfig, noTokens, type Tokens } from './tokens.ts';
 
 export interface Agent {
   readonly name: string;
@@ -44,7 +45,7 @@ function configOf(name: string, settings: string): Config {
   return configs.get(text)!;
 }
 
-export function serverAgent(cluster: ServerCluster, { name, address, process }: Machine): Agent {
+export function serverAgent(cluster: ServerCluster, { name, address, process }: Machine, tokens: Tokens): Agent {
   const { clock, server, store } = process!;
   const { caller } = server;
   const config = configOf('server', '');
@@ -52,11 +53,19 @@ export function serverAgent(cluster: ServerCluster, { name, address, process }: 
   const cacheGeneration = new CacheGeneration({
     isEnabled: () => true,
     canServeReads: (allowStale) => server.servesReads(allowStale),
+    ...(tokens === noTokens ? {} : { aclGeneration: () => server.aclGeneration }),
     ofStoredService: (service, usesIndex) => services.of(service, usesIndex),
   });
   const cache = { read: () => Promise.reject(new Error('the agent cache of a server is not simulated')) };
   const random = cluster.random.fork();
-  const apis = new LookupApis({ config, clock, random, http: { caller, cache }, dns: { caller, cacheGeneration } });
+  const apis = new LookupApis({
+    config,
+    token: tokens.reader,
+    clock,
+    random,
+    http: { caller, cache },
+    dns: { caller, cacheGeneration },
+  });
   const keepsResults = (): boolean => store.hasService('app');
   return { name, address, isServer: true, config, clock, apis, wasHealthySince: () => false, keepsResults };
 }
@@ -65,9 +74,10 @@ export function serverAgent(cluster: ServerCluster, { name, address, process }: 
 export function startClient(
   cluster: ServerCluster,
   host: { readonly name: string; readonly address: string; readonly settings: string; readonly isHealthy: boolean },
+  tokens: Tokens,
 ): ClientAgent {
   const { name, address } = host;
-  const config = configOf(name, host.settings);
+  const config = configOf(name, `${host.settings}\n${aclConfig(tokens)}`);
   const clock = new ProcessClock(cluster.clock);
   const random = cluster.random.fork();
   const common = { clock, random, logger, metrics, problems: new RecordingProblems(), memberCount: () => 6 };
@@ -84,15 +94,18 @@ export function startClient(
   const stateOptions = { checkUpdateIntervalMs: 0, discardCheckOutput: false };
   const state = new LocalState({ clock, random, options: stateOptions, onDirty: () => sync.trigger() });
   const node = () => ({ ID: '', Node: name, Address: address, Datacenter: 'dc1', TaggedAddresses: {}, Meta: {} });
-  const acl = { user: () => '', files: () => '', agent: () => '', accessorOf: lookups.accessorOf };
+  const acl = { user: () => tokens.host, files: () => '', agent: () => tokens.host, accessorOf: lookups.accessorOf };
   const sync: AntiEntropy = new AntiEntropy({ ...common, state, caller: view, node, acl, isLimited: () => false });
-  lookups.setLocalHost({ state, node, tokenOf: () => '', dnsToken: () => '' });
+  lookups.setLocalHost({ state, node, tokenOf: () => tokens.host, dnsToken: () => tokens.reader });
   const registration = { token: '', origin: 'registrator' } as const;
   const indexes = { CreateIndex: 0, ModifyIndex: 0 };
   state.setService({
     ...registration,
     service: { ...emptyService, ...indexes, ID: 'app', Service: 'app', Address: address },
   });
+  // The host may not register this instance, so a result that contains it was never committed.
+  const forbidden = { ...emptyService, ...indexes, ID: 'web', Service: 'web', Address: '10.66.0.1' };
+  if (tokens !== noTokens) state.setService({ ...registration, service: forbidden });
   const statusOf = (isHealthy: boolean): string => (isHealthy ? 'passing' : 'critical');
   const check = {
     Node: name,
@@ -132,7 +145,7 @@ export function startClient(
     isServer: false,
     config,
     clock,
-    apis: new LookupApis({ config, clock, random, http: { caller: view, cache }, dns }),
+    apis: new LookupApis({ config, token: tokens.reader, clock, random, http: { caller: view, cache }, dns }),
     memberChanged: (member) => {
       const server = parseConsulServer(member)!;
       if (member.Status === memberStatus.alive) router.addServer(server);

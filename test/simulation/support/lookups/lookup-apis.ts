@@ -29,6 +29,7 @@ export interface LookupResult {
 
 interface LookupApisOptions {
   readonly config: Config;
+  readonly token: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly http: Pick<EndpointContext, 'caller' | 'cache'>;
@@ -50,15 +51,15 @@ export class LookupApis {
   readonly #handler: Handler;
   readonly #context: RequestContext;
 
-  constructor({ config, clock, random, http, dns }: LookupApisOptions) {
+  constructor({ config, token, clock, random, http, dns }: LookupApisOptions) {
     const common = { clock, random, logger, metrics };
     const recursorClient = new RecursorClient(clock, logger);
-    this.#responder = new Responder({ ...common, ...dns, recursorClient, token: () => '' }, dnsOptions(config), []);
+    this.#responder = new Responder({ ...common, ...dns, recursorClient, token: () => token }, dnsOptions(config), []);
     const options = httpOptions(config, '');
     const agent = { nodeName: config.nodeName, datacenter: config.datacenter } as EndpointContext['agent'];
     const endpoints = healthEndpoints({ ...common, ...http, agent, options: () => options });
     this.#handler = (endpoints.find((endpoint) => endpoint.pattern === pattern)!.methods as { GET: Handler }).GET;
-    this.#context = { clock, defaultToken: () => '', onDisconnect: () => () => {} } as unknown as RequestContext;
+    this.#context = { clock, defaultToken: () => token, onDisconnect: () => () => {} } as unknown as RequestContext;
   }
 
   /** Reads the healthy instances of a service. @returns undefined if the response is an error. */

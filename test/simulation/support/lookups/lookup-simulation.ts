@@ -9,6 +9,7 @@ import { CatalogHistory, type Service } from './catalog-history.ts';
 import { type FaultKind, faultKinds, Faults } from './faults.ts';
 import type { LookupResult } from './lookup-apis.ts';
 import { LookupRules, type Mode, type Rule } from './lookup-rules.ts';
+import { aclTokens, createTokens, noTokens, serverAcl, type Tokens } from './tokens.ts';
 
 const faultsPerRun = 5;
 /** The maximum pause after a fault, in ms. Each pause is short or long, so that faults both overlap and persist. */
@@ -56,6 +57,7 @@ export type LookupReport = Partial<Record<FaultKind | 'write' | 'result' | 'erro
 
 export class LookupSimulation {
   readonly #seed: number;
+  readonly #tokens: Tokens;
   readonly #cluster: ServerCluster;
   readonly #history: CatalogHistory;
   readonly #report: LookupReport = {};
@@ -70,10 +72,17 @@ export class LookupSimulation {
   #addresses = 0;
   #failure: Error | undefined;
 
-  constructor(seed: number) {
+  constructor(seed: number, hasAcls = false) {
     this.#seed = seed;
+    this.#tokens = hasAcls ? aclTokens : noTokens;
     const timing = { ...raftOptions(seed % 4 === 0 ? 2 : 5), commitTimeoutMs };
-    this.#cluster = new ServerCluster({ seed, expect: 3, timing, encodesCalls: seed % encodingSeedInterval === 1 });
+    this.#cluster = new ServerCluster({
+      seed,
+      expect: 3,
+      timing,
+      server: hasAcls ? { acl: serverAcl } : {},
+      encodesCalls: seed % encodingSeedInterval === 1,
+    });
     this.#history = new CatalogHistory(this.#cluster.clock);
   }
 
@@ -108,6 +117,7 @@ export class LookupSimulation {
     const history = this.#history;
     for (let i = 0; i < 3; i++) await cluster.join(cluster.machine());
     const leader = await cluster.waitForLeader();
+    if (this.#tokens !== noTokens) await createTokens(cluster);
     const register = (service: Service) => cluster.call(leader, 'Catalog.Register', this.#registration(service, 0));
     await register('web');
     // The history starts with the last of these writes, so an empty `web` or `app` is never a correct result.
@@ -119,7 +129,7 @@ export class LookupSimulation {
       clientAddresses,
       startServer: async (machine) => {
         await cluster.join(machine);
-        this.#startLookups(serverAgent(cluster, machine));
+        this.#startLookups(serverAgent(cluster, machine, this.#tokens));
       },
       restartClient: (address) => this.#startClient(address),
     });
@@ -133,7 +143,7 @@ export class LookupSimulation {
     cluster.onMember = (member) => {
       for (const client of this.#joined) client.memberChanged(member);
     };
-    for (const machine of cluster.machines) this.#startLookups(serverAgent(cluster, machine));
+    for (const machine of cluster.machines) this.#startLookups(serverAgent(cluster, machine, this.#tokens));
     for (const address of clientAddresses) this.#startClient(address);
     this.#repeat(cluster.clock, writePauseMs, () => this.#write());
     this.#checkLinksPeriodically();
@@ -153,7 +163,7 @@ export class LookupSimulation {
     const name = `c${clientAddresses.indexOf(address) + 1}`;
     const settings = this.#pick(clientSettings);
     if (settings !== '') this.#timeline.push(`${name} starts with ${settings}`);
-    const client = startClient(cluster, { name, address, settings, isHealthy });
+    const client = startClient(cluster, { name, address, settings, isHealthy }, this.#tokens);
     this.#clients.set(address, client);
     client.clock.after(cluster.random.next() ** 3 * joinMs, () => {
       this.#joined.add(client);
@@ -201,12 +211,16 @@ export class LookupSimulation {
     const host = service === 'db' ? 1 : random.integer(3);
     const written =
       host > 0 && random.next() < 0.4
-        ? caller?.call('Catalog.Deregister', { Datacenter: 'dc1', Node: `host${host}`, ServiceID: service })
+        ? caller?.call('Catalog.Deregister', { ...this.#writer, Node: `host${host}`, ServiceID: service })
         : caller?.call('Catalog.Register', this.#registration(service, host));
     written?.then(
       () => this.#count('write'),
       () => {},
     );
+  }
+
+  get #writer(): { Datacenter: string; Token: string } {
+    return { Datacenter: 'dc1', Token: this.#tokens.management };
   }
 
   /** Each registration has a new address, so that a result identifies its version. */
@@ -218,7 +232,7 @@ export class LookupSimulation {
       Address: `10.1.${number >> 8}.${number & 255}`,
       Port: 1000 + host,
     };
-    return { Datacenter: 'dc1', Node: `host${host}`, Address: `10.2.0.${host}`, Service } as never;
+    return { ...this.#writer, Node: `host${host}`, Address: `10.2.0.${host}`, Service } as never;
   }
 
   /** Records which agents can reach a healthy server. It uses the true state of the faults, not the servers' opinion. */

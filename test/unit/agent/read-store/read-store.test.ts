@@ -172,3 +172,13 @@ test('the age of an entry includes the lag of its server, and only an open query
   servers.currentMs = startMs + 200;
   expect(entry.currentMs).toBe(startMs + 100);
 });
+
+test('lookups share a history only within one datacenter, method and kind of instance', () => {
+  const history = store.historyOf(method, request);
+  expect(history).toBeDefined();
+  expect(store.historyOf(method, { ...request, ServiceName: 'WEB', Token: 'other' })).toBe(history);
+  for (const fields of [{ Datacenter: 'dc2' }, { ServiceName: 'db' }, { Connect: true }, { Ingress: true }]) {
+    expect(store.historyOf(method, { ...request, ...fields })).not.toBe(history);
+  }
+  expect(store.historyOf('Catalog.ServiceNodes', request)).not.toBe(history);
+});

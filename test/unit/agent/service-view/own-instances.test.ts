@@ -17,7 +17,7 @@ const roles = {
   server: ({ server, clock, random, hasAcls }: ViewCluster, token: string): Host => {
     const options = { checkUpdateIntervalMs: 60_000, discardCheckOutput: false };
     const state = new LocalState({ clock, random, options, onDirty: () => undefined });
-    const lookups = createServerLookups({ server, config: configOf(hasAcls), clock });
+    const lookups = createServerLookups({ server, hasLeader: () => true, config: configOf(hasAcls), clock });
     lookups.setLocalHost({ state, node: ownNode, tokenOf: (service) => service.token || token, dnsToken: () => token });
     lookups.start();
     return { state, ownInstances: lookups.ownInstances };
@@ -98,4 +98,26 @@ test('with ACLs, a client that has served no lookup resolves its own service and
   for (const name of ['web.service.consul', 'n0.node.consul']) {
     expect((await timed(cluster, resolve(client, name))).value).toEqual(['10.0.0.0']);
   }
+});
+
+test('a change of server health wakes only the readers whose result needs a local correction', async () => {
+  const cluster = await ViewCluster.start();
+  const client = new ViewClient(cluster);
+  const woken: string[] = [];
+  const names = Array.from({ length: 50 }, (_, at) => `service-${at}`);
+  for (const name of names) await cluster.register(name, 1);
+  add(client, 'unsynced', 'service-0');
+  for (const name of names) {
+    const { Index } = await client.read(name);
+    void client.read(name, { MinQueryIndex: Index }).then(() => woken.push(name));
+  }
+  await cluster.clock.advance(40_000);
+  cluster.requests = [];
+  for (const hasLeader of [false, true]) {
+    cluster.hasLeader = hasLeader;
+    await cluster.clock.advance(6000);
+    expect(client.router.health.isCurrent).toBe(hasLeader);
+  }
+  const reads = cluster.requests.filter(({ method }) => method === 'Health.ServiceNodes');
+  expect([woken, ...new Set(reads.map(({ request }) => request.ServiceName))]).toEqual([['service-0'], 'service-0']);
 });

@@ -100,6 +100,17 @@ describe('a datacenter without token replication', () => {
   );
 });
 
+test('a lookup with a token that cannot be checked fails, instead of returning no instances', async () => {
+  const branch = await addBranch('extend-cache', false);
+  const Token = await tokenFor('a');
+  all.unreachable.add('main');
+  const lookup = branch
+    .call('Health.ServiceNodes', { Token, ServiceName: 'web' })
+    .catch((error: Error) => error.message);
+  await all.clock.advance(10 * second);
+  expect(await lookup).toContain('no server responds that could check the token');
+});
+
 const listing = { ...allTokens, Token: master };
 
 test('with token replication, tokens keep working and local tokens can be created during a long outage', async () => {
