@@ -337,16 +337,19 @@ export class AntiEntropy {
     ]);
     const node = this.#node();
     const remoteNode = services.NodeServices.Node;
+    // If the letter case of the name has changed, the node is renamed, which deletes its services and checks.
+    const isRenamed = remoteNode?.ID === node.ID && remoteNode.Node !== node.Node;
     this.#nodeInfoInSync =
       remoteNode !== null &&
+      !isRenamed &&
       remoteNode.ID === node.ID &&
       sameValue(remoteNode.TaggedAddresses, node.TaggedAddresses) &&
       sameValue(remoteNode.Meta, node.Meta);
     if (this.#nodeInfoInSync) this.#logger.trace('Node info in sync');
     this.#observer?.onCatalogRead(checks.HealthChecks);
     // The comparison uses the current local state, so changes made during the RPCs above are also marked for sending.
-    await this.#compareServices(services.NodeServices.Services ?? []);
-    await this.#compareChecks(checks.HealthChecks);
+    await this.#compareServices(isRenamed ? [] : (services.NodeServices.Services ?? []));
+    await this.#compareChecks(isRenamed ? [] : checks.HealthChecks);
   }
 
   async #compareServices(remote: readonly NodeService[]): Promise<void> {

@@ -264,7 +264,10 @@ export class Autopilot {
       const server = lan.ofEntry(ID, Address);
       logger.info('removing a failed server', { server: server?.name ?? '', id: ID, address: Address });
       await log.removeServer(ID);
-      if (server?.status === memberStatus.failed) await forceLeave(server.name);
+      // A renamed server has several members.
+      for (const { id, name, status } of lan.all) {
+        if (id === server?.id && status === memberStatus.failed) await forceLeave(name);
+      }
     }
   }
 

@@ -119,8 +119,9 @@ export class MemberReconciler {
     if (isReaped || Status === memberStatus.left) {
       // The leader does not deregister itself when it leaves. The next leader does that.
       if (member.Name === this.#nodeName) return;
-      const keepsVote = Status === memberStatus.failed && !this.#hasSpareVoter();
-      if (server !== undefined && !keepsVote) await this.#removeFromRaft(server.id);
+      if (server !== undefined && (this.#hasLeft(server) || this.#hasSpareVoter())) {
+        await this.#removeFromRaft(server.id);
+      }
       if (!this.#belongsToAnother(member)) await this.#deregister(member.Name, member.Addr);
       return;
     }
@@ -158,8 +159,8 @@ export class MemberReconciler {
   }
 
   /**
-   * Returns whether the catalog node with the member's name belongs to another member that may be running. Gossip has
-   * one member per name, but it distinguishes letter case, and the catalog does not.
+   * Returns whether the catalog node with the member's name belongs to another member. Gossip has one member per name,
+   * but it distinguishes letter case, and the catalog does not.
    */
   #belongsToAnother(member: Member): boolean {
     const node = this.#store.node(member.Name);
@@ -170,8 +171,10 @@ export class MemberReconciler {
     const owners = this.#members().filter(
       (other) => other.Name !== member.Name && other.Name.toLowerCase() === name && isOwner(other),
     );
-    if (owners.length > 0) return owners.some(({ Status }) => Status === memberStatus.alive);
-    return !isOwner(member) && node.Node !== member.Name && this.#awaitsRejoins();
+    if (owners.some(({ Status }) => Status === memberStatus.alive)) return true;
+    if (node.Node === member.Name) return false;
+    // Only a live member may take over from an owner that has stopped.
+    return owners.length > 0 ? member.Status !== memberStatus.alive : !isOwner(member) && this.#awaitsRejoins();
   }
 
   /** Returns whether a member has the name or the ID of a running server, but is not that server. */
@@ -210,6 +213,12 @@ export class MemberReconciler {
       if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);
     }
     await this.#deregister(name, address);
+  }
+
+  /** Returns false for a server that has only failed, and for the former name of a renamed one. */
+  #hasLeft({ id, name, status }: ConsulServer): boolean {
+    const currentName = this.#store.nodeById(id)?.Node ?? name;
+    return status !== memberStatus.failed && this.#lan.named(currentName)?.status !== memberStatus.failed;
   }
 
   #hasSpareVoter(): boolean {

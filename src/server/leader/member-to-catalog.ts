@@ -82,9 +82,13 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
   // overwrite an existing one. The agent may register itself between this read and the write, and overwriting would
   // erase its node metadata until its next full sync, as happens in Consul.
   const isLocal = row?.Datacenter === datacenter;
-  const isNodeCurrent = row === undefined || (isLocal && row.Address === member.address && row.ID === member.id);
+  // A new letter case renames the node, which deletes its checks. It must happen in the command that writes `serfHealth`.
+  const isRenamed = alive && row?.Node !== member.name && member.id !== '';
+  const isNodeCurrent =
+    row === undefined || (isLocal && !isRenamed && row.Address === member.address && row.ID === member.id);
   const unchanged =
     isLocal &&
+    !isRenamed &&
     row.Address === member.address &&
     store.nodeCheck(member.name, serfHealthCheckId)?.Status === status &&
     (!alive || server === undefined || sameMeta(stored?.Meta, server.meta));

@@ -133,6 +133,30 @@ function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParamete
 }
 
 describe('anti-entropy', () => {
+  test('anti-entropy sends the node and its services again if the catalog has the name in another case', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web');
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.node = { ...servers.node, Node: 'N1' };
+    servers.requests.length = 0;
+    await antiEntropy.sendAndCompare();
+    expect(servers.requests.slice(-2)).toMatchObject([{ SkipNodeUpdate: false }, { Service: { ID: 'web' } }]);
+  });
+
+  test('anti-entropy reports a name that another node has, until the servers accept the node', async () => {
+    const { clock, servers, antiEntropy, problems } = setUp();
+    const reserved = 'Error while renaming Node ID: "id": Node name n1 is reserved by node x with name N1 (10.0.0.2)';
+    servers.reject = (method) => (method === 'Catalog.Register' ? reserved : undefined);
+    antiEntropy.start();
+    await clock.advance(1);
+    const cause = expect.stringContaining('N1 belongs to the live agent at 10.0.0.2');
+    expect(problems.current).toMatchObject([{ code: 'duplicate_node_name', cause }]);
+    servers.reject = () => undefined;
+    await clock.advance(30_000);
+    expect(problems.current).toEqual([]);
+  });
+
   test('anti-entropy sends a service and its checks in one call', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();

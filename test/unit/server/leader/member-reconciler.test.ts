@@ -178,6 +178,11 @@ describe('the catalog', () => {
       expect(store.lastIndex).toBe(lastIndex);
     });
 
+    test('a host that returns with its name in another case is renamed together with its health check', async () => {
+      await reconcileAll(() => [named('WEB', 7, failed), named('web', 7)]);
+      expect([store.node('web')?.Node, statusOf('web')]).toEqual(['web', 'passing']);
+    });
+
     test('a second host gets the name only when the first has failed or has not rejoined in time', async () => {
       awaitsRejoins = true;
       await reconcileAll(() => [named('web', 8)]);
@@ -328,6 +333,18 @@ describe('the Raft configuration', () => {
     votersMin = 3;
     await reconcile(serverMember(2, { Status }), true);
     expect(actions).toEqual(expected);
+  });
+
+  test.each(['former', 'S2'])('a failed server keeps its vote although its former name %s has left', async (Name) => {
+    votersMin = 3;
+    await reconcile(serverMember(2));
+    const all = [
+      serverMember(2, { Status: memberStatus.failed }),
+      { ...serverMember(2), Name, Status: memberStatus.left },
+    ];
+    lan.replace(all);
+    for (let pass = 0; pass < 2; pass++) await reconcileAll(() => all);
+    expect(actions).toEqual([]);
   });
 
   test('a server that is in the catalog but no longer in the gossip pool is removed from the catalog and from Raft', async () => {
