@@ -62,6 +62,8 @@ export interface Machine {
   readonly id: string;
   address: string;
   readonly disk: FaultyDisk;
+  /** The server's `bootstrap_expect`. */
+  readonly expect: number;
   process: Process | undefined;
 }
 
@@ -71,6 +73,11 @@ interface ServerClusterOptions {
   readonly server?: Partial<ServerOptions>;
   readonly timing?: RaftOptions;
   readonly encodesCalls?: boolean;
+  /**
+   * Returns how long a server that has just started needs to hear of a live member, in ms. It never hears of the members
+   * that were already gone. By default, all servers share one member list.
+   */
+  readonly discoveryMs?: (member: Member) => number;
 }
 
 export interface Process {
@@ -79,6 +86,8 @@ export interface Process {
   readonly server: Server;
   readonly node: RaftNode;
   readonly store: StateStore;
+  /** The members that this process has heard of, if it has a list of its own. */
+  readonly known: Map<string, Member> | undefined;
 }
 
 /** Virtual time advances by `virtualStepMs` after each real-time wait of at most `realStepMs`. */
@@ -99,6 +108,7 @@ export class ServerCluster {
   readonly #timing: RaftOptions;
   readonly #options: Partial<ServerOptions>;
   readonly #expect: number;
+  readonly #discoveryMs: ServerClusterOptions['discoveryMs'];
   readonly #members = new Map<string, Member>();
   failure: Error | undefined;
   /** Called after a fatal error in Raft, after which a real server exits. */
@@ -115,6 +125,7 @@ export class ServerCluster {
     this.rpc = new RpcNetwork(this.clock, this.random.fork(), options.encodesCalls ?? true);
     this.#options = options.server ?? {};
     this.#expect = options.expect;
+    this.#discoveryMs = options.discoveryMs;
   }
 
   /** Starts `expect` servers at staggered times and resolves when a leader is ready. */
@@ -129,13 +140,14 @@ export class ServerCluster {
   }
 
   /** Creates a machine that has not joined yet. */
-  machine(given: { readonly name?: string; readonly id?: string; readonly address?: string } = {}): Machine {
+  machine(given: Partial<Pick<Machine, 'name' | 'id' | 'address' | 'expect'>> = {}): Machine {
     const number = this.machines.length + 1;
     const machine: Machine = {
       name: given.name ?? `s${number}`,
       id: given.id ?? this.random.uuid(),
       address: given.address ?? `10.0.0.${number}`,
       disk: new FaultyDisk({ clock: this.clock, random: this.random.fork(), latencyMs: diskLatencyMs }),
+      expect: given.expect ?? this.#expect,
       process: undefined,
     };
     this.machines.push(machine);
@@ -149,7 +161,14 @@ export class ServerCluster {
     machine.process = process;
     this.rpc.listen({ address: machine.address, clock, handler: process.server.rpc.handler });
     this.announce(machine, memberStatus.alive);
+    if (process.known !== undefined) for (const member of this.members) this.#discover(process, member);
     await process.server.start();
+  }
+
+  #discover(process: Process, member: Member): void {
+    process.clock.after(this.#discoveryMs!(member), () => {
+      if (!process.known!.has(member.Name)) notify(process, this.#members.get(member.Name)!);
+    });
   }
 
   async #boot(machine: Machine, clock: ProcessClock): Promise<Process> {
@@ -164,6 +183,7 @@ export class ServerCluster {
       monitor,
       segmentBytes,
     });
+    const known = this.#discoveryMs === undefined ? undefined : new Map<string, Member>();
     const lan = new LanServers('dc1');
     const store = new StateStore();
     const random = this.random.fork();
@@ -204,21 +224,21 @@ export class ServerCluster {
       store,
       lan,
       log,
-      bootstrapExpect: this.#expect,
+      bootstrapExpect: machine.expect,
       autopilot: autopilotDefaults,
       broadcastEvent: (event, payload) => this.events.push(`${event} ${Buffer.from(payload).toString()}`),
       cluster: {
-        members: () => this.members,
+        members: () => [...(known ?? this.#members).values()],
         callServer: this.rpc.callerOf({ address, clock }),
         dialSnapshot: (to) => this.#dialSnapshot(to, clock),
         // oxlint-disable-next-line require-await -- the gossip pool interface is async
         forceLeave: async (nodeName) => {
-          this.#publish({ ...this.#members.get(nodeName)!, Status: memberStatus.left });
+          this.publish({ ...this.#members.get(nodeName)!, Status: memberStatus.left });
         },
       },
       ...this.#options,
     });
-    return { clock, log, server, node, store };
+    return { clock, log, server, node, store, known };
   }
 
   /** Kills the process, which loses its unsynced data. */
@@ -231,10 +251,20 @@ export class ServerCluster {
     this.rpc.drop({ address: machine.address, clock: process.clock });
     machine.disk.crash();
     const member = this.#members.get(machine.name)!;
+    if (member.Status === memberStatus.left) return;
     this.clock.after(suspicionMs, () => {
       const isBack = this.machines.some(({ name, process: other }) => name === member.Name && other !== undefined);
-      if (!isBack) this.#publish({ ...member, Status: memberStatus.failed });
+      if (!isBack) this.publish({ ...member, Status: memberStatus.failed });
     });
+  }
+
+  /** Makes the server leave the cluster gracefully, and ends its process. */
+  async leave(machine: Machine): Promise<void> {
+    const { server } = machine.process!;
+    await this.within(server.prepareLeave());
+    this.announce(machine, memberStatus.left);
+    await this.within(server.finishLeave());
+    this.kill(machine);
   }
 
   /** Suspends the process until `thaw`. The server stops responding, but its connections stay open. */
@@ -353,7 +383,7 @@ export class ServerCluster {
         port: 8300,
         wanPort: undefined,
         bootstrap: false,
-        bootstrapExpect: this.#expect,
+        bootstrapExpect: machine.expect,
         nonVoter: false,
         useTls: false,
       },
@@ -367,12 +397,13 @@ export class ServerCluster {
       Status,
       ...consulMemberProtocol,
     };
-    this.#publish(member);
+    this.publish(member);
   }
 
-  #publish(member: Member): void {
+  /** Makes gossip report a member, which may be a client agent. */
+  publish(member: Member): void {
     this.#members.set(member.Name, member);
-    for (const { process } of this.machines) process?.clock.run(() => process.server.memberChanged(member));
+    for (const { process } of this.machines) process?.clock.run(() => notify(process, member));
     this.onMember(member);
   }
 
@@ -391,6 +422,13 @@ export class ServerCluster {
     void serveSnapshot(b, server.rpc.snapshotHandler, { clock: serverClock, logger: silentLogger });
     return a;
   }
+}
+
+function notify({ known, server }: Process, member: Member): void {
+  // Gossip ignores the failure or the leave of an unknown member.
+  if (member.Status !== memberStatus.alive && known?.has(member.Name) === false) return;
+  known?.set(member.Name, member);
+  server.memberChanged(member);
 }
 
 /** Delays the Raft messages of a frozen process, and ends those of a dead one. */

@@ -1,0 +1,16 @@
+// Simulates random histories of growing, shrinking, replacing, renaming and restarting servers.
+import { expect, test } from 'vitest';
+import { isOneSeed, seedsOf } from '../helpers/settings.ts';
+import { changeKinds, MembershipSimulation } from './support/membership/membership-simulation.ts';
+
+const seeds = seedsOf({ quick: 6, soak: 2000 });
+
+test(
+  `clients keep their services and sessions, and dead voters never outlast their replacements (${seeds.length} seeds)`,
+  { timeout: 60_000 + seeds.length * 5000 },
+  async () => {
+    const made = new Set<string>();
+    for (const seed of seeds) for (const kind of await new MembershipSimulation(seed).run()) made.add(kind);
+    if (!isOneSeed) expect(made).toEqual(new Set(changeKinds));
+  },
+);
