@@ -24,6 +24,9 @@ export interface ServiceSummary extends UnhealthyCounts {
   readonly Tags: readonly string[];
   /** The number of instances without a check of their own. Servers of version 0.1.0 do not count them. */
   readonly Unchecked: number;
+  /** The first few of the service's nodes that have a failing node check. Both fields are omitted if there are none. */
+  readonly FailingNodes?: readonly string[];
+  readonly FailingNodeCount?: number;
 }
 
 export interface NodeSummary extends UnhealthyCounts {
@@ -45,7 +48,7 @@ export interface SummaryCalls {
   };
 }
 
-/** The maximum number of service names in a node's summary. */
+/** The maximum number of service or node names in a summary. */
 const namesMax = 3;
 
 /** Summarizes a service, yielding after each instance. */
@@ -53,9 +56,13 @@ export function* summarizeServiceSliced(instances: readonly CheckServiceNode[]):
   const tags = new Set<string>();
   const nodes = new ShardedSet<string>();
   const unhealthy = { Critical: 0, Warning: 0 };
+  const failing = { FailingNodes: [] as string[], FailingNodeCount: 0 };
   let Unchecked = 0;
   for (const { Node, Service, Checks } of instances) {
     for (const tag of Service.Tags ?? []) tags.add(tag);
+    const isFailing = Checks.some(({ ServiceID, Status }) => ServiceID === '' && Status !== 'passing');
+    if (isFailing && !nodes.has(Node.Node) && ++failing.FailingNodeCount <= namesMax)
+      failing.FailingNodes.push(Node.Node);
     nodes.add(Node.Node);
     countWorstStatus(unhealthy, Checks);
     // The `consul` service represents a server, so the node's own check covers it.
@@ -69,6 +76,7 @@ export function* summarizeServiceSliced(instances: readonly CheckServiceNode[]):
     Tags: Object.freeze([...tags].sort()),
     Unchecked,
     ...unhealthy,
+    ...(failing.FailingNodeCount > 0 && failing),
   });
 }
 

@@ -98,9 +98,13 @@ export interface ContainerExit {
 
 export type ServiceChange = Pick<TimelineEvent, 'kind' | 'service' | 'serviceId' | 'at' | 'from'>;
 
+/** `failed` and `left` mean that the agent no longer updates its report. */
+export type ReportingStatus = 'alive' | 'failed' | 'left';
+
 /** A report as `/v1/internal/ui/hosts` returns it. */
 export interface ReceivedHostReport extends HostReport {
   readonly node: string;
+  readonly status: ReportingStatus;
   /** The time since the leader received the report, in ms. An agent sends a report only after a change. */
   readonly ageMs: number;
 }
@@ -116,7 +120,7 @@ export interface HostReportsRequest extends DCRequest {
   readonly Node: string;
   /** Selects the containers, exits and changes that concern this service or container. */
   readonly Name: string;
-  /** Leaves out the changes, and the containers that need no attention. */
+  /** Leaves out the changes, and the containers and exits that need no attention. */
   readonly OnlyProblems: boolean;
   /** The `NextOffset` of the previous reply, or 0. */
   readonly Offset: number;
@@ -124,6 +128,7 @@ export interface HostReportsRequest extends DCRequest {
 
 export interface StoredHostReport {
   readonly Node: string;
+  readonly Status: ReportingStatus;
   readonly AgeMs: number;
   readonly Report: HostReport;
   readonly Decisions: Uint8Array | null;
@@ -134,6 +139,8 @@ export interface HostReportCalls {
   'Internal.ReportHost': {
     request: WriteRequest & {
       readonly Node: string;
+      /** The agent's version, as in its gossip tag. */
+      readonly Version: string;
       readonly Report: HostReport;
       /** The decisions of all services, compressed. They would otherwise be three quarters of the report. */
       readonly Decisions: Uint8Array | null;

@@ -15,14 +15,12 @@ export function assembleHostReporter(
   local: { readonly registrators: readonly Registrator[]; readonly timeline: Timeline; readonly exits: ContainerExits },
 ): HostReporter {
   const { registrators, timeline, exits } = local;
-  // A Consul server logs an error for each unknown method, so a cluster of Consul servers gets no reports.
-  const hasPortolanServer = (): boolean =>
-    config.server.enabled ||
+  // A Consul server logs an error for each unknown method, so no reports are sent while the cluster has one.
+  const hasOnlyPortolanServers = (): boolean =>
     membership
       .members({ wan: false })
-      .some(
-        ({ Tags, Status }) => Tags['role'] === 'consul' && portolanVersionTag in Tags && Status === memberStatus.alive,
-      );
+      .filter(({ Tags, Status }) => Tags['role'] === 'consul' && Status === memberStatus.alive)
+      .every(({ Tags }) => portolanVersionTag in Tags);
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';
@@ -35,7 +33,7 @@ export function assembleHostReporter(
     version: () =>
       JSON.stringify([timeline.index, exits.index, registrators.map(({ index }) => index), problems.current]),
     isReady: () => role.hasLeader() && registrators.every(hasScanned),
-    isSupported: hasPortolanServer,
+    isSupported: hasOnlyPortolanServers,
     build: () =>
       buildReport({
         registrators,

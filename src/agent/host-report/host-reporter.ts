@@ -1,6 +1,7 @@
 /** Sends this host's report to the leader when the report has changed, and when the servers have changed. */
 import { createHash } from 'node:crypto';
 import { Backoff, type Clock, type Logger, type Random, type Timer } from '../../interfaces/index.ts';
+import { portolanVersion } from '../../lib/index.ts';
 import { failedWith, isAclDenial, methodNotFound, type NamedCaller } from '../../model/index.ts';
 import type { PackedReport } from './build-report.ts';
 
@@ -21,7 +22,7 @@ export interface HostReporterOptions {
   readonly version: () => string;
   /** Returns whether there is a leader, and the containers have been scanned. */
   readonly isReady: () => boolean;
-  /** Returns whether any server may accept reports. */
+  /** Returns whether the servers may accept reports. */
   readonly isSupported: () => boolean;
   readonly build: () => Promise<PackedReport>;
   readonly memberCount: () => number;
@@ -82,7 +83,7 @@ export class HostReporter {
       if (digest !== sent.digest) {
         // A call that fails may still have replaced the leader's copy.
         delete sent.digest;
-        const request = { Datacenter: datacenter, Token: token(), Node: nodeName, ...report };
+        const request = { Datacenter: datacenter, Token: token(), Node: nodeName, Version: portolanVersion, ...report };
         await caller.call('Internal.ReportHost', request, this.#stopping.signal);
       }
       Object.assign(sent, { version, digest });

@@ -25,8 +25,14 @@ async function readReports(api: EndpointContext, request: ApiRequest): Promise<H
   try {
     for (let Offset = 0; ;) {
       const page = await api.caller.call('Internal.HostReports', { ...query, Offset });
-      for (const { Node, AgeMs, Report, Decisions } of page.Reports) {
-        hosts.push({ node: Node, ageMs: AgeMs, ...Report, containers: withDecisions(Report.containers, Decisions) });
+      for (const { Node, Status, AgeMs, Report, Decisions } of page.Reports) {
+        hosts.push({
+          node: Node,
+          status: Status,
+          ageMs: AgeMs,
+          ...Report,
+          containers: withDecisions(Report.containers, Decisions),
+        });
       }
       isFiltered ||= page.ResultsFilteredByACLs === true;
       if (page.NextOffset <= Offset) break;

@@ -1,5 +1,5 @@
 /** The msgpack wire shapes of gateways, federation states and proxy settings. */
-import { opt, record, shapes, text } from '../../codec/index.ts';
+import { opt, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
 import type { FederationState, FederationStateQuery, FederationStateRequest } from '../federation-state.ts';
 import type { GatewayService, ServiceDumpRequest, ServiceInfo } from '../gateway.ts';
 import type { ServiceConfigRequest, ServiceConfigResponse } from '../internal-calls.ts';
@@ -49,6 +49,8 @@ export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
         Nodes: int,
         Tags: fullList(str),
         Unchecked: int,
+        FailingNodes: optOmitNil(fullList(str)),
+        FailingNodeCount: optOmitEmpty(int),
         ...unhealthyFields,
       }),
     ),

@@ -108,6 +108,7 @@ export const hostReport = record<HostReport>({
 export const reportHostRequest = record<HostReportCalls['Internal.ReportHost']['request']>({
   ...writeFields,
   Node: str,
+  Version: str,
   Report: hostReport,
   Decisions: bytes,
 });
@@ -121,7 +122,15 @@ export const hostReportsRequest = record<HostReportsRequest>({
 });
 
 export const hostReportsReply = record<HostReportCalls['Internal.HostReports']['reply']>({
-  Reports: fullList(record<StoredHostReport>({ Node: str, AgeMs: uint, Report: hostReport, Decisions: bytes })),
+  Reports: fullList(
+    record<StoredHostReport>({
+      Node: str,
+      Status: text<StoredHostReport['Status']>(),
+      AgeMs: uint,
+      Report: hostReport,
+      Decisions: bytes,
+    }),
+  ),
   NextOffset: uint,
   ResultsFilteredByACLs: optOmitEmpty(bool),
 });

@@ -3,6 +3,7 @@
  * it loses leadership, and the agents send them again to the next leader.
  */
 import { encodeShape } from '../../codec/index.ts';
+import { portolanVersionTag } from '../../lib/index.ts';
 import {
   CallError,
   type CallReply,
@@ -13,6 +14,7 @@ import {
   type Member,
   needsAttention,
   reportAbout,
+  serfHealthCheckId,
   type StoredHostReport,
 } from '../../model/index.ts';
 import { hostReport } from '../../model/wire/index.ts';
@@ -34,6 +36,7 @@ interface HostReportDeps {
 
 interface Entry {
   readonly node: string;
+  readonly version: string;
   readonly report: HostReport;
   readonly decisions: Uint8Array | null;
   readonly bytes: number;
@@ -57,7 +60,7 @@ class HostReportStore {
   }
 
   /** @throws CallError if the node is unknown or a size limit is exceeded. */
-  put({ Node, Report, Decisions }: CallRequest<'Internal.ReportHost'>): void {
+  put({ Node, Version, Report, Decisions }: CallRequest<'Internal.ReportHost'>): void {
     const { store, clock, metrics } = this.#endpoint;
     const node = store.node(Node)?.Node;
     if (node === undefined) throw new CallError('the node of the host report is not in the catalog');
@@ -72,7 +75,14 @@ class HostReportStore {
         `the host report exceeds the limit of ${hostReportBytesMax} bytes per host or ${hostReportsBytesMax} bytes in total`,
       );
     }
-    this.#entries.set(key, { node, report: Report, decisions: Decisions, bytes, receivedMs: clock.monotonicMs() });
+    this.#entries.set(key, {
+      node,
+      version: Version,
+      report: Report,
+      decisions: Decisions,
+      bytes,
+      receivedMs: clock.monotonicMs(),
+    });
     this.#addBytes(growth);
     metrics.count(['host_reports', 'received'], 1);
   }
@@ -82,6 +92,7 @@ class HostReportStore {
     const nowMs = this.#endpoint.clock.monotonicMs();
     const stored = (entry: Entry): StoredHostReport => ({
       Node: entry.node,
+      Status: this.#statusOf(entry.node),
       AgeMs: Math.round(nowMs - entry.receivedMs),
       Report: select(entry.report, request),
       Decisions: request.Node === '' ? null : entry.decisions,
@@ -96,13 +107,28 @@ class HostReportStore {
     return { Reports: all.slice(request.Offset, end).map(stored), NextOffset: end < all.length ? end : 0 };
   }
 
-  /** Keeps the report of a member that has left or failed, because it tells where a service last ran. */
+  #statusOf(node: string): StoredHostReport['Status'] {
+    const { store } = this.#endpoint;
+    if (store.node(node) === undefined) return 'left';
+    return store.nodeCheck(node, serfHealthCheckId)?.Status === 'critical' ? 'failed' : 'alive';
+  }
+
+  /**
+   * Deletes the reports of removed nodes, and of agents that were replaced by a version that may send none. The report
+   * of a member that has left or failed is kept, because it tells where a service last ran.
+   */
   #prune(): void {
     const { store, clock } = this.#endpoint;
     if (clock.monotonicMs() - this.#prunedMs < pruneIntervalMs) return;
     this.#prunedMs = clock.monotonicMs();
-    const members = new Set(this.#members().map(({ Name }) => Name.toLowerCase()));
-    for (const key of this.#entries.keys()) if (!members.has(key) && store.node(key) === undefined) this.#delete(key);
+    const members = new Map(this.#members().map((member) => [member.Name.toLowerCase(), member]));
+    for (const [key, { version, receivedMs }] of this.#entries) {
+      // Gossip can announce a new version later than the agent's first report arrives.
+      if (this.#prunedMs - receivedMs < pruneIntervalMs) continue;
+      const member = members.get(key);
+      if (member === undefined ? store.node(key) === undefined : member.Tags[portolanVersionTag] !== version)
+        this.#delete(key);
+    }
   }
 
   #delete(key: string): void {
@@ -118,7 +144,9 @@ class HostReportStore {
 
 function select(report: HostReport, { Name, OnlyProblems }: HostReportsRequest): HostReport {
   const about = Name === '' ? report : reportAbout(report, Name);
-  return OnlyProblems ? { ...about, containers: about.containers.filter(needsAttention), changes: [] } : about;
+  if (!OnlyProblems) return about;
+  const exits = about.exits.filter(({ hasRestarted, cause }) => !hasRestarted && cause !== 'stopped');
+  return { ...about, containers: about.containers.filter(needsAttention), exits, changes: [] };
 }
 
 export function hostReportHandlers(

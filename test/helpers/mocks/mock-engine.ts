@@ -92,6 +92,15 @@ export class MockEngine {
     this.#emit('destroy', inspect);
   }
 
+  /** Ends the program of a container by itself, and keeps the container. */
+  exit(reference: string, exitCode: number): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    const state = { Status: 'exited', Running: false, ExitCode: exitCode, FinishedAt: new Date().toISOString() };
+    this.#containers.set(inspect.Id, { ...inspect, State: { ...inspect.State, ...state } });
+    this.#emit('die', inspect, { exitCode: String(exitCode) });
+  }
+
   setPaused(reference: string, isPaused: boolean): void {
     const inspect = this.#find(reference);
     if (inspect === undefined) throw new Error(`there is no container ${reference}`);

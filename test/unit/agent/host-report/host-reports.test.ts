@@ -1,9 +1,13 @@
 // Tests the agents' reporters together with the leader's store.
 import { deflateRawSync } from 'node:zlib';
 import { beforeEach, expect, test } from 'vitest';
+import { portolanVersion, portolanVersionTag } from '../../../../src/lib/index.ts';
 import { hostReportBytesMax, type HostReportsRequest, type StoredHostReport } from '../../../../src/model/index.ts';
 import { withDecisions } from '../../../../src/registrator/index.ts';
+import type { Cluster } from '../../../../src/server/cluster-interface.ts';
 import { hostReportsBytesMax } from '../../../../src/server/endpoints/host-reports.ts';
+import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
+import { sizeOf } from '../../../helpers/settings.ts';
 import { type SingleServer, singleServer } from '../../server/single-server.ts';
 import { sampleContainer, SimulatedHost } from './simulated-host.ts';
 
@@ -108,7 +112,7 @@ test('a host with too many containers reports those that need attention, within 
 test('the leader rejects unknown nodes and reports beyond its limits, and forgets removed nodes', async () => {
   const { Report } = await new SimulatedHost(single, 'h0', 0).build();
   const send = (Node: string, bytes: number) =>
-    single.call('Internal.ReportHost', { Node, Report, Decisions: new Uint8Array(bytes) });
+    single.call('Internal.ReportHost', { Node, Version: '', Report, Decisions: new Uint8Array(bytes) });
   await expect(send('h0', 1)).rejects.toThrow('not in the catalog');
   const bytes = hostReportBytesMax - 200;
   const fitting = hostReportsBytesMax / hostReportBytesMax;
@@ -126,14 +130,29 @@ test('the leader rejects unknown nodes and reports beyond its limits, and forget
   expect(await read()).toHaveLength(fitting - 2);
 });
 
-test('the reports of 500 hosts with 100 containers fit into the limit, and an idle cluster sends none', async () => {
+test('the report of an agent that was replaced by another version is deleted', async () => {
+  const Tags = { [portolanVersionTag]: portolanVersion };
+  const cluster = { members: () => [{ Name: 'h1', Tags }] } as unknown as Cluster;
+  single = singleServer({ cluster });
+  await new SimulatedHost(single, 'h1', 1).start();
+  await single.clock.advance(120_000);
+  expect(await read()).toMatchObject([{ Node: 'h1', Status: 'alive' }]);
+  Tags[portolanVersionTag] = '0.1.0';
+  await single.clock.advance(60_000);
+  expect(await read()).toEqual([]);
+});
+
+const hostCount = sizeOf({ quick: 50, soak: 500 });
+
+test(`the reports of ${hostCount} hosts with 100 containers take less than 128 kB each, and an idle cluster sends none`, async () => {
   const hosts = await Promise.all(
-    Array.from({ length: 500 }, (_, number) => new SimulatedHost(single, `host-${number}`, 100, 500).start()),
+    Array.from({ length: hostCount }, (_, number) => new SimulatedHost(single, `host-${number}`, 100, 500).start()),
   );
   const attempts = (): number => hosts.reduce((sum, host) => sum + host.attempts, 0);
-  await single.clock.advance(13_000);
-  expect((await read()).flatMap(({ Report }) => Report.containers)).toHaveLength(50_000);
-  expect(storedBytes).toBeLessThan(hostReportsBytesMax * 0.75);
+  const retained = await bytesRetainedBy(() => single.clock.advance(13_000));
+  expect(retained).toBeLessThan(hostCount * 128_000);
+  expect((await read()).flatMap(({ Report }) => Report.containers)).toHaveLength(hostCount * 100);
+  expect(storedBytes / hostCount).toBeLessThan(hostReportsBytesMax / 700);
   await single.clock.advance(600_000);
-  expect(attempts()).toBe(500);
+  expect(attempts()).toBe(hostCount);
 }, 120_000);
