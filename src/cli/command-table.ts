@@ -336,13 +336,21 @@ function subcommands(group: string): readonly (readonly [string, string])[] {
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
+/** The commands of daily work, which the overview lists first and in this order. */
+const everydayCommands = ['ps', 'top', 'doctor', 'wait', 'drain', 'members', 'agent', 'cluster'];
+
 /** Returns the help that is printed when no command is given. */
 export function overview(): string {
+  const all = subcommands('');
+  const everyday = everydayCommands.flatMap((name) => all.filter(([each]) => each === name));
+  const lines = list([...everyday, ...all.filter((entry) => !everyday.includes(entry))]);
   return [
     'Usage: portolan [--version] [--help] <command> [<args>]',
     '',
     'Available commands are:',
-    ...list(subcommands('')),
+    ...lines.slice(0, everyday.length),
+    '',
+    ...lines.slice(everyday.length),
     '',
     'Run "portolan help <command>" for the options of a command.',
   ].join('\n');

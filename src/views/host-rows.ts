@@ -3,7 +3,7 @@
  * container port that is registered or unintentionally skipped, and one for each service without a container. Problems
  * come first, then the newest rows. The functions are pure.
  */
-import type { HealthCheck, NodeService, TimelineEvent } from '../model/index.ts';
+import type { HealthCheck, HostReport, NodeInfo, NodeService, TimelineEvent } from '../model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../registrator/index.ts';
 import { count, portText, formatList } from './format.ts';
 import { bySeverity, type State, stateName, worstOf } from './health-states.ts';
@@ -68,7 +68,7 @@ export function hostView(input: {
   readonly containers: readonly ContainerExplanation[];
   readonly services: readonly NodeService[];
   readonly checks: readonly HealthCheck[];
-  readonly events: readonly TimelineEvent[];
+  readonly events: readonly Pick<TimelineEvent, 'kind' | 'serviceId' | 'at'>[];
   /** The node's address, which is shown for services without their own address. It is "" while it is unknown. */
   readonly nodeAddress?: string;
 }): HostView {
@@ -76,7 +76,7 @@ export function hostView(input: {
   const checksOf = checksByService(input.checks);
   const healthFields = (serviceId: string): Pick<HostRow, 'checks' | 'health' | 'state'> => {
     const checks = checksOf(serviceId);
-    const health = healthOf([...checks, ...checksOf('')]);
+    const health = healthOf([...checks, ...checksOf('')], serviceId);
     return { checks, health, state: health.state };
   };
   const changedAt = new Map<string, number>();
@@ -150,6 +150,31 @@ export function hostView(input: {
   for (const { own } of sorted) rows.push(...own);
   return { rows, excluded, stoppedCount };
 }
+
+/** Builds the rows of any host from the catalog, and from the host's report if there is one. */
+export function reportedHostView(
+  node: Pick<NodeInfo, 'Address' | 'Services' | 'Checks'>,
+  report: HostReport | undefined,
+): HostView {
+  const services = node.Services ?? [];
+  const inCatalog = new Set(services.map(({ ID }) => ID));
+  // The checks of a service that is missing from the catalog are unknown, so it must not be shown as healthy.
+  const containers = (report?.containers ?? []).map((container) => {
+    const listed = container.services.filter(({ id }) => inCatalog.has(id));
+    if (listed.length > 0 || container.services.length === 0) return { ...container, services: listed };
+    return { ...container, services: [], skipped: [notInCatalog, ...container.skipped] };
+  });
+  const events = report?.changes ?? [];
+  return hostView({ containers, services, checks: node.Checks ?? [], events, nodeAddress: node.Address });
+}
+
+const notInCatalog: Skipped = {
+  port: '',
+  reason: 'its services are not in the catalog, or the token cannot read them',
+  hint: '',
+  set: [],
+  meant: true,
+};
 
 /** Returns the state by which a row is sorted. A healthy row with a warning ranks like a check with a warning. */
 export function severityOf({ state, warnings }: HostRow): State {

@@ -10,6 +10,7 @@ export {
   type HostRow,
   type HostView,
   hostView,
+  reportedHostView,
   summarizeHost,
 } from './host-rows.ts';
 export { asSentence, capitalize, formatTime, count, hostPort, formatList, formatDuration } from './format.ts';
@@ -28,7 +29,18 @@ export { bytes, portText, shortImage } from './format.ts';
 export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';
 export { availabilityNames, availabilityOfInstances } from './availability.ts';
 export { checkTypeName, summarizeOutput } from './check-text.ts';
-export { type FailingChecks, failingChecks } from './failing-checks.ts';
+export { absenceFindings } from './findings/absence-findings.ts';
+export { exitFindings } from './findings/container-findings.ts';
+export { criticalFirst, describeReportAge, type Finding, logsCommand, problemFinding } from './findings/finding.ts';
+export { findingsOf } from './findings/findings.ts';
+export {
+  containerOfInstance,
+  downNodeFinding,
+  type HostProbe,
+  type Instance,
+  reportedChangeMs,
+} from './findings/instance-findings.ts';
+export { type FailingChecks, failingChecks, groupBy } from './failing-checks.ts';
 export {
   type DisplayedHealth,
   hasNoResult,

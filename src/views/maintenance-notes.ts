@@ -9,6 +9,8 @@ interface Maintenance {
   readonly kind: 'drain' | 'service' | 'node';
   /** The operator's reason, or "". */
   readonly reason: string;
+  /** The wall-clock time at which a drain began, in ms. */
+  readonly sinceMs?: number;
 }
 
 /** Returns the kind and reason of the maintenance that a check represents, or undefined for an ordinary check. */
@@ -17,7 +19,8 @@ export function maintenanceOf({ CheckID, Notes }: Pick<HealthCheck, 'CheckID' | 
   if (CheckID === '_node_maintenance') return { kind: 'node', reason };
   if (!CheckID.startsWith('_service_maintenance:')) return undefined;
   if (!isDrainReason(Notes)) return { kind: 'service', reason };
-  return { kind: 'drain', reason: Notes.split(': ').slice(1).join(': ') };
+  const [start = '', ...note] = Notes.split(': ');
+  return { kind: 'drain', reason: note.join(': '), sinceMs: Date.parse(start.split(' ').at(-1)!) || 0 };
 }
 
 /** Returns the drain or maintenance mode of the service itself, and ignores that of its node. */

@@ -1,7 +1,9 @@
 /** Builds the rows of the service list from the catalog summary and the failing checks. */
-import type { ServiceSummary } from '../model/index.ts';
-import { type Availability, availabilityOf } from './availability.ts';
+import type { ReceivedHostReport, ServiceSummary } from '../model/index.ts';
+import { type Availability, availabilityNames, availabilityOf } from './availability.ts';
 import { type FailingChecks, groupBy } from './failing-checks.ts';
+import { containerFindings } from './findings/container-findings.ts';
+import type { ContainerFinding } from './findings/finding.ts';
 import { count, formatList } from './format.ts';
 import { bySeverity, isHealthy } from './health-states.ts';
 
@@ -15,11 +17,18 @@ export interface ServiceRow extends Availability {
   readonly line: string;
 }
 
-/** Returns the rows with problems first. */
-export function serviceRows(services: readonly ServiceSummary[], failing: FailingChecks): readonly ServiceRow[] {
+/**
+ * Returns the rows with problems first.
+ * @param reports They add the services that have no instance because a container has failed or is not registered.
+ */
+export function serviceRows(
+  services: readonly ServiceSummary[],
+  failing: FailingChecks,
+  reports: readonly ReceivedHostReport[] = [],
+): readonly ServiceRow[] {
   const byService = groupBy(failing.instances, ({ service }) => service);
-  const nodeCause = failing.ofNodes.size === 0 ? '' : `Failing nodes: ${formatList([...failing.ofNodes.keys()])}`;
-  const rows = services.map(({ Name, Tags, Nodes, Instances, Critical, Warning, Unchecked }): ServiceRow => {
+  const rows = services.map((service): ServiceRow => {
+    const { Name, Tags, Nodes, Instances, Critical, Warning, Unchecked } = service;
     const failures = byService.get(Name) ?? [];
     // The summary counts instances in maintenance mode as critical. It can be older or newer than the checks.
     const stopping = Math.min(Critical, failures.filter(({ state }) => state === 'stopping').length);
@@ -28,7 +37,7 @@ export function serviceRows(services: readonly ServiceSummary[], failing: Failin
     const worstState = critical > 0 ? 'critical' : Warning > 0 ? 'warning' : 'stopping';
     const worst = failures.find(({ state }) => state === worstState);
     // If none of the service's own checks explains its state, the cause is a node check.
-    const line = worst === undefined ? nodeCause : `${worst.node}: ${worst.line || worst.label}`;
+    const line = worst === undefined ? describeFailingNodes(service) : `${worst.node}: ${worst.line || worst.label}`;
     return {
       ...availability,
       name: Name,
@@ -38,5 +47,27 @@ export function serviceRows(services: readonly ServiceSummary[], failing: Failin
       line: isHealthy(availability.state) ? '' : line,
     };
   });
-  return rows.sort((a, b) => bySeverity(a.state, b.state));
+  return [...missingServiceRows(services, reports), ...rows].sort((a, b) => bySeverity(a.state, b.state));
+}
+
+function describeFailingNodes({ FailingNodes = [], FailingNodeCount }: ServiceSummary): string {
+  return FailingNodes.length === 0 ? '' : `Failing nodes: ${formatList(FailingNodes, FailingNodeCount)}`;
+}
+
+function missingServiceRows(services: readonly ServiceSummary[], reports: readonly ReceivedHostReport[]): ServiceRow[] {
+  const registered = new Set(services.map(({ Name }) => Name.toLowerCase()));
+  const missing = new Map<string, ContainerFinding>();
+  for (const finding of reports.flatMap((report) => containerFindings(report, 0))) {
+    for (const name of finding.services) if (!registered.has(name.toLowerCase())) missing.set(name, finding);
+  }
+  return [...missing].map(([name, { node, container, label }]) => ({
+    state: 'critical',
+    label: availabilityNames.critical,
+    detail: '',
+    name,
+    tags: [],
+    instances: 0,
+    placement: 'no instances',
+    line: `${node}: ${container} ${label}`,
+  }));
 }

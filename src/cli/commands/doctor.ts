@@ -1,14 +1,16 @@
 import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../environment/index.ts';
-import { everydayTokens, memberStatus } from '../../model/index.ts';
+import { memberStatus } from '../../model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
 import { count, describeVirtualAddress, formatList, problemHeading } from '../../views/index.ts';
-import { command, expectNoArgs } from '../command.ts';
+import { diagnoseCall, diagnoseCluster, diagnosisJson, diagnosisLines } from '../cluster-view/index.ts';
+import { CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
-import { printable } from '../host-view/index.ts';
-import { type AgentFindings, examineAgent } from '../shared/agent-problems.ts';
+import { formatQueryError, printable, toAnsi } from '../host-view/index.ts';
+import { writeJson } from '../json-output.ts';
+import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
 import { bootstrapWarnings } from '../shared/bootstrap-warnings.ts';
 import { createContainerEngine } from '../shared/container-engine.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
@@ -20,14 +22,18 @@ const metadataModes = ['auto', 'always', 'never'] as const;
 
 export const doctor = command({
   name: 'doctor',
-  summary: 'Diagnose the local agent and the environment of this host',
+  operands: '[NAME]',
+  summary: 'Diagnose this host, the whole cluster, or the calls to a name',
   description: [
     'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
     'It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata, as the agent does at startup. It prints the address that the agent would advertise, the address of published ports, the agent ports that are not published, and the virtual addresses. This part needs no running agent.',
+    'With NAME, it follows a call from this host instead. It resolves the name, reads each instance and its checks, and opens a TCP connection to each without sending data. It prints the cause of a failure first, such as a crashed container on another host. NAME is a service, a DNS name such as primary.db.virtual.consul:5432, or a URL. The exit code is 1 if calls can fail.',
+    'With -cluster, it lists the failed containers, failing checks and problems of all hosts. A failure is only a warning while its service has another healthy instance. A new container gets two minutes to pass its checks, and a drain five minutes, so a rollout is not reported.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
+    cluster: { kind: 'bool', help: 'Diagnose all hosts of the datacenter.' },
     advertise: { kind: 'string', value: 'ADDR', help: "The agent's -advertise address." },
     bind: { kind: 'string', value: 'ADDR', help: "The agent's -bind address. Default: 0.0.0.0." },
     'serf-lan-port': { kind: 'int', value: 'PORT', help: "The agent's LAN gossip port. Default: 8301." },
@@ -48,9 +54,22 @@ export const doctor = command({
     },
   },
   sufficientToken: null,
-  async run({ io, values, args, color, dependencies, client }) {
-    expectNoArgs(args);
+  async run({ io, values, args, color, dependencies, client, outStyled }) {
+    const [name, ...extraArgs] = args;
+    if (extraArgs.length > 0) throw new CliError(`Too many arguments (expected 0 or 1, got ${args.length})`);
+    if (name === '') throw new CliError('The name must not be empty');
     const format = wantsJson(values.format) ? 'json' : 'table';
+    if (name !== undefined || values.cluster === true) {
+      const agent = client();
+      const diagnosis = await (name === undefined ? diagnoseCluster(agent) : diagnoseCall(agent, name)).catch(
+        (error: unknown) => {
+          throw new CliError(formatQueryError(error), { cause: error });
+        },
+      );
+      if (format === 'json') writeJson(io, diagnosisJson(diagnosis));
+      else for (const line of diagnosisLines(diagnosis)) outStyled(toAnsi(line, color));
+      return diagnosis.hasFailed ? 1 : 0;
+    }
     const clock = new SystemClock();
     const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
     const engine = await createContainerEngine(io.env, undefined, {
@@ -120,13 +139,4 @@ function agentWarnings(findings: AgentFindings): DoctorReport['warnings'] {
         ]),
     ...bootstrapWarnings(members),
   ];
-}
-
-function fixForReadError({ state, error, problems }: AgentFindings): string {
-  if (state === 'unreachable') {
-    return 'start the agent, or read why it has stopped: "docker compose logs portolan" or "journalctl -u portolan". For another address, use -http-addr';
-  }
-  const token = `pass a token with agent:read, such as ${everydayTokens.viewer.file}, in CONSUL_HTTP_TOKEN or with -token`;
-  if (problems.length > 0) return `${token}. An agent that reaches no leader may be unable to check it`;
-  return error?.isDenial ? token : "check that -http-addr is the address of an agent, and read the agent's log";
 }

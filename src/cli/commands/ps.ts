@@ -1,4 +1,5 @@
-import { shellQuote } from '../../views/index.ts';
+import { exitFindings, shellQuote } from '../../views/index.ts';
+import { findName, listCluster } from '../cluster-view/index.ts';
 import { CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import {
@@ -9,6 +10,8 @@ import {
   matchingRows,
   glyphsFor,
   fetchHost,
+  findingParagraphs,
+  ownReport,
   printable,
   problemParagraphs,
   toJsonRow,
@@ -25,13 +28,14 @@ const problemWidthMax = 100;
 
 export const ps = command({
   name: 'ps',
-  operands: '[CONTAINER]',
-  summary: 'List local containers, their services and their health',
+  operands: '[NAME]',
+  summary: 'List containers, their services and their health',
   description: [
-    'Lists the containers on this host and the services that are registered for them. Problems are listed first, then the newest containers. Given a container or service name, it shows where each registered value comes from, or why the container is not registered and how to register it.',
+    'Lists the containers on this host and the services that are registered for them. Problems are listed first, then the newest containers. Given a container or service name, it shows where each registered value comes from, or why the container is not registered and how to register it. A name that this host does not have is looked up on all other hosts.',
+    'With -cluster, it lists every host with the age of its report. The containers of a host without a report, such as one with an earlier version, are unknown, and only its services are listed. With -format=json, the result then has one object per host.',
     'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy or a port is unintentionally not registered, and 2 on an error, which includes an unreachable Docker daemon. Warnings about labels and ports that are only exposed do not change it. For a live view, use "portolan top".',
   ],
-  flags: { ...clientFlags, ...formatFlag },
+  flags: { ...clientFlags, ...formatFlag, cluster: { kind: 'bool', help: 'List all hosts of the datacenter.' } },
   usageExitCode: exitCodes.error,
   async run({ io, values, args, client, color, outStyled, warn }) {
     const failed = (message: string, cause?: unknown): CliError =>
@@ -57,7 +61,20 @@ export const ps = command({
       target === undefined
         ? hostPage(host, renderOptions, http === undefined ? '' : `-http-addr=${shellQuote(http)} `)
         : containerPage(host, target, renderOptions);
-    if (page === undefined) {
+    if (page === undefined || values.cluster === true) {
+      const read =
+        values.cluster === true || target === undefined
+          ? listCluster(client(), host, target, renderOptions)
+          : findName(client(), host, target, renderOptions);
+      const listing = await read.catch((error: unknown) => {
+        const notHere = values.cluster === true ? '' : `No such container or service on this host: ${target}. `;
+        throw failed(`${notHere}The other hosts cannot be read. ${formatQueryError(error)}`, error);
+      });
+      if (listing !== undefined) {
+        if (json) writeJson(io, listing.json);
+        else for (const line of listing.lines) outStyled(toAnsi(line, color));
+        return listing.isPassing ? exitCodes.passing : exitCodes.failing;
+      }
       if (host.engineErrors.length > 0)
         throw failed(`Cannot look up ${target}. ${printable(host.engineErrors.join(' '))}`);
       throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
@@ -69,7 +86,11 @@ export const ps = command({
       writeJson(io, lines.map(toJsonRow));
     } else {
       const cluster = target === undefined ? [] : await clusterAvailability(client(), lines);
-      for (const line of [...problems, ...page, ...(cluster.length > 0 ? [[], ...cluster] : [])])
+      const exits = exitFindings(ownReport(host), renderOptions.nowMs).filter(
+        ({ container }) => (target ?? container) === container,
+      );
+      const failures = exits.length === 0 ? [] : [...findingParagraphs(exits, Math.min(width, problemWidthMax)), []];
+      for (const line of [...problems, ...failures, ...page, ...(cluster.length > 0 ? [[], ...cluster] : [])])
         outStyled(toAnsi(line, color));
     }
     if (host.engineErrors.length > 0) return exitCodes.error;

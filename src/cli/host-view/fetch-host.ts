@@ -2,7 +2,16 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { ecsTaskEndpoint } from '../../interfaces/index.ts';
 import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
-import type { AgentProblem, HealthCheck, NodeService, TimelineEvent, VirtualAddressesView } from '../../model/index.ts';
+import type {
+  AgentProblem,
+  ContainerExit,
+  HealthCheck,
+  NodeService,
+  ReceivedHostReport,
+  ReportedContainer,
+  TimelineEvent,
+  VirtualAddressesView,
+} from '../../model/index.ts';
 import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
 
 /** The unprocessed API responses. */
@@ -21,6 +30,8 @@ export interface Host {
   readonly name: string;
   readonly datacenter: string;
   readonly view: HostView;
+  readonly containers: readonly ReportedContainer[];
+  readonly exits: readonly ContainerExit[];
   /** The containers that are not running, with a reason such as "the container is exited (exit code 1)". */
   readonly stoppedContainers: readonly { readonly name: string; readonly reason: string }[];
   readonly events: readonly TimelineEvent[];
@@ -73,6 +84,8 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
       events,
       nodeAddress: self.Member.Addr,
     }),
+    containers,
+    exits: registrator?.exits ?? [],
     stoppedContainers: containers
       .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
       .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'the container is not running' })),
@@ -87,6 +100,24 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
     ),
     queryTarget: queryTargetOf(endpoint, self.DebugConfig),
     virtualAddresses: responses.virtual?.enabled === true ? responses.virtual.addresses : undefined,
+  };
+}
+
+/** Returns what the agent would report of its host. */
+export function ownReport(host: Host): ReceivedHostReport {
+  const { name, isRegistratorEnabled, engineErrors, containers, exits, events, problems } = host;
+  const changes = events.filter(({ kind }) => kind === 'registered' || kind === 'turned');
+  return {
+    node: name,
+    status: 'alive',
+    ageMs: 0,
+    isRegistering: isRegistratorEnabled,
+    engineErrors,
+    containers,
+    omittedContainers: 0,
+    exits,
+    changes: [...new Map(changes.map((event) => [event.serviceId, event])).values()],
+    problems,
   };
 }
 

@@ -1,12 +1,20 @@
 /** Fetches and renders a host's containers and services for `ps` and `top`. */
-export { truncateLine, type Line, padLine, printable, styled, widthOfLine, toAnsi } from './styled-text.ts';
+export { truncateLine, type Line, padLine, printable, styled, widthOf, widthOfLine, toAnsi } from './styled-text.ts';
 export { drawHostTable, isWide } from './host-table.ts';
 export { rowDetails, type RowDetailsOptions, joinSections, type Section } from './row-details.ts';
-export { type Host, type HostResponses, hostOf, fetchHost, formatQueryError, orMissing } from './fetch-host.ts';
+export {
+  type Host,
+  type HostResponses,
+  hostOf,
+  fetchHost,
+  formatQueryError,
+  orMissing,
+  ownReport,
+} from './fetch-host.ts';
 export { healthSummary, nameOf, styleOf } from './row-field-formatting.ts';
 export { type Glyphs, glyphsFor } from './glyphs.ts';
 export { containerPage, hostPage, allPassing, matchingRows } from './ps-output.ts';
-export { problemParagraphs, problemSummaries, unreportedEngineErrors } from './problem-lines.ts';
+export { findingParagraphs, problemParagraphs, problemSummaries, unreportedEngineErrors } from './problem-lines.ts';
 export { toJsonRow } from './json-row.ts';
 export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';

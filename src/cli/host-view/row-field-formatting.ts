@@ -24,7 +24,10 @@ export function reasonOf({ skipped }: HostRow): string {
 }
 
 /** Summarizes the host's health as counts, or as a sentence if the terminal is wide. */
-export function healthSummary({ view, isRegistratorEnabled, engineErrors }: Host, isWide: boolean): Line {
+export function healthSummary(
+  { view, isRegistratorEnabled, engineErrors }: Pick<Host, 'view' | 'isRegistratorEnabled' | 'engineErrors'>,
+  isWide: boolean,
+): Line {
   const { critical, warning, none, stopping, passing, unchecked } = countStates(view);
   const misconfigured = countMisconfigured(view);
   const counts = [

@@ -3,7 +3,7 @@ import { type AgentClient, AgentConnectionError, UnexpectedResponseError } from 
 import { parseGoJson } from '../../codec/index.ts';
 import type { ProblemsView } from '../../http/index.ts';
 import { messageOf } from '../../lib/index.ts';
-import type { Member, VirtualAddress, VirtualAddressesView } from '../../model/index.ts';
+import { everydayTokens, type Member, type VirtualAddress, type VirtualAddressesView } from '../../model/index.ts';
 import { type DisplayedProblem, leaderlessProblem } from '../../views/index.ts';
 import { missingVotersProblem } from './missing-voters.ts';
 
@@ -105,6 +105,21 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     members: members.value ?? [],
     virtualAddresses: virtual.value?.addresses ?? [],
   };
+}
+
+/** Returns the advice for an agent whose state is not `read`. */
+export function fixForReadError({ state, error, problems }: AgentFindings): string {
+  if (state === 'unreachable') {
+    return 'start the agent, or read why it has stopped: "docker compose logs portolan" or "journalctl -u portolan". For another address, use -http-addr';
+  }
+  const lacksLeader = problems.some(({ code }) => leaderlessCodes.has(code));
+  if (error?.isDenial !== true) {
+    return lacksLeader
+      ? 'fix the problem above first, because an agent that reaches no leader may be unable to check tokens'
+      : "check that -http-addr is the address of an agent, and read the agent's log";
+  }
+  const token = `pass a token with agent:read, such as ${everydayTokens.viewer.file}, in CONSUL_HTTP_TOKEN or with -token`;
+  return lacksLeader ? `${token}. An agent that reaches no leader may be unable to check it` : token;
 }
 
 function statusOf({ error }: Reading<unknown>): number | undefined {

@@ -2,7 +2,7 @@
  * Builds the three lists that `top` shows: this host's rows, the cluster's services and the cluster's nodes. All three
  * have the same interface. The functions are pure.
  */
-import type { HealthCheck, Member, NodeSummary, ServiceSummary } from '../../model/index.ts';
+import type { HealthCheck, Member, NodeSummary, ReceivedHostReport, ServiceSummary } from '../../model/index.ts';
 import {
   type QueryTarget,
   count,
@@ -38,6 +38,8 @@ export interface Cluster {
   readonly members: readonly Member[];
   /** The checks that are not passing, with critical ones first. */
   readonly failingChecks: readonly HealthCheck[];
+  /** The hosts' containers that need attention, and their exits. */
+  readonly reports: readonly ReceivedHostReport[];
 }
 
 interface Entry {
@@ -112,11 +114,11 @@ const checkOutputLines = (checks: readonly HealthCheck[], labelOf: (check: Healt
   checks.map((check) => [styled(`  ${labelOf(check)}: `), styled(summarizeOutput(check).trimEnd(), 'dim')]);
 
 export function servicesListing(datacenter: string, cluster: Cluster, queryTarget: QueryTarget): Listing {
-  const services = serviceRows(cluster.services, failingChecks(cluster.failingChecks));
+  const services = serviceRows(cluster.services, failingChecks(cluster.failingChecks), cluster.reports);
   return {
     title: datacenter,
     summary: () => summarizeStates(services, 'service'),
-    entries: services.map(({ name, state, label, detail, placement, tags }) => ({
+    entries: services.map(({ name, state, label, detail, placement, tags, instances, line: cause }) => ({
       key: name,
       words: [name, label, ...tags].join(' ').toLowerCase(),
       service: name,
@@ -128,7 +130,7 @@ export function servicesListing(datacenter: string, cluster: Cluster, queryTarge
           (line) => line !== undefined,
         );
         return [
-          [head, ...checkOutputLines(checks, ({ Node }) => Node)],
+          [head, ...(instances === 0 ? [[styled(`  ${cause}`)]] : checkOutputLines(checks, ({ Node }) => Node))],
           details,
           exampleQueries.map((line) => [styled(line)]),
         ];

@@ -5,7 +5,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { ProblemsView, SummaryView } from '../../http/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
-import type { HealthCheck, Member } from '../../model/index.ts';
+import type { HealthCheck, HostReportsView, Member, ReceivedHostReport } from '../../model/index.ts';
 import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
 import type { Cluster } from './listings.ts';
 
@@ -146,33 +146,41 @@ export async function watchHost(
  * Watches the services and nodes of the datacenter. `onCluster` receives undefined if the agent has no summary
  * endpoint, which is the case with Consul.
  */
-export function watchCluster(
+export async function watchCluster(
   agent: AgentClient,
   clock: Clock,
   onCluster: (cluster: Cluster | undefined) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const blockingQuery = new BlockingQuery<SummaryView>(agent, '/v1/internal/ui/summary');
-  const runQuery = async (): Promise<number> => {
+  const read = <T>(path: string, query = {}): Promise<T> =>
+    agent.json('GET', path, { query, signal, timeoutMs: requestTimeoutMs });
+  let catalog: Omit<Cluster, 'reports'> | undefined;
+  let reports: readonly ReceivedHostReport[] = [];
+  const pollReports = async (): Promise<number> => {
+    // Without the reports, the list only lacks the services that have no instance.
+    const view = await read<HostReportsView>('/v1/internal/ui/hosts', { problems: true }).catch(() => undefined);
+    reports = view?.hosts ?? [];
+    if (catalog !== undefined && !signal.aborted) onCluster({ ...catalog, reports });
+    return pollMs;
+  };
+  const watchCatalog = async (): Promise<number> => {
     const { data, nextMs } = await blockingQuery.fetch(signal);
     if (data === undefined) {
+      catalog = undefined;
       onCluster(undefined);
       return nextMs;
     }
-    const read = <T>(path: string): Promise<T> => agent.json('GET', path, { signal, timeoutMs: requestTimeoutMs });
     const [critical, warning, members] = await Promise.all([
       read<readonly HealthCheck[]>('/v1/health/state/critical'),
       read<readonly HealthCheck[]>('/v1/health/state/warning'),
       read<readonly Member[]>('/v1/agent/members'),
     ]);
-    onCluster({ services: data.Services, nodes: data.Nodes, members, failingChecks: [...critical, ...warning] });
+    catalog = { services: data.Services, nodes: data.Nodes, members, failingChecks: [...critical, ...warning] };
+    onCluster({ ...catalog, reports });
     return nextMs;
   };
   // Failures are ignored here, because `watchHost` already reports an unreachable agent.
-  return repeatQuery(
-    runQuery,
-    () => undefined,
-    (ms) => delay(clock, ms, signal),
-    signal,
-  );
+  const pause = (ms: number): Promise<void> => delay(clock, ms, signal);
+  await Promise.all([watchCatalog, pollReports].map((query) => repeatQuery(query, () => undefined, pause, signal)));
 }

@@ -57,6 +57,13 @@ test('doctor fails if no agent listens, also as JSON', async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ verdict, agent: { state: 'unreachable' }, problems: [] });
 });
 
+test('doctor asks for a token only if the agent has denied the request', async () => {
+  const withoutLeader = async (problems: FakeResponse): Promise<string> =>
+    (await doctor({ leader: { json: '' }, problems })).stdout;
+  expect(await withoutLeader({ status: 403, text: 'Permission denied' })).toContain('pass a token');
+  expect(await withoutLeader(disconnect)).not.toContain('pass a token');
+});
+
 test('doctor fails if the token file is missing', async () => {
   expect(await doctor({}, '-token-file=/nonexistent/token')).toMatchObject({ exit: 1, stdout: '' });
 });

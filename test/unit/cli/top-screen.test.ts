@@ -243,6 +243,7 @@ describe('the cluster lists', () => {
     ],
     members: [member('host-1', { portolan_version: '0.2.0' }), member('host-2', {})],
     failingChecks: [{ ...failing, Output: 'no database', Type: 'ttl' } as HealthCheck],
+    reports: [],
   };
   const services = withCluster(after('s'), cluster);
   const small = { ...narrow, rows: 14 };

@@ -9,9 +9,11 @@ import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, run } from 
 const summary = 'GET /v1/internal/ui/summary';
 const inState = (state: string): string => `GET /v1/health/state/${state}`;
 const far = { Name: 'far-away', Instances: 2, Nodes: 2, Tags: [], Critical: 0, Warning: 0 };
+const crash = { id: 'a', container: 'orders-1', services: ['orders'], at: 0, exitCode: 1, cause: 'crashed' };
 const clusterRoutes: Readonly<Record<string, FakeResponse>> = {
   [summary]: { json: { Services: [far], Nodes: [] } },
   'GET /v1/agent/members': { json: [] },
+  'GET /v1/internal/ui/hosts': { json: { hosts: [{ node: 'h2', status: 'alive', containers: [], exits: [crash] }] } },
   [inState('critical')]: { json: [] },
   [inState('warning')]: { json: [] },
 };
@@ -113,7 +115,9 @@ describe('top', () => {
       requests.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;
     expect(summaryRequestCount()).toBe(0);
     events.onInput('s');
-    await waitUntil('the services', () => screen.text.includes('far-away (● available  2 on 2 nodes'));
+    await waitUntil('the services', () =>
+      /orders +\(◆ unavailable +no instances[^]*far-away \(● available +2 on 2 nodes/.test(screen.text),
+    );
     events.onInput('\u001b');
     expect(screen.text).toContain('(◆ web');
     events.onInput('q');

@@ -39,6 +39,13 @@ test.each<[readonly Kind[], string, string, string]>([
   expect(rowOf(kinds)).toMatchObject({ label, detail, line });
 });
 
+test("only the service's own nodes are named as failing", () => {
+  const [own, foreign] = [instance('node down', 0, 'web'), instance('node down', 1, 'db')];
+  const failing = failingChecks([...own.Checks, ...foreign.Checks]);
+  expect(serviceRows([runSync(summarizeServiceSliced([own, own]))], failing)[0]!.line).toBe('Failing nodes: host-0');
+  expect(rowOf(Array<Kind>(5).fill('node down')).line).toBe('Failing nodes: host-0, host-1, host-2 and 2 more');
+});
+
 test("the servers' own service is available without a check of its own", () => {
   expect(rowOf(['unchecked'], 'consul').label).toBe('available');
 });

@@ -1,0 +1,117 @@
+/** Examines all hosts of the datacenter, for `doctor -cluster`. */
+import type { AgentClient } from '../../api-client/index.ts';
+import { messageOf } from '../../lib/index.ts';
+import { memberStatus, type ReceivedHostReport } from '../../model/index.ts';
+import {
+  count,
+  criticalFirst,
+  describeReportAge,
+  type DisplayedProblem,
+  type Finding,
+  findingsOf,
+  formatList,
+  groupBy,
+  isAgentCheck,
+  isNodeDown,
+  problemFinding,
+} from '../../views/index.ts';
+import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
+import { fetchHost, ownReport } from '../host-view/index.ts';
+import type { Diagnosis } from './diagnosis.ts';
+import { type Cluster, type ClusterNode, fetchCluster } from './fetch-cluster.ts';
+import { explainDownNodes } from './probes.ts';
+
+export async function diagnoseCluster(agent: AgentClient): Promise<Diagnosis> {
+  const [local, host] = await Promise.all([examineAgent(agent), fetchHost(agent).catch(() => undefined)]);
+  const localReport = host && ownReport(host);
+  const read = await fetchCluster(agent, { localReport }).catch((error: unknown) => messageOf(error));
+  const cluster: Cluster = typeof read === 'string' ? { nodes: [], instances: [], reports: [], reportsGap: '' } : read;
+  const readError = local.error?.message ?? (typeof read === 'string' ? read : undefined);
+
+  // Autopilot removes a failed server from the catalog, so the members are consulted too.
+  const inCatalog = new Set(cluster.nodes.map(({ Node }) => Node));
+  const removed = local.members
+    .filter(({ Name, Status }) => Status === memberStatus.failed && !inCatalog.has(Name))
+    .map(({ Name, Addr }): ClusterNode => ({ Node: Name, Address: Addr, Services: [], Checks: [] }));
+  const down = [...cluster.nodes.filter(({ Checks }) => isNodeDown(Checks)), ...removed];
+  const reportOf = new Map(cluster.reports.map((report) => [report.node, report]));
+  const hosts = [...cluster.nodes.filter(({ Checks }) => Checks.some(isAgentCheck)), ...removed].map((node) => {
+    const report = reportOf.get(node.Node);
+    return { node: node.Node, report, state: down.includes(node) ? 'down' : report ? 'up' : 'unknown' };
+  });
+
+  const findings = criticalFirst([
+    ...(await explainDownNodes(down, local.members)),
+    ...findingsOf(cluster.instances, cluster.reports, Date.now()),
+    ...problemFindings(cluster.reports, { node: host?.name ?? 'this host', problems: local.problems }),
+    ...(readError === undefined ? [] : [readErrorFinding(readError, local)]),
+    ...unknownFindings(
+      hosts.filter(({ state }) => state === 'unknown').map(({ node }) => node),
+      cluster,
+    ),
+  ]);
+  const problems = findings.filter(({ severity }) => severity === 'critical').length;
+  return {
+    verdict: verdictOf(problems, findings.length - problems, hosts.length),
+    hasFailed: problems > 0,
+    findings,
+    sections: { Hosts: hosts.map(({ node, state, report }) => [node, state, describeReport(report)]) },
+    details: { hosts: hosts.map(({ node, state, report }) => ({ node, state, reportAgeMs: report?.ageMs ?? null })) },
+  };
+}
+
+function verdictOf(problems: number, warnings: number, hosts: number): string {
+  if (problems > 0) return `${count(problems, 'problem')} found.`;
+  if (warnings > 0)
+    return `No service is known to fail, but there ${warnings === 1 ? 'is' : 'are'} ${count(warnings, 'warning')}.`;
+  return `No problems found on ${count(hosts, 'host')}.`;
+}
+
+function describeReport(report: ReceivedHostReport | undefined): string {
+  if (report === undefined) return 'no report';
+  const running = report.containers.filter(({ startedAt }) => startedAt !== '').length;
+  const omitted = report.omittedContainers > 0 ? ` and ${report.omittedContainers} omitted` : '';
+  const containers = report.engineErrors.length > 0 ? 'containers unknown' : count(running, 'running container');
+  return `${containers}${omitted}, ${describeReportAge(report)}`;
+}
+
+/** Lists a problem once, even if many agents have it. As for a single host, every problem fails the command. */
+function problemFindings(
+  reports: readonly ReceivedHostReport[],
+  local: { readonly node: string; readonly problems: readonly DisplayedProblem[] },
+): Finding[] {
+  const others = reports.filter(({ node, status }) => status === 'alive' && node !== local.node);
+  const all = [local, ...others].flatMap(({ node, problems }) => problems.map((problem) => ({ node, problem })));
+  return [...groupBy(all, ({ problem }) => JSON.stringify([problem.code, problem.subject])).values()].map((group) => {
+    const { node, problem } = group[0]!;
+    const where = formatList(group.map((each) => each.node));
+    const finding = problemFinding(problem, node);
+    return { ...finding, severity: 'critical', cause: `On ${where}: ${finding.cause}` };
+  });
+}
+
+function readErrorFinding(message: string, local: AgentFindings): Finding {
+  return {
+    code: 'cluster_unreadable',
+    severity: 'critical',
+    node: '',
+    services: [],
+    cause: `The cluster cannot be examined completely: ${message}`,
+    remedy: local.error === undefined ? 'Run "portolan doctor" on a server.' : fixForReadError(local),
+  };
+}
+
+function unknownFindings(nodes: readonly string[], { reportsGap }: Cluster): Finding[] {
+  if (nodes.length === 0) return [];
+  const why = reportsGap || 'An agent sends no report if it is an earlier version or Consul, or has only just started.';
+  return [
+    {
+      code: 'host_unknown',
+      severity: 'warning',
+      node: nodes[0]!,
+      services: [],
+      cause: `The containers and problems of ${formatList(nodes)} are unknown. ${why}`,
+      remedy: 'Run "portolan doctor" and "portolan ps" there.',
+    },
+  ];
+}

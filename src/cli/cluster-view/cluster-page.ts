@@ -1,0 +1,167 @@
+/** Renders the output of `ps` for several hosts. The functions are pure. */
+import type { ReceivedHostReport } from '../../model/index.ts';
+import {
+  absenceFindings,
+  count,
+  describeReportAge,
+  exitFindings,
+  type Finding,
+  findingsOf,
+  type HostView,
+  isAgentCheck,
+  isHealthy,
+  isNodeDown,
+  reportedHostView,
+} from '../../views/index.ts';
+import {
+  drawHostTable,
+  findingParagraphs,
+  healthSummary,
+  type Host,
+  joinSections,
+  type Line,
+  problemParagraphs,
+  type RenderOptions,
+  rowDetails,
+  styled,
+  toJsonRow,
+} from '../host-view/index.ts';
+import type { Cluster, ClusterNode } from './fetch-cluster.ts';
+
+/** The maximum width of wrapped text, in cells. */
+const textWidthMax = 100;
+
+interface ClusterHost {
+  readonly node: ClusterNode;
+  readonly report: ReceivedHostReport | undefined;
+  readonly view: HostView;
+  readonly isDown: boolean;
+}
+
+function hostsOf({ nodes, reports }: Cluster): readonly ClusterHost[] {
+  const reportOf = new Map(reports.map((report) => [report.node, report]));
+  return nodes.map((node) => {
+    const report = reportOf.get(node.Node);
+    const isDown = isNodeDown(node.Checks) || (report !== undefined && report.status !== 'alive');
+    return { node, report, view: reportedHostView(node, report), isDown };
+  });
+}
+
+/**
+ * Returns whether every host is up, every row is healthy, and no service lacks an instance because of a failure.
+ * @param needsRow Whether a result without rows fails, as it does for a name.
+ */
+export function isClusterPassing(cluster: Cluster, nowMs: number, needsRow: boolean): boolean {
+  const hosts = hostsOf(cluster);
+  return (
+    (!needsRow || hosts.some(({ view }) => view.rows.length > 0)) &&
+    hosts.every(({ view, isDown }) => !isDown && view.rows.every(({ state }) => isHealthy(state))) &&
+    findingsOf(cluster.instances, cluster.reports, nowMs).every(({ severity }) => severity === 'warning')
+  );
+}
+
+interface HostJson {
+  readonly node: string;
+  readonly address: string;
+  readonly state: 'up' | 'down' | 'unknown';
+  readonly reportAgeMs: number | null;
+  readonly rows: readonly object[];
+  readonly exits: ReceivedHostReport['exits'] | null;
+  readonly problems: ReceivedHostReport['problems'] | null;
+}
+
+export function clusterJson(cluster: Cluster): readonly HostJson[] {
+  return hostsOf(cluster).map(({ node, report, view, isDown }) => ({
+    node: node.Node,
+    address: node.Address,
+    state: isDown ? 'down' : report === undefined ? 'unknown' : 'up',
+    reportAgeMs: report?.ageMs ?? null,
+    rows: view.rows.map((row) => ({ node: node.Node, ...toJsonRow(row) })),
+    exits: report?.exits ?? null,
+    problems: report?.problems ?? null,
+  }));
+}
+
+function sourceOf({ node, report }: ClusterHost): string {
+  if (report !== undefined) return describeReportAge(report);
+  return node.Checks.some(isAgentCheck) ? 'no report, so its containers are unknown' : 'no agent';
+}
+
+function heading(host: ClusterHost): Line {
+  const { node, report, view, isDown } = host;
+  const summary = healthSummary({ view, isRegistratorEnabled: false, engineErrors: report?.engineErrors ?? [] }, false);
+  return [
+    styled(node.Node, 'strong'),
+    styled(': '),
+    ...(isDown ? [styled('down', 'critical')] : summary),
+    styled(` (${sourceOf(host)})`, 'dim'),
+  ];
+}
+
+const gapLines = ({ reportsGap }: Cluster): Line[] => (reportsGap === '' ? [] : [[styled(reportsGap, 'warning')]]);
+
+/** Renders each host with its problems, its failed containers and its table. */
+export function clusterPage(cluster: Cluster, options: RenderOptions): readonly Line[] {
+  const width = Math.min(options.width, textWidthMax);
+  const sections = hostsOf(cluster).map((host): Line[] => {
+    const { report, view, isDown } = host;
+    const current = isDown ? undefined : report;
+    const { head, rows } = drawHostTable(view, options);
+    const omitted = report?.omittedContainers ?? 0;
+    return [
+      heading(host),
+      ...problemParagraphs(current?.problems ?? [], width).slice(0, -1),
+      ...findingParagraphs(current === undefined ? [] : exitFindings(current, options.nowMs), width),
+      ...(rows.length === 0 ? [] : [head, ...rows.map(({ line }) => line)]),
+      ...(omitted > 0 ? [[styled(`The report omits ${count(omitted, 'container')}.`, 'dim')]] : []),
+    ];
+  });
+  return joinSections(
+    [gapLines(cluster), ...sections].filter(({ length }) => length > 0),
+    true,
+  );
+}
+
+/** Renders the details of a name on the given nodes, and names the command for the remaining ones. */
+export function namePage(
+  cluster: Cluster,
+  { name, nodes }: { readonly name: string; readonly nodes: readonly string[] },
+  { queryTarget, virtualAddresses }: Host,
+  { width: terminalWidth, nowMs }: RenderOptions,
+): readonly Line[] {
+  const width = Math.min(terminalWidth, textWidthMax);
+  const sections = hostsOf(cluster)
+    .filter(({ node }) => nodes.includes(node.Node))
+    .flatMap((host): (readonly Line[])[] => {
+      const { node, report, view } = host;
+      const details = view.rows.map((row): Line[] => [
+        ...(row.container ? [[styled(`Container ${row.container.name}, image ${row.container.image}`)]] : []),
+        ...joinSections(rowDetails(row, { events: [], queryTarget, virtualAddresses, nowMs, width }), true),
+      ]);
+      const title: Line = [styled(`On ${node.Node}`, 'strong'), styled(` (${sourceOf(host)})`, 'dim')];
+      const [first = [], ...others] = details;
+      return [
+        [title, ...findingParagraphs(report ? withoutRow(name, report, view, nowMs) : [], width), ...first],
+        ...others,
+      ];
+    });
+  const more = cluster.nodes.length - nodes.length;
+  const rest = more > 0 ? [[[styled(`Add -cluster to list ${count(more, 'more host')}.`)]]] : [];
+  return joinSections(
+    [gapLines(cluster), ...sections, ...rest].filter(({ length }) => length > 0),
+    true,
+  );
+}
+
+/** Explains the containers that have no row, because they have exited or are ignored. */
+function withoutRow(name: string, report: ReceivedHostReport, { rows }: HostView, nowMs: number): readonly Finding[] {
+  const shown = new Set(rows.map(({ container }) => container?.name));
+  const failed = exitFindings(report, nowMs);
+  const others = absenceFindings(name, [report], failed, nowMs).filter(({ container }) => !shown.has(container));
+  // The command that prints this page would be no help.
+  return [...failed, ...others].map(({ command, ...finding }) =>
+    command?.startsWith('portolan ps') === false
+      ? { ...finding, command }
+      : { ...finding, remedy: finding.remedy.replace(/ For details, run:$/, '') },
+  );
+}

@@ -1,0 +1,53 @@
+/** The result of `doctor NAME` and `doctor -cluster`, and its output. The functions are pure. */
+import type { Finding } from '../../views/index.ts';
+import { type Line, printable, styled, widthOf } from '../host-view/index.ts';
+
+export interface Diagnosis {
+  readonly verdict: string;
+  /** Whether the exit code is 1. */
+  readonly hasFailed: boolean;
+  /** The most important finding comes first. */
+  readonly findings: readonly Finding[];
+  /** Tables of what was examined, by their title. */
+  readonly sections: Readonly<Record<string, readonly (readonly string[])[]>>;
+  /** The same facts for scripts. */
+  readonly details: object;
+}
+
+/** The maximum number of findings that are printed as text. */
+const shownMax = 50;
+
+export function diagnosisJson({ verdict, findings, details }: Diagnosis): object {
+  const rows = findings.map(({ code, severity, node, container, services, cause, remedy, command }) => {
+    return { code, severity, node, container: container ?? null, services, cause, remedy, command: command ?? null };
+  });
+  return { verdict, findings: rows, ...details };
+}
+
+export function diagnosisLines({ verdict, hasFailed, findings, sections }: Diagnosis): readonly Line[] {
+  const omitted = findings.length - shownMax;
+  return [
+    [styled(verdict, hasFailed ? 'critical' : findings.length > 0 ? 'warning' : 'strong')],
+    ...findings.slice(0, shownMax).flatMap(({ severity, cause, remedy, command }): Line[] => [
+      [styled('  '), styled('!', severity), styled(` ${cause}`)],
+      [styled(`      fix: ${remedy}`), styled(command === undefined ? '' : ` ${command}`, 'strong')],
+    ]),
+    ...(omitted > 0 ? [[styled(`  Use -format=json to see ${omitted} more.`)]] : []),
+    ...Object.entries(sections).flatMap(([title, rows]): Line[] =>
+      rows.length === 0 ? [] : [[], [styled(title, 'strong')], ...table(rows)],
+    ),
+  ];
+}
+
+/** Pads every cell except the last of each row. */
+function table(rows: readonly (readonly string[])[]): Line[] {
+  const cells = rows.map((row) => row.map(printable));
+  const widths: number[] = [];
+  for (const row of cells) {
+    for (const [column, cell] of row.slice(0, -1).entries())
+      widths[column] = Math.max(widths[column] ?? 0, widthOf(cell));
+  }
+  const padded = (cell: string, column: number): string =>
+    cell + ' '.repeat(Math.max(0, (widths[column] ?? 0) - widthOf(cell)));
+  return cells.map((row) => [styled(`  ${row.map(padded).join('  ')}`)]);
+}

@@ -1,0 +1,157 @@
+/** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
+import type { AgentClient } from '../../api-client/index.ts';
+import { parseGoJson } from '../../codec/index.ts';
+import { messageOf } from '../../lib/index.ts';
+import {
+  type CheckServiceNode,
+  type HostReportsView,
+  type NodeInfo,
+  type ReceivedHostReport,
+  reportAbout,
+} from '../../model/index.ts';
+import { checksByService, groupBy, type Instance } from '../../views/index.ts';
+import { orMissing } from '../host-view/index.ts';
+
+/** The time limit for the reports, in ms. They need a leader, and the commands must stay useful without one. */
+const reportsTimeoutMs = 15_000;
+/** The maximum number of services that are read for one name. A container can have thousands. */
+const servicesMax = 32;
+
+export type ClusterNode = Pick<NodeInfo, 'Node' | 'Address' | 'Services' | 'Checks'>;
+
+export interface Cluster {
+  readonly nodes: readonly ClusterNode[];
+  readonly instances: readonly Instance[];
+  readonly reports: readonly ReceivedHostReport[];
+  /** Why reports are missing in general, as a sentence. It is "" if only single hosts may lack one. */
+  readonly reportsGap: string;
+}
+
+export interface NamedCluster extends Cluster {
+  /** The names of all services that the token may read. */
+  readonly serviceNames: readonly string[];
+  /** Whether ACLs have removed services from those names. */
+  readonly isFiltered: boolean;
+}
+
+interface Scope {
+  /** Another datacenter. */
+  readonly dc?: string | undefined;
+  /** What the local agent shows of its own host. It is used if the servers have no report of that host. */
+  readonly localReport?: ReceivedHostReport | undefined;
+}
+
+export async function fetchCluster(agent: AgentClient, { localReport }: Scope): Promise<Cluster> {
+  const [dump, reports] = await Promise.all([
+    agent.json<readonly NodeInfo[]>('GET', '/v1/internal/ui/nodes'),
+    fetchReports(agent, {}, localReport),
+  ]);
+  // The API writes an empty list as null.
+  const nodes = dump.map((node) => ({ ...node, Services: node.Services ?? [], Checks: node.Checks ?? [] }));
+  const instances = nodes.flatMap((Node) => {
+    const checksOf = checksByService(Node.Checks);
+    return Node.Services.map((Service) => ({
+      Node,
+      Service,
+      Checks: [...checksOf(''), ...checksOf(Service.ID)],
+    }));
+  });
+  return { nodes, instances, ...reports };
+}
+
+/** Reads the instances of the service `name`, of its ports (`NAME-PORT`), and of the containers that match the name. */
+export async function fetchName(agent: AgentClient, name: string, { dc, localReport }: Scope): Promise<NamedCluster> {
+  const query = { dc, stale: true };
+  const [catalog, { reports, reportsGap }] = await Promise.all([
+    orMissing(agent.ok('GET', '/v1/catalog/services', { query })),
+    fetchReports(agent, { name, dc }, dc === undefined ? localReport && reportAbout(localReport, name) : undefined),
+  ]);
+  const serviceNames = catalog === undefined ? [] : Object.keys(parseGoJson(catalog.body) as object);
+  const reported = reports.flatMap(({ containers }) => containers.flatMap(({ services }) => services));
+  const [reportedNames, reportedIds] = [new Set(reported.map((it) => it.name)), new Set(reported.map((it) => it.id))];
+  const isNamed = (each: string): boolean =>
+    [each, each.replace(/-\d+$/, '')].some((it) => it.toLowerCase() === name.toLowerCase());
+  // A name such as `../x` would select another endpoint.
+  const wanted = [
+    ...serviceNames.filter(isNamed),
+    ...serviceNames.filter((it) => !isNamed(it) && reportedNames.has(it)),
+  ]
+    .filter((each) => !/^\.|\//.test(each))
+    .slice(0, servicesMax);
+  const read = (service: string): Promise<readonly CheckServiceNode[]> =>
+    agent.json('GET', `/v1/health/service/${service}`, { query });
+  const instances = (await Promise.all([...new Set(wanted.map((it) => it.toLowerCase()))].map(read)))
+    .flat()
+    .filter(({ Service }) => isNamed(Service.Service) || reportedIds.has(Service.ID));
+  const relevant = reports.filter(
+    ({ node, containers, exits }) =>
+      containers.length + exits.length > 0 || instances.some(({ Node }) => Node.Node === node),
+  );
+  return {
+    nodes: nodesOf(instances, relevant),
+    instances,
+    reports: relevant,
+    reportsGap,
+    serviceNames,
+    isFiltered: isFiltered(catalog),
+  };
+}
+
+const isFiltered = (response: Awaited<ReturnType<AgentClient['ok']>> | undefined): boolean =>
+  response?.headers['x-consul-results-filtered-by-acls'] === 'true';
+
+/** Returns the nodes that have one of the instances or one of the reports. */
+function nodesOf(instances: readonly Instance[], reports: readonly ReceivedHostReport[]): ClusterNode[] {
+  const byNode = groupBy(instances, ({ Node }) => Node.Node);
+  return [...new Set([...byNode.keys(), ...reports.map(({ node }) => node)])].sort().map((Node) => {
+    const own = byNode.get(Node) ?? [];
+    const checks = new Map(own.flatMap(({ Checks }) => Checks.map((check) => [check.CheckID, check] as const)));
+    return {
+      Node,
+      Address: own[0]?.Node.Address ?? '',
+      Services: own.map(({ Service }) => Service),
+      Checks: [...checks.values()],
+    };
+  });
+}
+
+/** Reads the reports of the given nodes again, because only the report of a single node says where values come from. */
+export async function withRegistrationDetails(
+  agent: AgentClient,
+  cluster: Cluster,
+  name: string,
+  nodes: readonly string[],
+): Promise<Cluster> {
+  const reports = cluster.reports.map(async (report) => {
+    if (!nodes.includes(report.node)) return report;
+    return (await fetchReports(agent, { node: report.node, name }, undefined)).reports[0] ?? report;
+  });
+  return { ...cluster, reports: await Promise.all(reports) };
+}
+
+async function fetchReports(
+  agent: AgentClient,
+  query: Readonly<Record<string, string | undefined>>,
+  localReport: ReceivedHostReport | undefined,
+): Promise<Pick<Cluster, 'reports' | 'reportsGap'>> {
+  const result = (
+    hosts: readonly ReceivedHostReport[],
+    reportsGap: string,
+  ): Pick<Cluster, 'reports' | 'reportsGap'> => {
+    const lacksLocal = localReport !== undefined && !hosts.some(({ node }) => node === localReport.node);
+    return { reports: lacksLocal ? [...hosts, localReport] : hosts, reportsGap };
+  };
+  try {
+    const response = await orMissing(agent.ok('GET', '/v1/internal/ui/hosts', { query, timeoutMs: reportsTimeoutMs }));
+    const view = response && (parseGoJson(response.body) as HostReportsView);
+    if (view?.isSupported !== true) {
+      return result([], 'The agent or its servers do not support host reports, so only the catalog is shown.');
+    }
+    return result(
+      view.hosts,
+      isFiltered(response) ? 'The token lacks agent:read for some hosts, so their reports are hidden.' : '',
+    );
+  } catch (error) {
+    return result([], `The host reports cannot be read, so only the catalog is shown: ${messageOf(error)}`);
+  }
+}

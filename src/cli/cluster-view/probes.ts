@@ -1,0 +1,73 @@
+/** Makes the real connections and DNS queries with which `doctor` confirms what the catalog says. */
+import { Resolver } from 'node:dns/promises';
+import { connect, isIP } from 'node:net';
+import { hostPort } from '../../lib/index.ts';
+import type { Member } from '../../model/index.ts';
+import { downNodeFinding, type Finding, type HostProbe, type QueryTarget } from '../../views/index.ts';
+import type { ClusterNode } from './fetch-cluster.ts';
+
+/** The time limit of a connection or query, in ms. It allows for two retransmissions of a lost SYN. */
+const timeoutMs = 3_500;
+/** The maximum number of connections of one kind. They are all made at once, so a run takes one timeout at most. */
+export const connectionsMax = 200;
+
+export type Connection = 'connected' | 'refused' | 'timed out' | 'unreachable';
+
+/** Opens a TCP connection and closes it without sending data. */
+export function tryConnection(host: string, port: number): Promise<Connection> {
+  if (!Number.isInteger(port) || port < 1 || port > 65_535) return Promise.resolve('unreachable');
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: timeoutMs });
+    const finish = (result: Connection): void => {
+      socket.destroy();
+      resolve(result);
+    };
+    socket.on('connect', () => finish('connected'));
+    socket.on('timeout', () => finish('timed out'));
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      finish(code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
+    );
+  });
+}
+
+/** Tells a stopped agent from a dead host: only a running host refuses a connection to the gossip port. */
+export function explainDownNodes(nodes: readonly ClusterNode[], members: readonly Member[]): Promise<Finding[]> {
+  const memberOf = new Map(members.map((member) => [member.Name, member]));
+  const probe = async ({ Addr, Port }: Member): Promise<HostProbe> => {
+    const result = await tryConnection(Addr, Port);
+    return result === 'timed out' ? 'unreachable' : result;
+  };
+  return Promise.all(
+    nodes.map(async (node, index) => {
+      const services = [...new Set(node.Services.map(({ Service }) => Service))].filter((name) => name !== 'consul');
+      // The gossip port of another datacenter's node is unknown, and usually closed to this host.
+      const member = index < connectionsMax ? memberOf.get(node.Node) : undefined;
+      return downNodeFinding(node, services, member && (await probe(member)));
+    }),
+  );
+}
+
+export interface Lookup {
+  readonly addresses: readonly string[];
+  /** `no response` also means that the agent's DNS server listens on another address. */
+  readonly error?: 'NXDOMAIN' | 'SERVFAIL' | 'no address' | 'no response';
+}
+
+const lookupErrors: Readonly<Record<string, Lookup['error']>> = {
+  ENOTFOUND: 'NXDOMAIN',
+  ESERVFAIL: 'SERVFAIL',
+  ENODATA: 'no address',
+};
+
+/** Asks the agent's DNS server for the IPv4 addresses of a name. Returns undefined if its address is unknown. */
+export async function lookUp(name: string, { host, dnsPort }: QueryTarget): Promise<Lookup | undefined> {
+  const server = host === 'localhost' ? '127.0.0.1' : host.replaceAll(/^\[|\]$/g, '');
+  if (dnsPort === 0 || isIP(server) === 0) return undefined;
+  const resolver = new Resolver({ timeout: timeoutMs, tries: 1 });
+  resolver.setServers([hostPort(server, dnsPort)]);
+  try {
+    return { addresses: await resolver.resolve4(name) };
+  } catch (error) {
+    return { addresses: [], error: lookupErrors[(error as NodeJS.ErrnoException).code ?? ''] ?? 'no response' };
+  }
+}

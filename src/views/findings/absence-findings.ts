@@ -1,0 +1,91 @@
+/**
+ * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
+ * service name. None of these states is a problem until somebody asks for the name.
+ */
+import type { ReceivedHostReport, ReportedContainer } from '../../model/index.ts';
+import { formatList } from '../format.ts';
+import { shellQuote } from '../setting-snippets.ts';
+import { notRegisteredFinding, subjectOf } from './container-findings.ts';
+import { ago, describeReportAge, type Finding, logsCommand } from './finding.ts';
+
+/**
+ * @param reports The parts of the reports that concern the name.
+ * @param explained The findings that the caller already has. Their containers are skipped.
+ */
+export function absenceFindings(
+  name: string,
+  reports: readonly ReceivedHostReport[],
+  explained: readonly Finding[],
+  nowMs: number,
+): readonly Finding[] {
+  return reports.flatMap((report) => {
+    const { node, exits } = report;
+    const seen = new Set(explained.filter((each) => each.node === node).map(({ container }) => container));
+    const isFirst = (container: string): boolean => !seen.has(container) && Boolean(seen.add(container));
+    const common = { severity: 'critical', node, services: [name] } as const;
+    const ended = exits
+      .toReversed()
+      .filter(({ container, hasRestarted }) => !hasRestarted && isFirst(container))
+      .map(({ container, services, cause, at, exitCode, isRemoved }): Finding => {
+        const how = cause === 'stopped' ? 'was stopped' : `exited with code ${exitCode}`;
+        return {
+          ...common,
+          code: 'container_stopped',
+          container,
+          cause: `${subjectOf(node, container, services)} ${how} ${ago(at, nowMs)}${isRemoved ? ', and was removed' : ''}.`,
+          ...(isRemoved
+            ? { remedy: 'Deploy the service again, or stop its callers.' }
+            : { remedy: `Start it on ${node}:`, command: `docker start ${shellQuote(container)}` }),
+        };
+      });
+    const others = report.containers.filter((container) => isFirst(container.name));
+    return [...ended, ...others.map((container) => ({ ...common, ...explain(name, container, report) }))];
+  });
+}
+
+function explain(
+  name: string,
+  container: ReportedContainer,
+  report: ReceivedHostReport,
+): Pick<Finding, 'code' | 'container' | 'cause' | 'remedy' | 'command'> {
+  const { node } = report;
+  const subject = subjectOf(node, container.name, []);
+  const registered = [...new Set(container.services.map((service) => service.name))];
+  const [skipped] = container.skipped;
+  if (report.status !== 'alive') {
+    return {
+      code: 'node_left',
+      container: container.name,
+      cause: `${subject} was ${describeReportAge(report)}, but the agent there has ${report.status} since.`,
+      remedy: `Start the agent on ${node}, or run the service on another host.`,
+    };
+  }
+  if (registered.length === 0 && container.startedAt !== '' && skipped !== undefined) {
+    return notRegisteredFinding(node, container, skipped);
+  }
+  if (registered.length === 0) {
+    return {
+      code: 'container_stopped',
+      container: container.name,
+      cause: `${subject} is not running: ${skipped?.reason ?? container.state}.`,
+      remedy: `Read its logs on ${node}, and then start it:`,
+      command: logsCommand(container.name),
+    };
+  }
+  if (registered.includes(name)) {
+    return {
+      code: 'service_not_in_catalog',
+      container: container.name,
+      cause: `${subject} provides ${name}, but the service is not in the catalog, or this token cannot read it.`,
+      remedy: `If it was not started just now, run this on ${node}:`,
+      command: 'portolan doctor',
+    };
+  }
+  return {
+    code: 'registered_under_other_name',
+    container: container.name,
+    cause: `${subject} is registered as ${formatList(registered)}, and not as ${name}.`,
+    remedy: `Call that name, or set the label SERVICE_NAME=${name}. To follow a call to it, run:`,
+    command: `portolan doctor ${shellQuote(registered[0]!)}`,
+  };
+}

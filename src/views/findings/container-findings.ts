@@ -1,0 +1,116 @@
+/** Finds the containers in a host's report that have failed, are not registered or are misconfigured. */
+import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../model/index.ts';
+import { asSentence, formatList } from '../format.ts';
+import { shellQuote } from '../setting-snippets.ts';
+import { ago, type ContainerFinding, logsCommand } from './finding.ts';
+
+type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits'>;
+
+/** The code and the wording of each exit that nobody has asked for. */
+const failures = new Map<ContainerExit['cause'], readonly [code: string, label: string]>([
+  ['crashed', ['container_crashed', 'crashed']],
+  ['out-of-memory', ['container_out_of_memory', 'ran out of memory']],
+  ['killed', ['container_killed', 'was killed']],
+]);
+
+/** Returns nothing for an agent that is down, because its report is outdated. */
+export function containerFindings(report: ReceivedHostReport, nowMs: number): readonly ContainerFinding[] {
+  if (report.status !== 'alive') return [];
+  const failed = exitFindings(report, nowMs);
+  const explained = new Set(failed.map(({ container }) => container));
+  const others = report.containers.filter(({ name }) => !explained.has(name));
+  return [...failed, ...others.flatMap((container) => registrationFinding(report.node, container) ?? [])];
+}
+
+/** Returns a finding for each container that has failed and is not running again. */
+export function exitFindings({ node, containers, exits }: Report, nowMs: number): readonly ContainerFinding[] {
+  const restarting = new Set(containers.filter(({ state }) => state === 'restarting').map(({ id }) => id));
+  return exits.toReversed().flatMap((exit): ContainerFinding[] => {
+    const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved } = exit;
+    if (restarting.has(id)) return [restartLoopFinding(node, container, services, exit, nowMs)];
+    const [code, label] = failures.get(cause) ?? [];
+    if (code === undefined || label === undefined || hasRestarted) return [];
+    const remedy =
+      cause === 'out-of-memory'
+        ? { remedy: `Raise its memory limit on ${node} or reduce its memory use, and start it again.` }
+        : isRemoved
+          ? { remedy: `Docker has removed it with its logs. Run it on ${node} without --rm to keep them.` }
+          : { remedy: `Read its logs on ${node}, and then start or remove it:`, command: logsCommand(container) };
+    const text = `${subjectOf(node, container, services)} ${label} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
+    return [{ code, severity: 'critical', node, container, services, label, cause: text, ...remedy }];
+  });
+}
+
+export function restartLoopFinding(
+  node: string,
+  container: string,
+  services: readonly string[],
+  exit: ContainerExit | undefined,
+  nowMs: number,
+): ContainerFinding {
+  const how = exit?.cause === 'out-of-memory' ? 'ran out of memory' : 'exited';
+  const last = exit === undefined ? '' : ` It last ${how} ${ago(exit.at, nowMs)}, with exit code ${exit.exitCode}.`;
+  const label = 'is in a restart loop';
+  return {
+    code: 'restart_loop',
+    severity: 'critical',
+    node,
+    container,
+    services,
+    label,
+    cause: `${subjectOf(node, container, services)} ${label}.${last}`,
+    remedy: `Read its logs on ${node}:`,
+    command: logsCommand(container),
+  };
+}
+
+function registrationFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
+  const { name, state, skipped, warnings = [], requestedNames = [] } = container;
+  const mistake = skipped.find(({ meant }) => !meant);
+  if (mistake !== undefined) {
+    if (state === 'restarting') return restartLoopFinding(node, name, requestedNames, undefined, 0);
+    return notRegisteredFinding(node, container, mistake);
+  }
+  if (warnings.length === 0) return undefined;
+  // A label may override a variable's name on purpose, so a missing name counts only with a warning about a name.
+  const services = warnings.some((text) => /[._]name\?/i.test(text)) ? requestedNames : [];
+  const registered = [...new Set(container.services.map((service) => service.name))];
+  const result = services.length > 0 && registered.length > 0 ? ` It is registered as ${formatList(registered)}.` : '';
+  return {
+    code: 'container_misconfigured',
+    severity: services.length > 0 ? 'critical' : 'warning',
+    node,
+    container: name,
+    services,
+    label: 'is misconfigured',
+    cause: `${subjectOf(node, name, [])} is misconfigured. ${warnings.map(asSentence).join(' ')}${result}`,
+    remedy: 'Correct the setting and recreate the container. For details, run:',
+    command: `portolan ps ${shellQuote(name)}`,
+  };
+}
+
+export function notRegisteredFinding(
+  node: string,
+  { name, services: registered, requestedNames: services = [], warnings = [] }: ReportedContainer,
+  { port, reason, hint }: ReportedSkip,
+): ContainerFinding {
+  const label = registered.length === 0 ? 'is not registered' : 'has a port that is not registered';
+  const why = [port === '' ? reason : `port ${port}: ${reason}`, ...warnings].map(asSentence).join(' ');
+  return {
+    code: 'container_not_registered',
+    severity: 'critical',
+    node,
+    container: name,
+    services,
+    label,
+    cause: `${subjectOf(node, name, services)} ${label}. ${why}`,
+    remedy: `${asSentence(hint)} For details, run:`,
+    command: `portolan ps ${shellQuote(name)}`,
+  };
+}
+
+/** Names a container and its host, and its services unless they have the container's name. */
+export function subjectOf(node: string, container: string, services: readonly string[]): string {
+  const owner = services.every((name) => name === container) ? '' : ` of ${formatList(services)}`;
+  return `The container ${container}${owner} on ${node}`;
+}

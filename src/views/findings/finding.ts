@@ -1,0 +1,45 @@
+/** A finding explains a failure anywhere in the datacenter, and says what to do next. */
+import type { ReceivedHostReport } from '../../model/index.ts';
+import { formatDuration } from '../format.ts';
+import { type DisplayedProblem, problemHeading } from '../problem-text.ts';
+import { shellQuote } from '../setting-snippets.ts';
+
+export interface Finding {
+  /** Identifies the kind of failure for scripts, such as `container_crashed`. */
+  readonly code: string;
+  /** `warning` means that calls still reach another instance. */
+  readonly severity: 'critical' | 'warning';
+  /** The node, or "" if the finding concerns none. */
+  readonly node: string;
+  readonly container?: string;
+  /** The names of the affected services. */
+  readonly services: readonly string[];
+  readonly cause: string;
+  /** A sentence, which ends with a colon if there is a command. */
+  readonly remedy: string;
+  readonly command?: string;
+}
+
+/** A finding about a container. */
+export interface ContainerFinding extends Finding {
+  readonly container: string;
+  /** A few words that follow the container's name in a list, such as `ran out of memory`. */
+  readonly label: string;
+}
+
+export function criticalFirst(findings: readonly Finding[]): readonly Finding[] {
+  return findings.toSorted((a, b) => Number(a.severity === 'warning') - Number(b.severity === 'warning'));
+}
+
+export function problemFinding(problem: DisplayedProblem, node: string): Finding {
+  const { code, severity, cause, remedy } = problem;
+  return { code, severity, node, services: [], cause: `${problemHeading(problem)}. ${cause}`, remedy };
+}
+
+export const logsCommand = (container: string): string => `docker logs --tail 50 ${shellQuote(container)}`;
+
+export const ago = (atMs: number, nowMs: number): string => `${formatDuration(nowMs - atMs)} ago`;
+
+export function describeReportAge({ status, ageMs }: Pick<ReceivedHostReport, 'status' | 'ageMs'>): string {
+  return `${status === 'alive' ? 'reported' : 'last reported'} ${formatDuration(ageMs)} ago`;
+}

@@ -1,0 +1,67 @@
+/** Combines the catalog and the hosts' reports into the findings of one service or of the whole datacenter. */
+import type { ReceivedHostReport } from '../../model/index.ts';
+import { groupBy } from '../failing-checks.ts';
+import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
+import { containerFindings } from './container-findings.ts';
+import { criticalFirst, type Finding } from './finding.ts';
+import { healthcheckFinding, type Instance, instanceFinding } from './instance-findings.ts';
+
+/**
+ * Returns the findings, critical ones first. Instances on nodes that are down get none, because the caller reports each
+ * such node once.
+ * @param instances All instances of the services in question.
+ */
+export function findingsOf(
+  instances: readonly Instance[],
+  reports: readonly ReceivedHostReport[],
+  nowMs: number,
+): readonly Finding[] {
+  const reportOf = new Map(reports.map((report) => [report.node, report]));
+  const byService = groupBy(instances, ({ Service }) => Service.Service);
+  const available = new Set(
+    instances.filter(({ Checks }) => isDiscoverable(healthOf(Checks).state)).map(({ Service }) => Service.Service),
+  );
+  const isCovered = ({ services }: Finding): boolean =>
+    services.length > 0 && services.every((it) => available.has(it));
+
+  const newestStarts = newestStartByService(reports);
+  /** Returns whether each service of a failed container has got a new container since, perhaps on another host. */
+  const isReplaced = (finding: Finding): boolean => {
+    const exit = reportOf.get(finding.node)?.exits.findLast(({ container }) => container === finding.container);
+    if (exit === undefined || exit.hasRestarted || finding.code === 'restart_loop') return false;
+    return isCovered(finding) && exit.services.every((name) => (newestStarts.get(name) ?? 0) > exit.at);
+  };
+  const ofContainers = reports.flatMap((report) => containerFindings(report, nowMs)).filter((it) => !isReplaced(it));
+
+  const keyOf = ({ node, container }: Finding): string => JSON.stringify([node, container]);
+  const exited = new Set(ofContainers.filter(({ code }) => !registrationCodes.has(code)).map(keyOf));
+  const ofInstances = [...byService].flatMap(([name, own]) => {
+    const found = own
+      .filter(({ Checks }) => !isNodeDown(Checks))
+      .flatMap((instance) => instanceFinding(instance, reportOf.get(instance.Node.Node), nowMs) ?? []);
+    const mayNeedPeers = !available.has(name) && found.length > 0 && found.every((it) => it.isHealthcheck === true);
+    return [
+      ...found
+        .filter(({ isRoutine, finding }) => !(isRoutine && available.has(name)) && !exited.has(keyOf(finding)))
+        .map(({ finding }) => finding),
+      ...(mayNeedPeers ? [healthcheckFinding(own[0]!.Service)] : []),
+    ];
+  });
+
+  return criticalFirst(
+    [...ofContainers, ...ofInstances].map((finding) =>
+      isCovered(finding) ? { ...finding, severity: 'warning' } : finding,
+    ),
+  );
+}
+
+/** The findings about a running container. They do not explain the checks of its instances. */
+const registrationCodes: ReadonlySet<string> = new Set(['container_misconfigured', 'container_not_registered']);
+
+function newestStartByService(reports: readonly ReceivedHostReport[]): ReadonlyMap<string, number> {
+  const starts = new Map<string, number>();
+  for (const { startedAt, services } of reports.flatMap(({ containers }) => containers)) {
+    for (const { name } of services) starts.set(name, Math.max(starts.get(name) ?? 0, Date.parse(startedAt) || 0));
+  }
+  return starts;
+}

@@ -1,0 +1,204 @@
+/** Explains why an instance in the catalog gets no calls. The host's report adds details, but is not required. */
+import type {
+  CheckServiceNode,
+  HealthCheck,
+  HostReport,
+  Node,
+  NodeService,
+  ReportedContainer,
+} from '../../model/index.ts';
+import { summarizeOutput } from '../check-text.ts';
+import { asSentence, formatList, portText } from '../format.ts';
+import { hasNoResult, isNodeDown, sortChecks } from '../instance-health.ts';
+import { nodeMaintenanceIn, serviceMaintenanceIn } from '../maintenance-notes.ts';
+import { shellQuote } from '../setting-snippets.ts';
+import { restartLoopFinding } from './container-findings.ts';
+import { ago, type Finding, logsCommand } from './finding.ts';
+
+/** How long a new container may need to pass its checks, in ms. */
+const startupMs = 120_000;
+/** How long a drain may last as part of a rollout, in ms. */
+const drainMs = 300_000;
+/** The maximum length of the quoted output of a check, in characters. */
+const outputLengthMax = 200;
+
+export type Instance = Omit<CheckServiceNode, 'Node'> & { readonly Node: Pick<Node, 'Node' | 'Address'> };
+
+interface InstanceFinding {
+  readonly finding: Finding;
+  /** Whether the state is normal during a rollout or maintenance, as long as the service has another instance. */
+  readonly isRoutine: boolean;
+  /** Whether the failing check mirrors the container's HEALTHCHECK. */
+  readonly isHealthcheck?: boolean;
+}
+
+export function containerOfInstance(
+  { ID }: NodeService,
+  report: HostReport | undefined,
+): ReportedContainer | undefined {
+  return report?.containers.find(({ services }) => services.some(({ id }) => id === ID));
+}
+
+/** Returns when the instance's own checks last changed, in wall-clock ms. Undefined if they do not decide its state. */
+export function reportedChangeMs({ Service, Checks }: Instance, report: HostReport | undefined): number | undefined {
+  const [worst] = sortChecks(Checks);
+  if (worst === undefined || worst.ServiceID === '' || isNodeDown(Checks) || serviceMaintenanceIn(Checks))
+    return undefined;
+  return report?.changes.find(({ serviceId }) => serviceId === Service.ID)?.at;
+}
+
+/** Returns undefined if all checks pass. The instance's node must not be down. */
+export function instanceFinding(
+  instance: Instance,
+  report: HostReport | undefined,
+  nowMs: number,
+): InstanceFinding | undefined {
+  const [worst] = sortChecks(instance.Checks);
+  if (worst === undefined || worst.Status === 'passing') return undefined;
+  const { Node, Service: service } = instance;
+  const container = containerOfInstance(service, report);
+  const context: Context = {
+    node: Node.Node,
+    service,
+    container,
+    subject: `The instance ${container?.name ?? service.ID} of ${service.Service} on ${Node.Node}`,
+    common: {
+      severity: worst.Status === 'critical' ? 'critical' : 'warning',
+      node: Node.Node,
+      services: [service.Service],
+      ...(container && { container: container.name }),
+    },
+    nowMs,
+  };
+  return maintenanceFinding(context, instance.Checks) ?? checkFinding(context, instance.Checks, report);
+}
+
+interface Context {
+  readonly node: string;
+  readonly service: NodeService;
+  readonly container: ReportedContainer | undefined;
+  readonly subject: string;
+  readonly common: Pick<Finding, 'severity' | 'node' | 'services' | 'container'>;
+  readonly nowMs: number;
+}
+
+function maintenanceFinding(context: Context, checks: readonly HealthCheck[]): InstanceFinding | undefined {
+  const { node, service, container, subject, common, nowMs } = context;
+  const maintenance = serviceMaintenanceIn(checks) ?? nodeMaintenanceIn(checks);
+  if (maintenance === undefined) return undefined;
+  const { kind, reason, sinceMs = nowMs } = maintenance;
+  const what = {
+    drain: `was drained ${ago(sinceMs, nowMs)} and is still running`,
+    service: 'is in maintenance mode',
+    node: 'gets no calls, because its node is in maintenance mode',
+  }[kind];
+  const disable = `portolan maint -disable${kind === 'node' ? '' : ` -service=${shellQuote(service.ID)}`}`;
+  return {
+    isRoutine: nowMs - sinceMs < drainMs,
+    finding: {
+      ...common,
+      code: kind === 'drain' ? 'instance_drained' : 'instance_in_maintenance',
+      cause: `${subject} ${what}.${reason === '' ? '' : ` Reason: ${asSentence(reason)}`}`,
+      remedy: `To send calls to it again, run this on ${node}:`,
+      command: kind === 'drain' && container ? `portolan drain -undo ${shellQuote(container.name)}` : disable,
+    },
+  };
+}
+
+function checkFinding(
+  { node, service, container, subject, common, nowMs }: Context,
+  checks: readonly HealthCheck[],
+  report: HostReport | undefined,
+): InstanceFinding {
+  const exit = report?.exits.find(({ id }) => id === container?.id);
+  // The registrator writes these texts into the check that reports the container's state.
+  const stateOutput =
+    checks.find(({ CheckID }) => /:container$|^portolan-container-state:/.test(CheckID))?.Output ?? '';
+  if (stateOutput.startsWith('restart loop') && container !== undefined) {
+    return { isRoutine: false, finding: restartLoopFinding(node, container.name, common.services, exit, nowMs) };
+  }
+  const isStopping =
+    stateOutput.startsWith('the container is stopping') || (exit?.cause === 'stopped' && !exit.hasRestarted);
+
+  const check = sortChecks(checks)[0]!;
+  const change = report?.changes.find(({ serviceId }) => serviceId === service.ID);
+  const hasPassed = change?.kind === 'turned' && change.from !== 'critical';
+  // The catalog can learn of a container before the report does.
+  const isUnreported = report?.omittedContainers === 0 && !container && 'portolan-container' in (service.Meta ?? {});
+  const isNew = isUnreported || nowMs - Date.parse(container?.startedAt ?? '') < startupMs;
+  const isPending = hasNoResult(check.Status, check.Output);
+  const isHealthcheck = check.CheckID === `service:${service.ID}:health`;
+
+  const name = isHealthcheck ? 'its HEALTHCHECK' : `the check "${check.Name}"`;
+  const since = change?.kind === 'turned' && hasPassed ? `, which changed ${ago(change.at, nowMs)}` : '';
+  const output = asSentence(summarizeOutput(check).trim().slice(0, outputLengthMax));
+  const what = check.Status === 'critical' ? 'fails' : 'has a warning from';
+  const remedy =
+    container === undefined
+      ? { remedy: 'For the complete output, run:', command: `portolan ps ${shellQuote(service.Service)}` }
+      : { remedy: `Read its logs on ${node}:`, command: logsCommand(container.name) };
+  return {
+    isRoutine: isStopping || isPending || (isNew && !hasPassed),
+    isHealthcheck,
+    finding: {
+      ...common,
+      code: 'check_failing',
+      cause: isPending ? `${subject} has no result yet from ${name}.` : `${subject} ${what} ${name}${since}: ${output}`,
+      ...remedy,
+    },
+  };
+}
+
+/** Describes instances that cannot become healthy if their HEALTHCHECK needs the other instances. */
+export function healthcheckFinding({ Service, Meta }: NodeService): Finding {
+  const port = portText(Meta?.['portolan-port'] ?? '').replace(/\D.*/s, '');
+  return {
+    code: 'healthcheck_needs_peers',
+    severity: 'warning',
+    node: '',
+    services: [Service],
+    cause: `All instances of ${Service} fail their HEALTHCHECK, so peers cannot connect to them. If the HEALTHCHECK needs those peers, as for a quorum, it never passes.`,
+    remedy: `In that case, set the label SERVICE_${port === '' ? '' : `${port}_`}CHECK_HEALTH=false, so that the port is reachable before the container is healthy.`,
+  };
+}
+
+/** The result of a connection to the gossip port of a node whose agent has failed. */
+export type HostProbe = 'refused' | 'connected' | 'unreachable';
+
+/** @param probe Undefined if no connection was tried. */
+export function downNodeFinding(
+  { Node: node, Address: address }: Instance['Node'],
+  services: readonly string[],
+  probe: HostProbe | undefined,
+): Finding {
+  const common = { severity: 'critical', node, services } as const;
+  const affected = services.length === 0 ? '' : ` This affects ${formatList(services)}.`;
+  switch (probe) {
+    case 'refused':
+      return {
+        ...common,
+        code: 'agent_stopped',
+        cause: `The agent on ${node} is stopped. Its host is up, but refuses connections to the gossip port.${affected}`,
+        remedy: `Start the agent on ${node}. If it runs in a container:`,
+        command: 'docker start portolan',
+      };
+    case 'connected':
+      return {
+        ...common,
+        code: 'agent_unresponsive',
+        cause: `The agent on ${node} accepts connections, but does not respond to gossip.${affected}`,
+        remedy: `Check that it is not frozen or overloaded, and that no firewall blocks gossip over UDP. Read its log on ${node}.`,
+      };
+    default:
+      return {
+        ...common,
+        code: probe === undefined ? 'node_down' : 'host_down',
+        cause:
+          probe === undefined
+            ? `The agent on ${node} (${address}) does not respond.${affected}`
+            : `The host ${node} (${address}) is down, or cut off from the network.${affected}`,
+        remedy: 'Start the host and its agent. If it is gone for good, remove it:',
+        command: `portolan force-leave -prune ${shellQuote(node)}`,
+      };
+  }
+}

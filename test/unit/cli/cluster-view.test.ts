@@ -1,0 +1,267 @@
+// Tests `doctor NAME`, `doctor -cluster` and `ps` for other hosts against a fake agent.
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parseCalledName } from '../../../src/cli/cluster-view/called-name.ts';
+import { drainReason } from '../../../src/lib/index.ts';
+import { callMetaKeys, memberStatus } from '../../../src/model/index.ts';
+import { fakeAgent, type FakeResponse, type Outcome } from './in-process.ts';
+
+const listener = createServer((socket) => socket.destroy());
+let openPort: number;
+/** Nothing listens on this loopback address at the port of the listener. */
+const closedAddress = '127.0.0.2';
+
+beforeAll(async () => {
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  openPort = (listener.address() as AddressInfo).port;
+});
+afterAll(() => void listener.close());
+
+const minute = 60_000;
+const agentCheck = { CheckID: 'serfHealth', Name: 'Serf', Status: 'passing', ServiceID: '', Output: '', Notes: '' };
+
+function instance(Node: string, Service: string, check: object = {}, service: object = {}) {
+  const ID = `${Node}:${Service}-1:80`;
+  const Meta = { 'portolan-port': '2380/tcp' };
+  return {
+    Node: { Node, Address: '127.0.0.1' },
+    Service: { ID, Service, Address: '', Port: openPort, Tags: ['v1'], Meta, ...service },
+    Checks: [
+      agentCheck,
+      { ...agentCheck, CheckID: `service:${ID}`, Name: 'probe', ServiceID: ID, Output: 'ok', ...check },
+    ],
+  };
+}
+type Instance = ReturnType<typeof instance>;
+
+function container({ Service }: Instance, ageMs = 60 * minute) {
+  const service = { id: Service.ID, name: Service.Service, address: '', port: 1, tags: [], containerPort: '80/tcp' };
+  return {
+    id: Service.ID,
+    name: `${Service.Service}-1`,
+    image: 'acme/app:2',
+    state: 'running',
+    startedAt: new Date(Date.now() - ageMs).toISOString(),
+    services: [{ ...service, decisions: [] }],
+    skipped: [],
+    notes: [],
+  };
+}
+
+function report(node: string, fields: object = {}) {
+  const lists = { engineErrors: [], containers: [], exits: [], changes: [], problems: [] };
+  return { node, status: 'alive', ageMs: 5_000, isRegistering: true, omittedContainers: 0, ...lists, ...fields };
+}
+
+function crash(name: string, fields: object = {}) {
+  const flags = { hasRestarted: false, isRemoved: false };
+  return {
+    id: 'x',
+    container: `${name}-0`,
+    services: [name],
+    at: Date.now() - 2 * minute,
+    exitCode: 3,
+    cause: 'crashed',
+    ...flags,
+    ...fields,
+  };
+}
+
+/** @param reports Undefined stands for Consul servers. */
+async function run(
+  argv: readonly string[],
+  instances: readonly Instance[],
+  reports: readonly object[] | undefined,
+  routes: Readonly<Record<string, FakeResponse>> = {},
+): Promise<Outcome> {
+  const names = instances.map(({ Service }) => Service.Service);
+  const nodes = ['h1', 'h2', 'h3'].map((Node) => {
+    const own = instances.filter((each) => each.Node.Node === Node);
+    const Checks = [own[0]?.Checks[0] ?? agentCheck, ...own.map((each) => each.Checks[1])];
+    return {
+      Node,
+      Address: '127.0.0.1',
+      Services: own.length === 0 ? null : own.map(({ Service }) => Service),
+      Checks,
+    };
+  });
+  const members = nodes.map(({ Node }) => ({
+    Name: Node,
+    Addr: closedAddress,
+    Port: openPort,
+    Tags: {},
+    Status: memberStatus.alive,
+  }));
+  const bodies = {
+    'agent/self': { Config: { NodeName: 'h1', Datacenter: 'dc1' }, DebugConfig: {}, Member: { Addr: '127.0.0.1' } },
+    'agent/services': {},
+    'agent/checks': {},
+    'agent/problems': { problems: [] },
+    'agent/members': members,
+    'status/leader': '127.0.0.1:8300',
+    'status/peers': [],
+    'internal/ui/nodes': nodes,
+    'internal/ui/hosts': { isSupported: reports !== undefined, hosts: reports ?? [] },
+    'catalog/services': Object.fromEntries(names.map((name) => [name, []])),
+    ...Object.fromEntries(
+      names.map((name) => [`health/service/${name}`, instances.filter(({ Service }) => Service.Service === name)]),
+    ),
+  };
+  const agent = await fakeAgent({
+    ...Object.fromEntries(Object.entries(bodies).map(([path, json]) => [`GET /v1/${path}`, { json }])),
+    ...routes,
+  });
+  try {
+    return await agent.run(argv);
+  } finally {
+    await agent.close();
+  }
+}
+
+const codesOf = async (argv: readonly string[], ...cluster: [Instance[], object[] | undefined]): Promise<string[]> =>
+  JSON.parse((await run([argv[0]!, '-format=json', ...argv.slice(1)], ...cluster)).stdout).findings.map(
+    ({ code, severity }: Record<string, string>) => `${severity} ${code}`,
+  );
+
+test.each([
+  ['db', { service: 'db', tag: '', port: undefined }],
+  ['db:5432', { service: 'db', port: 5432 }],
+  ['Primary.db.virtual.DC2.consul.', { service: 'db', tag: 'Primary', datacenter: 'dc2', isDirect: false }],
+  ['db.service.consul', { service: 'db', datacenter: undefined, isDirect: true }],
+  ['postgres://user:p@ss@db.virtual.consul:5432/shop?ssl=1', { service: 'db', port: 5432 }],
+  ['api.v2', { service: 'api.v2', tag: '' }],
+  ['service', { service: 'service' }],
+])('the called name %s is parsed', (text, expected) => {
+  expect(parseCalledName(text, 'consul')).toMatchObject(expected);
+});
+
+test('doctor NAME explains instances whose HEALTHCHECK may be waiting for each other', async () => {
+  const members = ['h2', 'h3'].map((node) =>
+    instance(node, 'etcd', { CheckID: `service:${node}:etcd-1:80:health`, Status: 'critical', Output: 'no quorum' }),
+  );
+  const { exit, stdout } = await run(['doctor', 'etcd'], members, []);
+  expect(exit).toBe(1);
+  expect(stdout).toMatch(/^Calls to etcd fail:\n.* on h2 fails its HEALTHCHECK: No quorum\./);
+  expect(stdout).toContain('SERVICE_2380_CHECK_HEALTH=false');
+  expect(await codesOf(['doctor', 'etcd'], [members[0]!, instance('h3', 'etcd')], [])).toEqual([
+    'warning check_failing',
+  ]);
+});
+
+test('doctor NAME connects to the target of the virtual address, and follows a name without its port suffix', async () => {
+  const queue = instance('h2', 'queue-5672', {}, { Meta: { [callMetaKeys.baseName]: 'queue' } });
+  const route = { node: 'h2', id: queue.Service.ID, address: '127.0.0.1', port: openPort, excluded: '' };
+  const name = { name: 'queue.virtual.consul', service: 'queue', tag: '', datacenter: 'dc1', address: '240.0.0.1' };
+  const target = `${closedAddress}:${openPort}`;
+  const addresses = [{ ...name, connections: 4, instances: [{ ...route, target }] }];
+  const routes = { 'GET /v1/agent/virtual-addresses': { json: { enabled: true, addresses } } };
+  const { exit, stdout } = await run(['doctor', 'queue:5672'], [queue], [], routes);
+  expect([exit, stdout]).toEqual([1, expect.stringContaining(`a connection from this host to ${target} is refused`)]);
+  expect(stdout).toContain('queue.virtual.consul is 240.0.0.1');
+  expect((await run(['doctor', 'queue:80'], [queue], [], routes)).stdout).toContain(
+    'No instance of queue has port 80.',
+  );
+});
+
+test('doctor NAME explains a wrong tag, a similar name and a container with another service name', async () => {
+  const web = instance('h2', 'shop-web');
+  expect((await run(['doctor', 'v2.shop-web.service.consul'], [web], [])).stdout).toContain('Their tags are v1.');
+  expect((await run(['doctor', 'shop-wbe'], [web], [])).stdout).toContain('Did you mean shop-web?');
+  const { stdout } = await run(['doctor', 'web'], [web], [report('h2', { containers: [container(web)] })]);
+  expect(stdout).toContain('is registered as shop-web, and not as web.');
+});
+
+test('a crash is a problem without another instance, a warning with one, and nothing after a replacement', async () => {
+  const web = instance('h3', 'web');
+  const crashed = report('h2', { exits: [crash('web')] });
+  const withWeb = (ageMs: number): object[] => [crashed, report('h3', { containers: [container(web, ageMs)] })];
+  expect(await codesOf(['doctor', '-cluster'], [], [crashed, report('h3')])).toEqual(['critical container_crashed']);
+  expect(await codesOf(['doctor', '-cluster'], [web], withWeb(60 * minute))).toEqual(['warning container_crashed']);
+  expect(await codesOf(['doctor', '-cluster'], [web], withWeb(minute))).toEqual([]);
+});
+
+test.each([
+  ['a new container that has not passed yet', { Status: 'critical' }, minute, undefined, []],
+  ['a container that has never passed', { Status: 'critical' }, 3 * minute, undefined, ['warning check_failing']],
+  ['a new container that had passed', { Status: 'critical' }, minute, 'passing', ['warning check_failing']],
+  ['a recent drain', { drainedMs: minute }, 60 * minute, undefined, []],
+  ['a forgotten drain', { drainedMs: 6 * minute }, 60 * minute, undefined, ['warning instance_drained']],
+])('beside a healthy instance, doctor -cluster judges %s', async (_, state, ageMs, from, codes) => {
+  const check =
+    'drainedMs' in state
+      ? { CheckID: '_service_maintenance:x', Status: 'critical', Notes: drainReason(Date.now() - state.drainedMs) }
+      : state;
+  const web = instance('h2', 'web', check);
+  const changes = from === undefined ? [] : [{ kind: 'turned', serviceId: web.Service.ID, at: Date.now(), from }];
+  const reports = [report('h2', { containers: [container(web, ageMs)], changes }), report('h3')];
+  expect(await codesOf(['doctor', '-cluster'], [web, instance('h3', 'web')], reports)).toEqual(codes);
+});
+
+test('a problem of several agents is listed once, and the outdated report of a failed agent is not used', async () => {
+  const problems = [{ code: 'memory_low', severity: 'warning', title: 'Low', subject: '', cause: 'C.', remedy: 'R.' }];
+  const { exit, stdout } = await run(
+    ['doctor', '-cluster'],
+    [],
+    [report('h2', { problems }), report('h3', { problems })],
+  );
+  expect([exit, stdout]).toEqual([1, expect.stringMatching(/^1 problem found\.\n {2}! On h2 and h3: Low\. C\./)]);
+  const web = instance('h2', 'web');
+  web.Checks[0] = { ...agentCheck, Status: 'critical' };
+  const reports = [report('h2', { status: 'failed', problems, exits: [crash('db')] }), report('h3')];
+  expect(await codesOf(['doctor', '-cluster'], [web], reports)).toEqual(['critical agent_stopped']);
+});
+
+test('with Consul servers, the commands show the catalog and call the other hosts unknown', async () => {
+  const instances = [instance('h2', 'web', { Status: 'critical', Output: 'refused' })];
+  expect(await codesOf(['doctor', '-cluster'], instances, undefined)).toEqual([
+    'critical check_failing',
+    'warning host_unknown',
+  ]);
+  expect((await run(['doctor', '-cluster'], [], undefined)).stdout).not.toContain('No problems found');
+  const { exit, stdout } = await run(['ps', '-cluster'], instances, undefined);
+  expect([exit, stdout]).toEqual([
+    1,
+    expect.stringContaining('h2: 1 critical (no report, so its containers are unknown)'),
+  ]);
+  const hosts = JSON.parse((await run(['ps', '-cluster', '-format=json'], instances, undefined)).stdout);
+  expect(hosts).toMatchObject([{ state: 'up' }, { node: 'h2', state: 'unknown', reportAgeMs: null }, { node: 'h3' }]);
+});
+
+test('ps NAME finds a service on another host, and its JSON rows name the node', async () => {
+  const web = instance('h2', 'web');
+  const reports = [report('h2', { containers: [container(web)] })];
+  const { exit, stdout } = await run(['ps', 'web'], [web], reports);
+  expect([exit, stdout]).toEqual([
+    0,
+    expect.stringMatching(/^On h2 \(reported 5 s ago\)\nContainer web-1, image acme/),
+  ]);
+  const rows = JSON.parse((await run(['ps', '-format=json', 'web'], [web], reports)).stdout);
+  expect(rows).toMatchObject([{ node: 'h2', container: 'web-1', image: 'acme/app:2', state: 'passing' }]);
+});
+
+test('ps NAME and doctor NAME do not deny a service if the other hosts cannot be read', async () => {
+  const routes = { 'GET /v1/catalog/services': { status: 500, text: 'No known Consul servers' } };
+  const { exit, stderr } = await run(['ps', 'web'], [], [], routes);
+  expect([exit, stderr]).toEqual([2, expect.stringContaining('on this host: web. The other hosts cannot be read.')]);
+  expect(await run(['doctor', 'web'], [], [], routes)).toMatchObject({
+    exit: 1,
+    stdout: expect.stringMatching(/^Calls to web can fail:\n.*The instances are unknown.*No known Consul servers/),
+  });
+});
+
+test.each([
+  ['ps', '-cluster'],
+  ['ps', 'web'],
+  ['doctor', '-cluster'],
+  ['doctor', 'web'],
+])('%s %s prints no control characters from another host', async (...argv) => {
+  const text = 'x\u001b[2J\u009b\u202e\r';
+  const web = instance('h2', 'web', { Status: 'critical', Output: text, Name: text });
+  const containers = [{ ...container(web), name: text, image: text, warnings: [text] }];
+  const problems = [{ code: 'x', severity: 'critical', title: text, subject: text, cause: text, remedy: text }];
+  const exits = [crash('web', { container: `${text}2` })];
+  const { stdout } = await run(argv, [web], [report('h2', { containers, problems, exits })]);
+  expect(stdout).toContain('x?[2J');
+  expect(stdout).not.toMatch(/(?!\n)[\p{Cc}\p{Cf}]/u);
+});
