@@ -83,10 +83,10 @@ function pageOf(self: string, isAlone: boolean | undefined): Page {
     }
     case 'nodes': {
       if (name === '') return { navIndex: 1, title: 'Nodes', body: <NodesPage /> };
-      if ((name !== self && name !== localNodeAlias) || !isLocalDatacenter)
-        return { navIndex: 1, title: name, body: <NodePage key={name} name={name} /> };
-      if (what === 'timeline') return { navIndex: 3, title: 'Timeline', body: <TimelinePage node={self} /> };
       const selected = what === 'containers' ? more.join('/') : '';
+      if ((name !== self && name !== localNodeAlias) || !isLocalDatacenter)
+        return { navIndex: 1, title: name, body: <NodePage key={name} name={name} selected={selected} /> };
+      if (what === 'timeline') return { navIndex: 3, title: 'Timeline', body: <TimelinePage node={self} /> };
       return { navIndex: 2, title: selected || self, body: <HostPage node={self} selected={selected} /> };
     }
     case 'kv':

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { Stack, useStackToken } from './stack/stack.ts';
 import { openBrowser } from './support.ts';
@@ -13,6 +14,8 @@ const defaultPaths = [
   'dc1/nodes/host-1',
   'host-3:dc1/nodes/host-3',
   'dc1/services/api',
+  'dc1/services/rabbitmq',
+  'dc1/services/worker',
   'dc1/services/api/instances/host-1/host-1:shop-api-1:3000',
   'dc1/services/api/instances/host-2/host-2:shop-api-2:3000',
   'dc1/nodes',
@@ -36,6 +39,8 @@ const variants: Readonly<Record<string, BrowserContextOptions>> = {
 };
 /** How long to wait before a screenshot, in ms, so that the page's remaining API requests can finish. */
 const settleMs = 700;
+/** How long an agent needs to report an exit to the leader, in ms. */
+const reportMs = 2_000;
 /** Debian has no dedicated `system-ui` font. Inter is similar to the fonts of other systems. */
 const fontStyle = ':root { --sans: Inter, system-ui, sans-serif }';
 
@@ -64,6 +69,9 @@ async function captureReadme(browser: Browser, stack: Stack): Promise<void> {
 }
 
 async function capturePages(browser: Browser, stack: Stack, folder: string, targets: readonly string[]): Promise<void> {
+  // The pages are reviewed with a crashed container, which the README does not show.
+  stack.nodes[2]!.engine.exit('shop-rabbitmq-1', 1);
+  await setTimeout(reportMs);
   for (const [variant, options] of Object.entries(variants)) {
     const page = await newPage(browser, options);
     for (const target of targets) {

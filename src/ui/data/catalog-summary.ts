@@ -4,14 +4,25 @@ import type { SummaryView } from '../../http/index.ts';
 import type { HealthCheck } from '../../model/index.ts';
 import { type FailingChecks, failingChecks } from '../../views/index.ts';
 import { datacenter, inDatacenter } from '../router.ts';
-import { useLive } from './live-query.ts';
+import { type Live, useLive } from './live-query.ts';
 
 export function useSummary(): ReturnType<typeof useLive<SummaryView>> {
   return useLive<SummaryView>(`/v1/internal/ui/summary?dc=${encodeURIComponent(datacenter.value)}`);
 }
 
+const useChecks = (state: 'critical' | 'warning'): Live<readonly HealthCheck[]> =>
+  useLive(inDatacenter(`/v1/health/state/${state}`));
+
+/** Withholds the summary until the failing checks have arrived too, because without them every row looks healthy. */
+export function useSummaryWithChecks(): Live<SummaryView> {
+  const summary = useSummary();
+  const missing = [useChecks('critical'), useChecks('warning')].find(({ data }) => data === undefined);
+  if (missing === undefined) return summary;
+  return { error: summary.error ?? missing.error, stale: summary.stale ?? missing.stale };
+}
+
+/** The result is complete only below a component that waits for {@link useSummaryWithChecks}. */
 export function useFailingChecks(): FailingChecks {
-  const critical = useLive<readonly HealthCheck[]>(inDatacenter('/v1/health/state/critical')).data;
-  const warning = useLive<readonly HealthCheck[]>(inDatacenter('/v1/health/state/warning')).data;
+  const [critical, warning] = [useChecks('critical').data, useChecks('warning').data];
   return useMemo(() => failingChecks([...(critical ?? []), ...(warning ?? [])]), [critical, warning]);
 }

@@ -1,6 +1,7 @@
 // Completes an operator's daily tasks on a cluster of three agents, with the mouse and with the keyboard alone. The
 // tests share the cluster, and the last ones stop two of its servers.
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { promisify } from 'node:util';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -135,11 +136,72 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
       await inMain('1 of 3 instances is healthy.').waitFor();
       await input.activate(link('shop-api-2'));
       await inMain('connection pool exhausted: 20 of 20 connections are in use').waitFor();
-      await inMain('Agent alive and reachable').waitFor();
+      await page.getByRole('definition').getByText('shop/api:1.14.0').waitFor();
+      await inMain('docker logs --tail 50 shop-api-2').waitFor();
       await inMain('traefik.http.routers.api.rule=Host(`shop.example.com`) && PathPrefix(`/api`)').waitFor();
       await page.getByRole('definition').getByText('1.14.0', { exact: true }).waitFor();
     },
   );
+
+  test('a crash on another host is explained within two clicks of the start page', async () => {
+    const container = { node: 1, name: 'orders-1', image: 'shop/orders:3', port: 80, published: 80 };
+    await stack.run({ ...container, labels: { SERVICE_NAME: 'orders' } });
+    onTestFinished(() => stack.nodes[1]!.engine.remove('orders-1'));
+    await expect.poll(() => passing('orders'), slowly).toHaveLength(1);
+    await open('');
+    await link('orders').waitFor();
+    stack.nodes[1]!.engine.exit('orders-1', 3);
+    await row('orders').filter({ hasText: 'unavailable' }).getByText('host-2: orders-1 crashed').waitFor();
+    await link('orders').click();
+    const causes = page.getByRole('region', { name: 'Causes' });
+    await causes.getByText(/orders-1 of orders on host-2 crashed .* with exit code 3/).waitFor();
+    await causes.getByText('docker logs --tail 50 orders-1').waitFor();
+    await expectAccessible(page);
+    await link('Containers on host-2').click();
+    await inMain(/Containers reported .* ago/).waitFor();
+    await causes.getByText(/orders-1 of orders on host-2 crashed/).waitFor();
+  });
+
+  test('a forgotten port on another host is explained within two clicks of the start page', async () => {
+    const container = { node: 1, name: 'cart-1', image: 'shop/cart:1', port: 80, published: null };
+    await stack.run({ ...container, labels: { SERVICE_NAME: 'cart' } });
+    onTestFinished(() => stack.nodes[1]!.engine.remove('cart-1'));
+    await open('');
+    await row('cart').getByText('host-2: cart-1 is not registered').waitFor();
+    await link('cart').click();
+    await inMain(/Port 80\/tcp: not published on the host/).waitFor();
+    await link('Containers on host-2').click();
+    await row('cart-1').getByRole('link', { name: 'Not registered' }).click();
+    const details = page.getByRole('complementary', { name: 'Details' });
+    await details.getByText('docker logs --tail 50 cart-1').waitFor();
+    await details.getByText('SERVICE_IGNORE=yes').waitFor();
+  });
+
+  test("a service's page has the image of each instance, and another host's page says where each value comes from", async () => {
+    await open('dc1/services/api');
+    await row('shop-api-2')
+      .filter({ hasText: /Since [\d:]+: 503/ })
+      .getByText('shop/api:1.14.0')
+      .waitFor();
+    await open('dc1/nodes/host-2/containers/shop-web-3');
+    await page.getByRole('complementary', { name: 'Details' }).getByText('label SERVICE_NAME').waitFor();
+  });
+
+  test('the node list does not call a node healthy before the failing checks have arrived', async () => {
+    const gate = new AbortController();
+    const released = once(gate.signal, 'abort');
+    const slow = await browser.newPage();
+    onTestFinished(() => slow.close());
+    await useStackToken(slow);
+    await slow.route('**/v1/health/state/critical?dc=dc1', (route) => released.then(() => route.continue()));
+    const responses = ['ui/summary', 'state/warning'].map((path) => slow.waitForResponse(new RegExp(path)));
+    await slow.goto(`${stack.nodes[0]!.url}/ui/dc1/nodes`);
+    for (const response of responses) await (await response).finished();
+    await slow.evaluate('new Promise(requestAnimationFrame)');
+    expect(await slow.getByText('none failing').count()).toBe(0);
+    gate.abort();
+    await slow.getByText('1 of 6 instances critical').waitFor();
+  });
 
   test.each([mouse, keyboard])(
     'the user can drain an instance on another node and end the drain, using $name',

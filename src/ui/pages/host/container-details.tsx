@@ -29,18 +29,25 @@ import { instanceUrl } from '../catalog/instance-accessors.ts';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { LogsButton } from './container-logs.tsx';
 import { flapWindowMs, type HostItem, serviceIdOf, serviceNameOf, tagsOf } from './host-items.ts';
+import { RemoteLogs } from './remote-logs.tsx';
+
+/** Whether this agent serves the logs of the container, or the container runs on another host. */
+export type LogAccess = 'enabled' | 'disabled' | 'remote';
 
 export function ContainerDetails(props: {
   readonly line: HostItem;
   readonly node: string;
   readonly events: readonly TimelineEvent[];
-  /** Whether the agent serves container logs. */
-  readonly hasLogs: boolean;
+  readonly logs: LogAccess;
 }): JSX.Element {
-  const { line, node, events, hasLogs } = props;
+  const { line, node, events } = props;
   const back = <Back node={node} />;
-  const logs = line.container && <LogsButton container={line.container.name} node={node} isEnabled={hasLogs} />;
-  if (line.skipped !== undefined) return <NotRegistered line={line} back={back} logs={logs} />;
+  const source = line.container && { container: line.container.name, node };
+  const isRemote = props.logs === 'remote';
+  const logs =
+    source && (isRemote ? <RemoteLogs {...source} /> : <LogsButton {...source} isEnabled={props.logs === 'enabled'} />);
+  if (line.skipped !== undefined)
+    return <NotRegistered line={line} back={back} logs={isRemote ? logs : <div class="bar">{logs}</div>} />;
   const name = serviceNameOf(line);
   return (
     <>
@@ -68,8 +75,9 @@ export function ContainerDetails(props: {
         )}
       </div>
       <Notes title="Warnings" notes={line.container?.warnings} />
+      {isRemote && logs}
       <div class="bar">
-        {logs}
+        {!isRemote && logs}
         <a href={instanceUrl(name, node, serviceIdOf(line))}>Instance details and maintenance</a>
       </div>
       {line.checks.length > 0 && (
@@ -134,8 +142,9 @@ export function MissingContainer(props: {
   readonly name: string;
   readonly node: string;
   readonly exclusion: HostView['excluded'][number] | undefined;
+  readonly hasTimeline: boolean;
 }): JSX.Element {
-  const { name, node, exclusion } = props;
+  const { name, node, exclusion, hasTimeline } = props;
   return (
     <div>
       <Back node={node} />
@@ -146,9 +155,11 @@ export function MissingContainer(props: {
           : `This container is ignored: ${exclusion.reason}.`}
       </p>
       {exclusion !== undefined && exclusion.hint !== '' && <p class="muted">Hint: {exclusion.hint}.</p>}
-      <p class="muted">
-        <a href={pageUrl('nodes', node, 'timeline')}>Timeline of {node}</a>
-      </p>
+      {hasTimeline && (
+        <p class="muted">
+          <a href={pageUrl('nodes', node, 'timeline')}>Timeline of {node}</a>
+        </p>
+      )}
     </div>
   );
 }
@@ -204,7 +215,7 @@ function NotRegistered(props: {
         </p>
       </div>
       <Notes title="Warnings" notes={container.warnings} />
-      <div class="bar">{logs}</div>
+      {logs}
       <section>
         <h3>Reason</h3>
         <p>

@@ -1,38 +1,23 @@
 /** The page for the agent's own host, with its containers, their services and the reasons for each registration. */
 import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
-import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../model/index.ts';
-import { bySeverity, severityOf, hostView, type HostView } from '../../../views/index.ts';
+import { exitFindings, hostView, type HostView } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { type Live, useLive } from '../../data/live-query.ts';
-import {
-  FilterBar,
-  filterText,
-  inSelectedState,
-  matchesTerms,
-  selectedState,
-  type StateFilters,
-  termsOf,
-} from '../catalog/filter-bar.tsx';
-import { useHeldRows } from '../catalog/use-stable-rows.ts';
-import { ContainerDetails, MissingContainer } from './container-details.tsx';
+import { FindingList } from '../catalog/finding-list.tsx';
+import { ContainerList } from './container-list.tsx';
 import { EmptyHost } from './empty-host.tsx';
 import { EmptyTask } from './empty-task.tsx';
-import { flappingServices, groupKey, type HostItem, hostItems, serviceNameOf, tagsOf } from './host-items.ts';
-import { HostTable } from './host-table.tsx';
+import { flappingServices, type HostItem, hostItems } from './host-items.ts';
 import { HostTitle, isEngineDown, isTaskSidecar } from './host-title.tsx';
 
 /** How often flapping is recomputed, in ms, so that a "flapping" label disappears even if no new event arrives. */
 const flapRecheckMs = 30_000;
 const flapClock = computed(() => now.value - (now.value % flapRecheckMs));
-
-const states: StateFilters<HostItem> = {
-  problems: (item) => ['critical', 'warning', 'none'].includes(severityOf(item)) || item.flaps > 0,
-  maintenance: ({ state }) => state === 'stopping',
-};
 
 interface Host {
   readonly registrator: RegistratorView;
@@ -101,51 +86,30 @@ function useHost(): Live<Host> {
 function Containers(props: { readonly node: string; readonly selected: string; readonly host: Host }): JSX.Element {
   const { node, selected, host } = props;
   const { registrator, view, items, events } = host;
-  const filter = filterText();
-  const found = useMemo(() => {
-    const terms = termsOf(filter);
-    return items.filter((item) => matchesTerms(terms, searchTextsOf(item)));
-  }, [items, filter]);
-  const shown = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
-  const { rows, containerProps } = useHeldRows(shown, ({ key }) => key, items);
-  // If the URL selects no row, the panel shows the row that had the worst health when the page loaded. It keeps showing
-  // that row when the health changes.
-  const initialKey = useRef<string>(undefined);
-  initialKey.current ??= [...items].sort((a, b) => bySeverity(severityOf(a), severityOf(b)))[0]?.key;
-  const key = selected || (initialKey.current ?? '');
-  // If the selected port's row no longer exists, the panel shows the first row of the same container.
-  const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
-  const title = <HostTitle node={node} registrator={registrator} view={view} />;
+  const title = (
+    <>
+      <HostTitle node={node} registrator={registrator} view={view} />
+      <Failures node={node} registrator={registrator} />
+    </>
+  );
   if (items.length === 0 && selected === '') {
     if (isEngineDown(registrator)) return title;
     if (isTaskSidecar(registrator)) return <EmptyTask title={title} />;
     const { ipv4, ipv6 } = registrator.hostAddress;
     return <EmptyHost title={title} address={ipv4 ?? ipv6 ?? 'ADDRESS'} />;
   }
-  return (
-    <div class={selected === '' ? 'split' : 'split detail'} {...containerProps}>
-      <div class="list">
-        {title}
-        <FilterBar
-          label="Filter containers"
-          placeholder="Filter by name, image, project or tag"
-          items={found}
-          states={states}
-        />
-        <HostTable node={node} rows={rows} selectedKey={item?.key ?? key} view={view} />
-      </div>
-      <aside id="details" class="panel follows" aria-label="Details" tabIndex={-1}>
-        {item === undefined ? (
-          <MissingContainer name={key} node={node} exclusion={view.excluded.find(({ name }) => name === key)} />
-        ) : (
-          <ContainerDetails line={item} node={node} events={events} hasLogs={registrator.settings.exposeLogs} />
-        )}
-      </aside>
-    </div>
-  );
+  const logs = registrator.settings.exposeLogs ? 'enabled' : 'disabled';
+  return <ContainerList {...{ node, selected, view, items, events, logs }} header={title} />;
 }
 
-function searchTextsOf(item: HostItem): readonly string[] {
-  const { container, group, port } = item;
-  return [container?.name ?? '', container?.image ?? '', serviceNameOf(item), groupKey(group), port, ...tagsOf(item)];
+/** Lists the containers that have failed. It is a component of its own, because it renders again as time passes. */
+function Failures({
+  node,
+  registrator,
+}: {
+  readonly node: string;
+  readonly registrator: RegistratorView;
+}): JSX.Element {
+  const containers = registrator.engines.flatMap((engine) => engine.containers);
+  return <FindingList findings={exitFindings({ node, containers, exits: registrator.exits ?? [] }, now.value)} />;
 }

@@ -31,7 +31,7 @@ export function HostTitle(props: {
     <div class="title">
       <h1>{node}</h1>
       <p class="summary">
-        <Summary view={view} text={summary} />
+        <HostSummary view={view} text={summary} />
       </p>
       <p class="facts">
         {address !== undefined && (
@@ -58,7 +58,7 @@ export function HostTitle(props: {
 }
 
 /** Renders the summary with its leading clause in the colour of the worst state. */
-function Summary({ view, text }: { readonly view: HostView; readonly text: string }): JSX.Element {
+export function HostSummary({ view, text }: { readonly view: HostView; readonly text: string }): JSX.Element {
   const { critical, warning } = countStates(view);
   const words = critical + warning > 0 ? text.split(/[,.]\s|\.$| and /)[0] : undefined;
   if (words === undefined) return <b>{text}</b>;

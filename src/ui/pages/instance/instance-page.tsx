@@ -3,7 +3,9 @@ import type { JSX } from 'preact';
 import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
 import type { CheckServiceNode } from '../../../model/index.ts';
 import {
+  containerOfInstance,
   count,
+  reportedChangeMs,
   hostPort,
   portText,
   healthOf,
@@ -16,8 +18,10 @@ import {
 import { CliCommand } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty } from '../../components/data-states.tsx';
+import { age, clock } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { StatusIcon } from '../../components/status-icon.tsx';
+import { useHostReports } from '../../data/host-reports.ts';
 import { useLive, usePolled } from '../../data/live-query.ts';
 import { datacenter, pageUrl } from '../../router.ts';
 import { settings } from '../../embedded-settings.ts';
@@ -32,11 +36,13 @@ import {
 } from '../catalog/instance-accessors.ts';
 import { PairList, TagList } from '../catalog/tags-and-metadata.tsx';
 import { LogsButton } from '../host/container-logs.tsx';
+import { RemoteLogs } from '../host/remote-logs.tsx';
 import { LocalMaintenance } from './local-maintenance.tsx';
 import { RemoteMaintenance } from './remote-drain-instructions.tsx';
 
 /** The metadata keys with which the registrator marks its services. */
-const ownershipKey = /^(?:external-source|portolan-(?:engine|container|port|digest|network))$/;
+const ownershipKey =
+  /^(?:external-source|portolan-(?:engine|container|port|digest|network|project|base-name|short-name|cluster-port))$/;
 /** The length of a container ID as the Docker CLI displays it. */
 const shortIdLength = 12;
 
@@ -88,7 +94,18 @@ function Instance(props: {
   const registrator = usePolled<RegistratorView>(
     hasContainer ? `/v1/agent/registrator/${encodeURIComponent(containerId)}` : undefined,
   ).data;
-  const container = registrator?.engines[0]?.containers[0];
+  const { reports } = useHostReports(['name', service.Service], all);
+  const report = reports.find((each) => each.node === node.Node);
+  const container = registrator?.engines[0]?.containers[0] ?? containerOfInstance(service, report);
+  const remoteName =
+    isLocal || (self.data === undefined && self.error === undefined)
+      ? undefined
+      : (container?.name ?? containerNameOf(service));
+  const since = reportedChangeMs(instance, report);
+  // The check of a running agent says nothing about the instance, unless the instance is the server itself.
+  const shownChecks = checks.filter(
+    (check) => !isAgentCheck(check) || check.Status !== 'passing' || service.ID === serverServiceId,
+  );
   const health = healthOf(checks, service.ID);
   const others = all.filter((each) => each !== instance && isDiscoverable(healthOf(each.Checks).state)).length;
   const nodeMaintenance = nodeMaintenanceIn(checks);
@@ -105,6 +122,7 @@ function Instance(props: {
           <p class="summary">
             <StatusIcon state={health.state} /> <HealthLabel {...health} />
             <span class="muted">
+              {since !== undefined && ` since ${clock(since)} (${age(since)})`}
               {isDiscoverable(health.state) ? ', included in' : ', excluded from'} DNS responses and queries for healthy
               instances
             </span>
@@ -115,7 +133,7 @@ function Instance(props: {
             <h2>Health checks</h2>
             {health.state === 'unchecked' && <p>This instance has no check of its own, so a failure goes unnoticed.</p>}
             {isNodeDown(checks) && <p>The node is down. The other checks show their last known results.</p>}
-            <CheckList checks={checks} />
+            <CheckList checks={shownChecks} />
           </section>
           <section>
             <h2>Registration</h2>
@@ -136,6 +154,13 @@ function Instance(props: {
         </div>
       </div>
       <aside class="panel" aria-label="Actions">
+        {remoteName !== undefined && (
+          <section class="actions">
+            <h2>Container</h2>
+            <RemoteLogs container={remoteName} node={node.Node} />
+            {container && <a href={pageUrl('nodes', node.Node, 'containers', container.name)}>Registration details</a>}
+          </section>
+        )}
         <section class="actions">
           <h2>Maintenance</h2>
           {isDiscoverable(health.state) && unavailableReason === undefined && (
@@ -189,6 +214,7 @@ function registrationOf(
   const { Service: service } = instance;
   const containerId = containerIdOf(service)?.slice(0, shortIdLength);
   const name = containerNameOf(service);
+  const { Passing = 1, Warning = 1 } = service.Weights ?? {};
   const pairs: readonly (readonly [string, JSX.Element | string | undefined])[] = [
     ['Address', <CopyButton key="address" text={service.SocketPath || hostPort(addressOf(instance), service.Port)} />],
     ...Object.entries(service.TaggedAddresses ?? {})
@@ -198,8 +224,9 @@ function registrationOf(
     ['Kind', service.Kind],
     ['Container', containerId && (name === undefined ? containerId : `${name} (${containerId})`)],
     ['Container port', portText(service.Meta?.['portolan-port'] ?? '')],
+    ['Cluster port', service.Meta?.['portolan-cluster-port']],
     ['Image', image],
-    ['DNS weights', service.Weights ? `passing ${service.Weights.Passing}, warning ${service.Weights.Warning}` : ''],
+    ['DNS weights', Passing === 1 && Warning === 1 ? '' : `passing ${Passing}, warning ${Warning}`],
   ];
   return pairs.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
 }

@@ -1,13 +1,20 @@
-/** The page for another node. It shows only catalog data, because only a node's own agent knows its containers. */
+/** The page for another node. With the node's report it looks like the page of this host, and otherwise shows the catalog. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { NodeInfo, NodeService } from '../../../model/index.ts';
+import type { NodeInfo, NodeService, ReceivedHostReport } from '../../../model/index.ts';
 import {
   bySeverity,
   checksByService,
+  describeReportAge,
+  exitFindings,
+  type Finding,
   hostPort,
+  count,
+  problemFinding,
+  reportedHostView,
   productOf,
   type State,
+  summarizeHost,
   type DisplayedHealth,
   healthOf,
   isAgentCheck,
@@ -16,12 +23,15 @@ import {
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty } from '../../components/data-states.tsx';
+import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
+import { useHostReports } from '../../data/host-reports.ts';
 import { useLive } from '../../data/live-query.ts';
 import { useMembers } from '../../data/members.ts';
 import { inDatacenter, pageUrl } from '../../router.ts';
 import { CheckList } from '../catalog/check-list.tsx';
 import { Clauses } from '../catalog/count-summary.tsx';
+import { FindingList } from '../catalog/finding-list.tsx';
 import { removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import { OpenOnAgent } from '../catalog/open-on-agent.tsx';
@@ -30,14 +40,18 @@ import { HeldTable } from '../catalog/stable-order-table.tsx';
 import { instanceName, instanceUrl } from '../catalog/instance-accessors.ts';
 import { WideRow } from '../catalog/shared-row-components.tsx';
 import { PairList, TagSummary } from '../catalog/tags-and-metadata.tsx';
+import { ContainerList } from '../host/container-list.tsx';
+import { hostItems } from '../host/host-items.ts';
+import { HostSummary } from '../host/host-title.tsx';
 
 interface Instance {
   readonly service: NodeService;
   readonly health: DisplayedHealth;
 }
 
-export function NodePage({ name }: { readonly name: string }): JSX.Element {
+export function NodePage({ name, selected }: { readonly name: string; readonly selected: string }): JSX.Element {
   const node = useLive<NodeInfo>(inDatacenter(`/v1/internal/ui/node/${encodeURIComponent(name)}`));
+  const { reports, isLoading, gap } = useHostReports(['node', name], node.data);
   const notFound = (
     <div class="title">
       <h1>{name}</h1>
@@ -48,79 +62,144 @@ export function NodePage({ name }: { readonly name: string }): JSX.Element {
   );
   return (
     <Loaded
-      live={node}
+      live={isLoading ? { ...node, data: undefined } : node}
       title={name}
       what={`view the node ${name}`}
       needs={[{ resource: 'node', name }, { resource: 'service' }]}
       notFound={notFound}
     >
-      {(data) => <NodeDetails node={data} />}
+      {(data) => <NodeDetails node={data} report={reports[0]} gap={gap} selected={selected} />}
     </Loaded>
   );
 }
 
-function NodeDetails({ node }: { readonly node: NodeInfo }): JSX.Element {
-  const checksOf = useMemo(() => checksByService(node.Checks ?? []), [node]);
-  const nodeChecks = checksOf('');
-  const instances = useMemo(
-    () =>
-      (node.Services ?? [])
-        .map((service): Instance => ({
-          service,
-          health: healthOf([...checksOf(service.ID), ...nodeChecks], service.ID),
-        }))
-        .sort((a, b) => bySeverity(a.health.state, b.health.state)),
-    [node],
+interface NodeProps {
+  readonly node: NodeInfo;
+  readonly report: ReceivedHostReport | undefined;
+  /** Why the report may be missing, or "". */
+  readonly gap: string;
+}
+
+function NodeDetails(props: NodeProps & { readonly selected: string }): JSX.Element {
+  const { node, report, selected } = props;
+  const view = useMemo(() => report && reportedHostView(node, report), [node, report]);
+  const items = useMemo(() => hostItems(view?.rows ?? [], new Map()), [view]);
+  if (view === undefined || report?.isRegistering !== true || items.length === 0) return <CatalogNode {...props} />;
+  const summary = <HostSummary view={view} text={summarizeHost(view, true)} />;
+  return (
+    <ContainerList
+      {...{ selected, view, items }}
+      node={node.Node}
+      events={[]}
+      logs="remote"
+      header={<NodeTitle {...props} summary={summary} />}
+      footer={
+        <div class="pad sections">
+          <NodeSections {...props} />
+        </div>
+      }
+    />
   );
-  const hasAgent = nodeChecks.some(isAgentCheck);
-  const isDown = isNodeDown(nodeChecks);
-  const product = productOf(useMembers().data?.find(({ Name }) => Name === node.Node));
+}
+
+function CatalogNode(props: NodeProps): JSX.Element {
+  const { node } = props;
+  const instances = useMemo(() => {
+    const checksOf = checksByService(node.Checks ?? []);
+    return (node.Services ?? [])
+      .map((service): Instance => ({
+        service,
+        health: healthOf([...checksOf(service.ID), ...checksOf('')], service.ID),
+      }))
+      .sort((a, b) => bySeverity(a.health.state, b.health.state));
+  }, [node]);
   return (
     <div class="split">
       <div class="list">
-        <div class="title">
-          <h1>{node.Node}</h1>
-          <p class="summary">
-            {isDown ? (
-              <b class="crit">This node is down, so its services are excluded from DNS responses.</b>
-            ) : (
-              <>
-                {hasAgent && 'This node is up. '}
-                <Summary instances={instances} />
-              </>
-            )}
-          </p>
-          <p class="facts">
-            <span>{node.Address}</span>
-            <span>{product}</span>
-          </p>
-        </div>
+        <NodeTitle {...props} summary={<Summary instances={instances} />} />
         <InstanceTable node={node} instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${node.Node}`}>
-        {!hasAgent && <p>This is an external node. It runs no agent and was registered through the catalog API.</p>}
-        {hasAgent && !isDown && !product.startsWith('Consul') && (
-          <section class="actions">
-            <h2>Containers</h2>
-            <p>Only the agent on {node.Node} knows its containers, their logs and their timeline.</p>
-            <OpenOnAgent node={node} />
-            <p>To list the containers in a terminal, run this on {node.Node}:</p>
-            <CliCommand args="ps" />
-            <CliSetup />
-          </section>
-        )}
-        {nodeChecks.length > 0 && (
-          <section>
-            <h3>Node checks</h3>
-            <CheckList checks={nodeChecks} />
-          </section>
-        )}
-        <section>
-          <h3>Metadata</h3>
-          <PairList pairs={Object.entries(node.Meta ?? {}).filter(([, value]) => value !== '')} />
-        </section>
+        <NodeSections {...props} />
       </aside>
     </div>
+  );
+}
+
+const nodeChecksOf = ({ Checks }: NodeInfo): NodeInfo['Checks'] =>
+  (Checks ?? []).filter(({ ServiceID }) => ServiceID === '');
+
+const useProduct = ({ Node }: NodeInfo): string => productOf(useMembers().data?.find(({ Name }) => Name === Node));
+
+function NodeTitle({ node, report, summary }: NodeProps & { readonly summary: JSX.Element }): JSX.Element {
+  const checks = nodeChecksOf(node);
+  const product = useProduct(node);
+  const omitted = report?.omittedContainers ?? 0;
+  const findings: readonly Finding[] =
+    report?.status === 'alive'
+      ? [...report.problems.map((problem) => problemFinding(problem, node.Node)), ...exitFindings(report, now.value)]
+      : [];
+  return (
+    <>
+      <div class="title">
+        <h1>{node.Node}</h1>
+        <p class="summary">
+          {isNodeDown(checks) ? (
+            <b class="crit">This node is down, so its services are excluded from DNS responses.</b>
+          ) : (
+            <>
+              {checks.some(isAgentCheck) && 'This node is up. '}
+              {summary}
+            </>
+          )}
+        </p>
+        <p class="facts">
+          <span>{node.Address}</span>
+          <span>{product}</span>
+          {report && <span>Containers {describeReportAge(report)}</span>}
+          {omitted > 0 && <span>The report omits {count(omitted, 'container')}.</span>}
+          {report?.engineErrors.map((text) => (
+            <span key={text}>{text}</span>
+          ))}
+        </p>
+      </div>
+      <FindingList findings={findings} />
+    </>
+  );
+}
+
+function NodeSections({ node, report, gap }: NodeProps): JSX.Element {
+  const checks = nodeChecksOf(node);
+  const hasAgent = checks.some(isAgentCheck);
+  const isConsul = useProduct(node).startsWith('Consul');
+  return (
+    <>
+      {!hasAgent && <p>This is an external node. It runs no agent and was registered through the catalog API.</p>}
+      {hasAgent && !isNodeDown(checks) && !isConsul && (
+        <section class="actions">
+          <h2>{report ? 'Timeline and logs' : 'Containers'}</h2>
+          <p>
+            {report
+              ? `Only the agent on ${node.Node} has its timeline and the logs of its containers.`
+              : `The containers on ${node.Node} are unknown. ${gap || 'Its agent has sent no report.'}`}
+          </p>
+          <OpenOnAgent node={node} />
+          <p>To list the containers in a terminal, run this on {node.Node}:</p>
+          <CliCommand args="ps" />
+          <CliSetup />
+        </section>
+      )}
+      {checks.length > 0 && (
+        <section>
+          <h3>Node checks</h3>
+          <CheckList checks={checks} />
+        </section>
+      )}
+      <section>
+        <h3>Metadata</h3>
+        <PairList pairs={Object.entries(node.Meta ?? {}).filter(([, value]) => value !== '')} />
+      </section>
+    </>
   );
 }
 

@@ -5,7 +5,7 @@ import type { SummaryView } from '../../../http/index.ts';
 import { isServer, type NodeRow } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { useSummary } from '../../data/catalog-summary.ts';
+import { useSummaryWithChecks } from '../../data/catalog-summary.ts';
 import { useNodeList } from '../../data/members.ts';
 import { datacenter } from '../../router.ts';
 import {
@@ -36,7 +36,7 @@ export function NodesPage(): JSX.Element {
   const title = `Nodes in ${datacenter.value}`;
   return (
     <Loaded
-      live={useSummary()}
+      live={useSummaryWithChecks()}
       title={title}
       what="view nodes"
       needs={[{ resource: 'node' }, { resource: 'service' }]}

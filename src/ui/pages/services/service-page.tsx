@@ -1,9 +1,13 @@
 /** The page for one service, with the health of its instances and example queries. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { CheckServiceNode } from '../../../model/index.ts';
+import type { CheckServiceNode, ReceivedHostReport } from '../../../model/index.ts';
 import {
+  absenceFindings,
   availabilityOfInstances,
+  containerOfInstance,
+  findingsOf,
+  shortImage,
   bySeverity,
   count,
   formatList,
@@ -12,14 +16,17 @@ import {
   type DisplayedHealth,
   healthOf,
   isDiscoverable,
+  reportedChangeMs,
 } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
-import { Empty } from '../../components/data-states.tsx';
-import { age } from '../../components/live-time.ts';
+import { Empty, Loading } from '../../components/data-states.tsx';
+import { age, clock, now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { StatusIcon } from '../../components/status-icon.tsx';
+import { type HostReports, useHostReports } from '../../data/host-reports.ts';
 import { datacenter, pageUrl } from '../../router.ts';
 import { Clauses } from '../catalog/count-summary.tsx';
+import { FindingList } from '../catalog/finding-list.tsx';
 import { HealthLabel, removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
@@ -32,6 +39,7 @@ import { StateChangeTimes } from './state-change-times.ts';
 
 interface Instance extends CheckServiceNode {
   readonly health: DisplayedHealth;
+  readonly report: ReceivedHostReport | undefined;
 }
 
 /** The maximum number of records in a DNS response over UDP. */
@@ -39,41 +47,85 @@ const udpRecordsMax = 3;
 /** The maximum number of tags listed. A tag that differs for each instance would otherwise fill the panel. */
 const tagsMax = 100;
 
+/** How often the ages in the findings are updated, in ms. A service can have thousands of instances. */
+const findingsRefreshMs = 10_000;
+
 const stateChanges = new StateChangeTimes();
 
 export function ServicePage({ name }: { readonly name: string }): JSX.Element {
+  const live = useInstances(name);
+  const hosts = useHostReports(['name', name], live.data);
   return (
     <Loaded
-      live={useInstances(name)}
+      live={live}
       title={name}
       what={`view the service ${name}`}
       needs={[{ resource: 'service', name }, { resource: 'node' }]}
       isEmpty={(data) => data.length === 0}
     >
-      {(data) => (data.length === 0 ? <NoInstances name={name} /> : <Service name={name} data={data} />)}
+      {(data) =>
+        data.length === 0 ? (
+          <NoInstances name={name} hosts={hosts} />
+        ) : (
+          <Service name={name} data={data} reports={hosts.reports} />
+        )
+      }
     </Loaded>
   );
 }
 
-function NoInstances({ name }: { readonly name: string }): JSX.Element {
+function NoInstances({ name, hosts }: { readonly name: string; readonly hosts: HostReports }): JSX.Element {
+  const { reports, isLoading, gap } = hosts;
+  const failures = findingsOf([], reports, now.value);
+  const findings = [...failures, ...absenceFindings(name, reports, failures, now.value)];
   return (
-    <div class="title">
-      <h1 class="service-name">{name}</h1>
-      <Empty title="This service has no instances.">
-        New instances appear here automatically. <a href={pageUrl('services')}>All services</a>
-      </Empty>
-    </div>
+    <>
+      <div class="title">
+        <h1 class="service-name">{name}</h1>
+        {isLoading ? (
+          <Loading />
+        ) : findings.length > 0 ? (
+          <p class="summary">
+            <StatusIcon state="critical" /> <b class="crit">unavailable</b>: This service has no instances.
+          </p>
+        ) : (
+          <Empty title="This service has no instances.">
+            {gap} New instances appear here automatically. <a href={pageUrl('services')}>All services</a>
+          </Empty>
+        )}
+      </div>
+      <FindingList findings={findings} hasNodeLinks />
+    </>
   );
 }
 
-function Service({ name, data }: { readonly name: string; readonly data: readonly CheckServiceNode[] }): JSX.Element {
-  const instances = useMemo(
-    () =>
-      data
-        .map((each): Instance => ({ ...each, health: healthOf(each.Checks, each.Service.ID) }))
-        .sort((a, b) => bySeverity(a.health.state, b.health.state)),
-    [data],
+interface ServiceProps {
+  readonly name: string;
+  readonly data: readonly CheckServiceNode[];
+  readonly reports: readonly ReceivedHostReport[];
+}
+
+/** Lists what the table of instances cannot show, such as a container that has crashed. */
+function ContainerFailures({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.Element {
+  const nowMs = now.value;
+  const findings = useMemo(
+    () => findingsOf(data, reports, nowMs),
+    [data, reports, Math.floor(nowMs / findingsRefreshMs)],
   );
+  return <FindingList findings={findings.filter(({ code }) => !/^(?:check|instance)_/.test(code))} hasNodeLinks />;
+}
+
+function Service({ name, data, reports }: ServiceProps): JSX.Element {
+  const instances = useMemo(() => {
+    const reportOf = new Map(reports.map((report) => [report.node, report]));
+    return data
+      .map((each): Instance => ({
+        ...each,
+        health: healthOf(each.Checks, each.Service.ID),
+        report: reportOf.get(each.Node.Node),
+      }))
+      .sort((a, b) => bySeverity(a.health.state, b.health.state));
+  }, [data, reports]);
   const tags = [...new Set(data.flatMap((each) => each.Service.Tags ?? []))].sort();
   return (
     <div class="split">
@@ -85,6 +137,7 @@ function Service({ name, data }: { readonly name: string; readonly data: readonl
             <span>{describeSources(data)}</span>
           </p>
         </div>
+        <ContainerFailures data={data} reports={reports} />
         <InstanceTable instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${name}`}>
@@ -155,9 +208,9 @@ function DnsRecords({ available }: { readonly available: readonly Instance[] }):
 function InstanceTable({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
   return (
     <HeldTable
-      kind="instances two-lines"
+      kind="service-instances two-lines"
       label="Instances, sorted by health"
-      head={namedCells('Instance', 'Health', 'Address and tags')}
+      head={namedCells('Instance', 'Health', 'Address', 'Image and tags')}
       namesOf={({ Node, Service }) => [instanceName(Service), `on ${Node.Node}`]}
       items={instances}
       keyOf={(each) => JSON.stringify([each.Node.Node, each.Service.ID])}
@@ -170,7 +223,11 @@ function InstanceTable({ instances }: { readonly instances: readonly Instance[] 
 function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly index: number }): JSX.Element {
   const { Node: node, Service: service } = row.item;
   const health = row.isRemoved ? removedHealth : row.item.health;
-  const since = stateChanges.record(`${datacenter.value}/${row.key}`, health.state, Date.now());
+  const { report } = row.item;
+  const image = containerOfInstance(service, report)?.image ?? '';
+  const observed = stateChanges.record(`${datacenter.value}/${row.key}`, health.state, Date.now());
+  const since = observed ?? (row.isRemoved ? undefined : reportedChangeMs(row.item, report));
+  const hasFailed = since !== undefined && (health.state === 'critical' || health.state === 'warning');
   return (
     <NamedRow
       index={index}
@@ -180,11 +237,12 @@ function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly
         </a>
       }
       note={`on ${node.Node}`}
-      health={health}
+      health={hasFailed ? { ...health, line: `Since ${clock(since)}: ${health.line}` } : health}
       detail={since === undefined ? '' : age(since)}
-      third={
+      third={<CopyButton text={hostPort(addressOf(row.item), service.Port)} />}
+      last={
         <>
-          <CopyButton text={hostPort(addressOf(row.item), service.Port)} />
+          <small title={image}>{shortImage(image)}</small>
           <TagSummary tags={service.Tags ?? []} />
         </>
       }

@@ -10,7 +10,8 @@ import { availabilityNames, count, type ServiceRow, serviceRows, type State } fr
 import { Empty } from '../../components/data-states.tsx';
 import { announceThrottled } from '../../components/live-region.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { useFailingChecks, useSummary } from '../../data/catalog-summary.ts';
+import { useFailingChecks, useSummaryWithChecks } from '../../data/catalog-summary.ts';
+import { useHostReports } from '../../data/host-reports.ts';
 import { usePolled } from '../../data/live-query.ts';
 import { useNodeList } from '../../data/members.ts';
 import { datacenter, inDatacenter, pageUrl } from '../../router.ts';
@@ -47,7 +48,7 @@ export function ServicesPage(): JSX.Element {
   const title = `Services in ${datacenter.value}`;
   return (
     <Loaded
-      live={useSummary()}
+      live={useSummaryWithChecks()}
       title={title}
       what="view services"
       needs={[{ resource: 'service' }, { resource: 'node' }]}
@@ -73,7 +74,8 @@ function ServicesAndNodes({ title, data }: { readonly title: string; readonly da
 
 function Services({ title, data }: { readonly title: string; readonly data: SummaryView }): JSX.Element {
   const failing = useFailingChecks();
-  const services = useMemo(() => serviceRows(data.Services, failing), [data, failing]);
+  const { reports, gap } = useHostReports(['problems', ''], data);
+  const services = useMemo(() => serviceRows(data.Services, failing, reports), [data, failing, reports]);
   const filter = filterText();
   const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
   const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
@@ -99,6 +101,7 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
             {count(instances, 'instance')} on {count(nodes, 'node')}
             {hasChart && '. The chart shows the number of instances of each service, from A to Z.'}
           </span>
+          {gap !== '' && <span>{gap}</span>}
         </p>
       </div>
       {hasChart && <ClusterChart services={services} />}

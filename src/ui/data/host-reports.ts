@@ -1,0 +1,46 @@
+/** Reads the reports in which the agents describe their containers. Pages work without them, from the catalog alone. */
+import { useEffect } from 'preact/hooks';
+import type { HostReportsView, ReceivedHostReport } from '../../model/index.ts';
+import { inDatacenter } from '../router.ts';
+import { isLeaderless, useLive, usePolled } from './live-query.ts';
+
+/** How long after a change in the catalog the reports are read again, in ms. An agent's report follows within it. */
+const reportDelayMs = 2_000;
+const noReports: readonly ReceivedHostReport[] = [];
+
+export interface HostReports {
+  readonly reports: readonly ReceivedHostReport[];
+  readonly isLoading: boolean;
+  /** Why reports may be missing in general, as a sentence, or "". */
+  readonly gap: string;
+}
+
+/**
+ * @param selection A parameter of `/v1/internal/ui/hosts`, or undefined to send no request.
+ * @param catalogData The page's data from the catalog. The reports are polled, and read earlier when it changes.
+ */
+export function useHostReports(
+  selection: readonly [parameter: 'node' | 'name' | 'problems', value: string] | undefined,
+  catalogData: unknown,
+): HostReports {
+  const path = selection && inDatacenter(`/v1/internal/ui/hosts?${selection[0]}=${encodeURIComponent(selection[1])}`);
+  const live = usePolled<HostReportsView>(path);
+  const { data, error, stale, isFiltered } = live;
+  useEffect(() => {
+    const timer = setTimeout(() => live.refresh(), reportDelayMs);
+    return () => clearTimeout(timer);
+  }, [catalogData, path]);
+  // An anonymous request is not told that reports were removed, but it is denied this agent's problems.
+  const isDenied = useLive('/v1/agent/problems').error?.isDenied === true || isFiltered === true;
+  const hasFailed = (error ?? stale) !== undefined || isLeaderless.value;
+  const gaps = [
+    isDenied && 'Log in with a token that has agent:read to see containers and crashes.',
+    hasFailed && 'The reports of the hosts cannot be read at the moment.',
+    data?.isSupported === false && 'The servers do not store the reports of hosts.',
+  ];
+  return {
+    reports: (hasFailed ? undefined : data?.hosts) ?? noReports,
+    isLoading: path !== undefined && data === undefined && !hasFailed,
+    gap: gaps.find((text) => text !== false) ?? '',
+  };
+}

@@ -1,0 +1,52 @@
+/** Lists the causes of failures, each with its remedy and command. */
+import type { JSX } from 'preact';
+import { count, type Finding } from '../../../views/index.ts';
+import { CliCommand } from '../../components/cli-command.tsx';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { pageUrl } from '../../router.ts';
+
+/** The maximum number of findings shown. The rest are collapsed, so that the page stays visible. */
+const shownMax = 3;
+const program = 'portolan ';
+
+/** @param props.hasNodeLinks Whether each finding links to the page of its node. */
+export function FindingList(props: {
+  readonly findings: readonly Finding[];
+  readonly hasNodeLinks?: boolean;
+}): JSX.Element | null {
+  const { findings, hasNodeLinks = false } = props;
+  if (findings.length === 0) return null;
+  const items = findings.map((finding, index) => <Item key={index} finding={finding} hasNodeLink={hasNodeLinks} />);
+  return (
+    <section class="findings" aria-label="Causes">
+      {items.slice(0, shownMax)}
+      {items.length > shownMax && (
+        <details>
+          <summary>Show {count(items.length - shownMax, 'more cause')}</summary>
+          {items.slice(shownMax)}
+        </details>
+      )}
+    </section>
+  );
+}
+
+function Item({ finding, hasNodeLink }: { readonly finding: Finding; readonly hasNodeLink: boolean }): JSX.Element {
+  const { severity, node, cause, remedy, command } = finding;
+  return (
+    <div class={`problem problem-${severity}`}>
+      <p>
+        {cause} {hasNodeLink && node !== '' && <a href={pageUrl('nodes', node)}>Containers on {node}</a>}
+      </p>
+      <p class="muted">{remedy}</p>
+      {command?.startsWith(program) === true ? (
+        <CliCommand args={command.slice(program.length)} />
+      ) : (
+        command !== undefined && (
+          <div class="snip">
+            <CopyButton text={command} />
+          </div>
+        )
+      )}
+    </div>
+  );
+}

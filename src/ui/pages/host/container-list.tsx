@@ -1,0 +1,79 @@
+/** The table of a host's containers beside the details of the selected one. It serves this host and every other. */
+import type { ComponentChildren, JSX } from 'preact';
+import { useMemo, useRef } from 'preact/hooks';
+import type { TimelineEvent } from '../../../model/index.ts';
+import { bySeverity, type HostView, severityOf } from '../../../views/index.ts';
+import {
+  FilterBar,
+  filterText,
+  inSelectedState,
+  matchesTerms,
+  selectedState,
+  type StateFilters,
+  termsOf,
+} from '../catalog/filter-bar.tsx';
+import { useHeldRows } from '../catalog/use-stable-rows.ts';
+import { ContainerDetails, type LogAccess, MissingContainer } from './container-details.tsx';
+import { groupKey, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
+import { HostTable } from './host-table.tsx';
+
+const states: StateFilters<HostItem> = {
+  problems: (item) => ['critical', 'warning', 'none'].includes(severityOf(item)) || item.flaps > 0,
+  maintenance: ({ state }) => state === 'stopping',
+};
+
+export function ContainerList(props: {
+  readonly node: string;
+  /** The key of the row that the URL selects, or "". */
+  readonly selected: string;
+  readonly view: HostView;
+  readonly items: readonly HostItem[];
+  readonly events: readonly TimelineEvent[];
+  readonly logs: LogAccess;
+  readonly header: ComponentChildren;
+  readonly footer?: ComponentChildren;
+}): JSX.Element {
+  const { node, selected, view, items, events, logs, header, footer } = props;
+  const filter = filterText();
+  const found = useMemo(() => {
+    const terms = termsOf(filter);
+    return items.filter((item) => matchesTerms(terms, searchTextsOf(item)));
+  }, [items, filter]);
+  const shown = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
+  const { rows, containerProps } = useHeldRows(shown, ({ key }) => key, items);
+  // If the URL selects no row, the panel shows the row that had the worst health when the page loaded. It keeps showing
+  // that row when the health changes.
+  const initialKey = useRef<string>(undefined);
+  initialKey.current ??= [...items].sort((a, b) => bySeverity(severityOf(a), severityOf(b)))[0]?.key;
+  const key = selected || (initialKey.current ?? '');
+  // If the selected port's row no longer exists, the panel shows the first row of the same container.
+  const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
+  const exclusion = view.excluded.find(({ name }) => name === key);
+  return (
+    <div class={selected === '' ? 'split' : 'split detail'} {...containerProps}>
+      <div class="list">
+        {header}
+        <FilterBar
+          label="Filter containers"
+          placeholder="Filter by name, image, project or tag"
+          items={found}
+          states={states}
+        />
+        <HostTable node={node} rows={rows} selectedKey={item?.key ?? key} view={view} />
+        {footer}
+      </div>
+      <aside id="details" class="panel follows" aria-label="Details" tabIndex={-1}>
+        {item === undefined ? (
+          <MissingContainer name={key} node={node} exclusion={exclusion} hasTimeline={logs !== 'remote'} />
+        ) : (
+          <ContainerDetails line={item} node={node} events={events} logs={logs} />
+        )}
+      </aside>
+    </div>
+  );
+}
+
+function searchTextsOf(item: HostItem): readonly string[] {
+  const { container, group, port } = item;
+  return [container?.name ?? '', container?.image ?? '', serviceNameOf(item), groupKey(group), port, ...tagsOf(item)];
+}
