@@ -15,7 +15,7 @@ export interface HostReport {
   /** One message for each engine whose containers cannot be listed. */
   readonly engineErrors: readonly string[];
   readonly containers: readonly ReportedContainer[];
-  /** The number of containers that were left out because of the size limit. */
+  /** The number of containers that were omitted because of the size limit. */
   readonly omittedContainers: number;
   readonly exits: readonly ContainerExit[];
   /** The last registration or change of status of each service. */
@@ -99,7 +99,7 @@ export interface ContainerExit {
 export type ServiceChange = Pick<TimelineEvent, 'kind' | 'service' | 'serviceId' | 'at' | 'from'>;
 
 /** `failed` and `left` mean that the agent no longer updates its report. */
-export type ReportingStatus = 'alive' | 'failed' | 'left';
+type ReportingStatus = 'alive' | 'failed' | 'left';
 
 /** A report as `/v1/internal/ui/hosts` returns it. */
 export interface ReceivedHostReport extends HostReport {

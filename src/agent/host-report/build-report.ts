@@ -22,7 +22,7 @@ const changesMax = 500;
 /** The maximum number of stopped containers, because an engine may have thousands. */
 const stoppedMax = 50;
 
-export interface ReportSources {
+interface ReportSources {
   readonly registrators: readonly Pick<Registrator, 'status' | 'explain'>[];
   readonly exits: readonly ContainerExit[];
   readonly events: readonly TimelineEvent[];

@@ -12,7 +12,7 @@ const clusterReportsPerSecondMax = 50;
 /** The longest delay after a failed attempt, in ms. It applies at once if the servers reject all reports. */
 const retryMaxMs = 300_000;
 
-export interface HostReporterOptions {
+interface HostReporterOptions {
   readonly caller: NamedCaller;
   readonly datacenter: string;
   readonly nodeName: string;

@@ -1,6 +1,6 @@
 /**
  * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
- * service name. None of these states is a problem until somebody asks for the name.
+ * service name. None of these states is a problem until a user asks about the name.
  */
 import type { ReceivedHostReport, ReportedContainer } from '../../model/index.ts';
 import { formatList } from '../format.ts';

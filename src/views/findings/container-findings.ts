@@ -6,7 +6,7 @@ import { ago, type ContainerFinding, logsCommand } from './finding.ts';
 
 type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits'>;
 
-/** The code and the wording of each exit that nobody has asked for. */
+/** The code and the wording of each kind of unintended exit. */
 const failures = new Map<ContainerExit['cause'], readonly [code: string, label: string]>([
   ['crashed', ['container_crashed', 'crashed']],
   ['out-of-memory', ['container_out_of_memory', 'ran out of memory']],
