@@ -12,6 +12,8 @@ export const callMetaKeys = {
   project: 'portolan-project',
   /** The name of the container's Compose service, if the project's containers on other hosts may call it by that name. */
   shortName: 'portolan-short-name',
+  /** It is `true` if `SERVICE_SHARED_NAME` declares that other projects use the service's name on purpose. */
+  sharedName: 'portolan-shared-name',
 } as const;
 
 /** Who may connect to an unpublished port: the datacenter's members, or also the networks that its host allows. */

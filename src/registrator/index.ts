@@ -3,6 +3,7 @@ export type { CatalogInstance, RegisteredService, IdOwners, RegistrationBackend 
 export { groupByCause, type Cause, causeKey, compare, type Comparison, type Difference } from './compare/compare.ts';
 export { managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from './mapping/checks/checks.ts';
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
+export type { OpenConnections } from './engine/open-connections.ts';
 export { type ContainerFacts, shortId } from './engine/container-facts.ts';
 export { requestedNames } from './labels/requested-names.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';

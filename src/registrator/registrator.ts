@@ -1,6 +1,7 @@
 /** Defines the registrator's public interface. `reconcile/reconciler.ts` implements it. */
 import type { Clock, DockerEngine, EcsAgent, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { RegistrationBackend } from './backend-interface.ts';
+import type { OpenConnections } from './engine/open-connections.ts';
 import type { Explanation } from './explain.ts';
 import type { RegistratorOptions } from './options.ts';
 import type { ConnectionStatus } from './reconcile/connection-status.ts';
@@ -64,6 +65,8 @@ export interface Registrator {
    * @throws EngineError if the engine is unreachable or the container does not exist.
    */
   explain(containerRef?: string): Promise<Explanation>;
+  /** Counts the open TCP connections to the services of a container (by ID or name). It runs a command in the container. */
+  countConnections(containerRef: string): Promise<OpenConnections>;
   /**
    * Returns the names of containers that have services, or that were skipped for a reason that the user probably did
    * not intend. This method sends no request.

@@ -18,6 +18,8 @@ export interface HostRow {
   /** The port, such as `80`, or "" if there is none. */
   readonly port: string;
   readonly service?: ServiceExplanation;
+  /** The metadata of the container's service. */
+  readonly meta?: Readonly<Record<string, string>> | undefined;
   /** The service, if it was registered through the API or a configuration file. */
   readonly own?: NodeService;
   readonly skipped?: Skipped;
@@ -82,6 +84,7 @@ export function hostView(input: {
   const changedAt = new Map<string, number>();
   for (const { kind, serviceId, at } of events)
     if (kind === 'turned' || kind === 'registered') changedAt.set(serviceId, at);
+  const metaOf = new Map(services.map(({ ID, Meta }) => [ID, Meta ?? undefined]));
   const rows: HostRow[] = [];
   const excluded: HostView['excluded'][number][] = [];
   let stoppedCount = 0;
@@ -102,6 +105,7 @@ export function hostView(input: {
         isFirst: own.length === 0,
         port,
         service,
+        meta: metaOf.get(service.id),
         warnings: own.length === 0 ? warnings : [],
         ...healthFields(service.id),
         since: changedAt.get(service.id) ?? startedMs,

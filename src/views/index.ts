@@ -19,6 +19,7 @@ export {
   composeUpCommand,
   isTaskDefinitionSetting,
   shellQuote,
+  portMappingOf,
   snippetOf,
   taskLabelsExample,
 } from './setting-snippets.ts';
@@ -26,6 +27,7 @@ export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
 export { bytes, portText, shortImage } from './format.ts';
+export { connectionAdvice } from './connection-advice.ts';
 export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';
 export { availabilityNames, availabilityOfInstances } from './availability.ts';
 export { checkTypeName, summarizeOutput } from './check-text.ts';

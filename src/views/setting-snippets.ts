@@ -41,20 +41,24 @@ function taskDefinitionSnippet({ what, name, value = 'VALUE' }: Setting): string
  */
 export const taskLabelsExample = '"dockerLabels": { "SERVICE_PORT": "8080" }';
 
+/** Formats a `port` setting as the value of `--publish`, such as `8080:80`, or `80` if Docker chooses the host port. */
+export function portMappingOf({ name, value = 'VALUE' }: Setting): string {
+  return `${value === '' ? '' : `${value}:`}${name.replace(/\/tcp$/, '')}`;
+}
+
 export function snippetOf(setting: Setting, container: ContainerExplanation): string {
   const { what, name, value = 'VALUE', key } = setting;
   if (what === 'flag') return key === undefined ? `${name} ${shellQuote(value)}` : configuration(key, value);
-  const port = name.replace(/\/tcp$/, '');
   if (isTaskDefinitionSetting(setting, container)) return taskDefinitionSnippet(setting);
   if (container.compose === undefined || setting.container !== undefined) {
     if (what === 'label') return `--label ${shellQuote(`${name}=${value}`)}`;
-    return what === 'port' ? `--publish ${value}:${port}` : `--network ${shellQuote(name)}`;
+    return what === 'port' ? `--publish ${portMappingOf(setting)}` : `--network ${shellQuote(name)}`;
   }
   const line =
     what === 'label'
       ? `labels:\n      ${name}: ${yaml(value)}`
       : what === 'port'
-        ? `ports: [${JSON.stringify(`${value}:${port}`)}]`
+        ? `ports: [${JSON.stringify(portMappingOf(setting))}]`
         : `networks: [${yaml(name)}]`;
   return `services:\n  ${yaml(container.compose.service)}:\n    ${line}`;
 }

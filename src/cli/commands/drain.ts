@@ -27,7 +27,7 @@ export const drain = command({
   operands: 'CONTAINER...',
   summary: 'Take a container out of service before stopping it',
   description: [
-    'Puts all services of the containers into maintenance mode, which removes them from DNS and from queries for healthy instances. The command waits until the servers have the change, and then waits for clients to notice it. The containers keep running. The command exits with code 0 only if they are still drained at the end, so that they can be stopped.',
+    'Puts all services of the containers into maintenance mode, which removes them from DNS and from queries for healthy instances. The command waits until the servers have the change, and then waits for clients to notice it. The containers keep running, and the command prints how many connections to each are still open. It exits with code 0 only if they are still drained at the end, so that they can be stopped.',
     "CONTAINER is a name or an ID on the agent's host. Containers that use its network are drained with it. A drain ends with -undo, or when the container is restarted or replaced.",
   ],
   flags: {
@@ -93,8 +93,10 @@ export const drain = command({
     if (waitMs > 0) {
       out(`Waiting ${formatGoDurationMs(waitMs)} for clients to notice`);
       await sleep(clock, waitMs);
-      await requireMinimum(await containerDrain.confirm());
     }
+    const connections = await containerDrain.describeConnections();
+    if (waitMs > 0) await requireMinimum(await containerDrain.confirm());
+    for (const line of connections) out(line);
     out(`Drained ${args.join(', ')}`);
     return 0;
   },

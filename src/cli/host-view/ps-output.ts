@@ -9,7 +9,7 @@ import {
   isHealthy,
   shellQuote,
   taskLabelsExample,
-  virtualNameOf,
+  connectionAdvice,
 } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { healthSummary, nameOf } from './row-field-formatting.ts';
@@ -56,7 +56,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const { head, rows } = drawHostTable(view, renderOptions);
   const detailsHint = `Details: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
   const registered = view.rows.find(({ skipped }) => skipped === undefined);
-  const footer = registered === undefined ? [detailsHint] : [detailsHint, usageExample(nameOf(registered), host)];
+  const footer = registered === undefined ? [detailsHint] : [detailsHint, usageExample(registered, host)];
   const singleLine = footer.join(' '.repeat(footerGap));
   const isShort = singleLine.length <= Math.min(renderOptions.width, textWidthMax);
   return [
@@ -70,9 +70,10 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   ];
 }
 
-function usageExample(name: string, { queryTarget, virtualAddresses }: Host): string {
-  const virtualName = virtualAddresses && virtualNameOf(name, queryTarget);
-  if (virtualName !== undefined) return `Connect to: ${virtualName}`;
+function usageExample(row: HostRow, { queryTarget, virtualAddresses }: Host): string {
+  const advice = virtualAddresses && connectionAdvice(row, queryTarget);
+  if (advice !== undefined) return `Connect to: ${printable(advice.destination)}`;
+  const name = nameOf(row);
   return `Query: ${digCommand(name, queryTarget) ?? curlCommand(name, queryTarget)}`;
 }
 

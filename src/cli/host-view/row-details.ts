@@ -3,7 +3,7 @@
  * the details also show its source and the setting that changes it. The functions are pure. They return separate
  * sections, so that a caller with little space can omit the blank lines between them.
  */
-import type { HealthCheck, TimelineEvent, VirtualAddress } from '../../model/index.ts';
+import { callMetaKeys, type HealthCheck, type TimelineEvent, type VirtualAddress } from '../../model/index.ts';
 import type { Setting } from '../../registrator/index.ts';
 import {
   composeUpCommand,
@@ -23,7 +23,8 @@ import {
   portText,
   isHealthy,
   describeVirtualAddress,
-  virtualNameOf,
+  connectionAdvice,
+  portMappingOf,
 } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, styleOf } from './row-field-formatting.ts';
 import { type Line, printable, styled, widthOf, wrapText } from './styled-text.ts';
@@ -63,13 +64,17 @@ export function rowDetails(line: HostRow, options: RowDetailsOptions): readonly 
 }
 
 /** Lists the unpublished ports of a registered container, because the user may have published the wrong one. */
-function privatePorts({ container, isFirst, service, port }: HostRow, width: number): Line[] {
-  const ports = container?.skipped.filter(({ meant, set }) => meant && set[0]?.what === 'port') ?? [];
+function privatePorts({ container, isFirst, service, meta, port }: HostRow, width: number): Line[] {
+  const ports = container?.skipped.filter(({ meant, set }) => meant && set.some(({ what }) => what === 'port')) ?? [];
   if (!isFirst || service === undefined || ports.length === 0) return [];
   const names = ports.map((each) => portText(each.port));
+  const remedy =
+    meta?.[callMetaKeys.access] === undefined
+      ? `publish it with -p ${service.port}:${names[0]}`
+      : 'list it in SERVICE_CLUSTER_PORTS';
   const advice =
     ports.length === 1 && container?.services.length === 1
-      ? ` If the program listens on ${names[0]} instead of ${port}, publish it with -p ${service.port}:${names[0]}.`
+      ? ` If the program listens on ${names[0]} instead of ${port}, ${remedy}.`
       : '';
   return paragraph(`Exposed, but not published or registered: ${formatList(names)}.${advice}`, width);
 }
@@ -110,12 +115,10 @@ function registered(line: HostRow, options: RowDetailsOptions, width: number): S
   const exampleQueries = [digCommand(name, queryTarget), curlCommand(name, queryTarget)].filter(
     (each) => each !== undefined,
   );
-  const virtualName = virtualAddresses && virtualNameOf(name, queryTarget);
-  const addresses = (virtualAddresses ?? []).filter((each) => each.service === name.toLowerCase());
-  const connecting =
-    virtualName === undefined
-      ? []
-      : [`Connect to ${virtualName} on any TCP port.`, ...addresses.flatMap(describeVirtualAddress)];
+  const advice = virtualAddresses && connectionAdvice(line, queryTarget);
+  const names = [name, line.meta?.[callMetaKeys.baseName]].map((each) => each?.toLowerCase());
+  const addresses = (virtualAddresses ?? []).filter((each) => names.includes(each.service));
+  const connecting = [...(advice?.sentences ?? []), ...addresses.flatMap(describeVirtualAddress)];
   const usage = [
     ...connecting.flatMap((text) => paragraph(text, width)),
     ...exampleQueries.map((each) => [styled(each)]),
@@ -178,12 +181,13 @@ function notRegistered(line: HostRow, set: readonly Setting[], width: number): S
 }
 
 /** Formats a setting in short form, such as `SERVICE_INTERNAL=true`. */
-function assignment({ what, name, value = 'VALUE', key }: Setting): string {
+function assignment(setting: Setting): string {
+  const { what, name, value = 'VALUE', key } = setting;
   switch (what) {
     case 'label':
       return `${name}=${shellQuote(value)}`;
     case 'port':
-      return `--publish ${value}:${name.replace(/\/tcp$/, '')}`;
+      return `--publish ${portMappingOf(setting)}`;
     case 'network':
       return `--network ${shellQuote(name)}`;
     case 'flag':

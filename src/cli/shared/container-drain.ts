@@ -12,6 +12,7 @@ import {
   type ContainerServices,
   findContainerServices,
   listAgentServices,
+  readOpenConnections,
 } from './container-service-lookup.ts';
 import { listAgentChecks, maintenanceReasonOf, setMaintenance } from './maintenance.ts';
 import { countInstances, type HealthEntry, isDiscoverable, pollUntilClear, readInstances } from './service-health.ts';
@@ -125,18 +126,24 @@ export class ContainerDrain {
 
   /** Returns a warning for each service whose clients will notice the drain. */
   warningsOf(instances: Instances): string[] {
-    return [...instances].flatMap(([name, all]) => {
-      const left = all.filter(isDiscoverable);
-      if (all.length > 0 && left.length === 0) return `the service ${printable(name)} has no healthy instance left`;
-      // An A record has no port, so its clients keep connecting to the drained container's port.
-      const kept = all.find((own) => {
-        const ports = left.filter((each) => addressOf(each) === addressOf(own)).map(({ Service }) => Service.Port);
-        const isFixedPort = left.some(({ Service }) => Service.Port === own.Service.Port);
-        return this.#isOwn(own) && isFixedPort && ports.length > 0 && !ports.includes(own.Service.Port);
-      });
-      if (kept === undefined) return [];
-      return `${addressOf(kept)} stays in the A records of ${printable(name)} for an instance on another port, so clients that connect to port ${kept.Service.Port} still reach the drained container`;
-    });
+    return [...instances].flatMap(([name, all]) =>
+      all.length > 0 && !all.some(isDiscoverable) ? `the service ${printable(name)} has no healthy instance left` : [],
+    );
+  }
+
+  /** Describes the open connections of each running container. A drain affects only new connections. */
+  async describeConnections(): Promise<readonly string[]> {
+    const running = this.#containers.filter(({ isStopped, services }) => !isStopped && services.length > 0);
+    const describe = async ({ id, name }: ContainerServices): Promise<string[]> => {
+      const open = await readOpenConnections(this.#deps.agent, id);
+      if (open === undefined) return [];
+      if ('error' in open) return [`The open connections of ${printable(name)} are unknown: ${printable(open.error)}`];
+      if (open.count === 0) return [`${printable(name)} has no open connections`];
+      return [
+        `${printable(name)} still has ${count(open.count, 'open connection')}. Clients keep using open connections until the container closes them.`,
+      ];
+    };
+    return (await Promise.all(running.map(describe))).flat();
   }
 
   /** Instances are identified by container ID, because service IDs are unique only within one node. */
@@ -185,8 +192,4 @@ export class ContainerDrain {
       setMaintenance(this.#deps.agent, id, reason),
     );
   }
-}
-
-function addressOf({ Node, Service }: HealthEntry): string {
-  return Service.Address || Node.Address;
 }

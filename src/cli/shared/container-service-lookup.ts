@@ -1,8 +1,9 @@
 /** Finds the services of a container on the local agent. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { RegistratorView } from '../../http/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import type { NodeService } from '../../model/index.ts';
-import { type ContainerExplanation, ownershipOf } from '../../registrator/index.ts';
+import { type ContainerExplanation, type OpenConnections, ownershipOf } from '../../registrator/index.ts';
 
 /** The minimum length of a container ID prefix, as printed by `docker ps`. */
 const idPrefixLengthMin = 12;
@@ -74,6 +75,19 @@ async function explainContainer(
   } catch (error) {
     if (error instanceof UnexpectedResponseError && [403, 404].includes(error.status)) return [];
     throw error;
+  }
+}
+
+/** Returns undefined if the agent cannot count connections, as with Consul and earlier versions. */
+export async function readOpenConnections(agent: AgentClient, container: string): Promise<OpenConnections | undefined> {
+  try {
+    const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${container}`, {
+      query: { connections: true },
+    });
+    return engines.find(({ connections }) => connections !== undefined)?.connections;
+  } catch (error) {
+    if (error instanceof UnexpectedResponseError && error.status === 404) return undefined;
+    return { error: messageOf(error) };
   }
 }
 

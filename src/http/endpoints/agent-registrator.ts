@@ -6,7 +6,13 @@
 import { EngineError } from '../../interfaces/index.ts';
 import { redactUrl } from '../../lib/index.ts';
 import type { ContainerExit } from '../../model/index.ts';
-import type { ContainerExplanation, HostAddress, Registrator, RegistratorStatus } from '../../registrator/index.ts';
+import type {
+  ContainerExplanation,
+  HostAddress,
+  OpenConnections,
+  Registrator,
+  RegistratorStatus,
+} from '../../registrator/index.ts';
 import type { RegistratorApi } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -27,6 +33,8 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
 interface EngineView {
   readonly status: RegistratorStatus;
   readonly containers: readonly ContainerExplanation[];
+  /** The open TCP connections of one container, with `?connections`. Earlier versions omit the field. */
+  readonly connections?: OpenConnections;
   /** The reason why the containers could not be listed. */
   readonly error?: string;
 }
@@ -47,7 +55,10 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
   // Read the index first, so that the next response reports any change made while the containers are inspected.
   const index = await waitForLocalIndex(api, request, exits === undefined ? engines : [...engines, exits]);
   const name = request.name;
-  const views = await Promise.all(engines.map((engine) => viewOf(engine, name === '' ? undefined : name)));
+  const countsConnections = request.query.has('connections');
+  const views = await Promise.all(
+    engines.map((engine) => viewOf(engine, name === '' ? undefined : name, countsConnections)),
+  );
   const found = views.filter((view) => view !== undefined);
   if (found.length === 0 && name !== '') throw new HttpError(404, `No such container: ${name}`);
   const { ipv4, ipv6, source, reach, missing } = registrator.hostAddress();
@@ -61,10 +72,15 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
 }
 
 /** Returns undefined if this engine has no such container. */
-async function viewOf(engine: Registrator, container: string | undefined): Promise<EngineView | undefined> {
+async function viewOf(
+  engine: Registrator,
+  container: string | undefined,
+  countsConnections: boolean,
+): Promise<EngineView | undefined> {
   try {
     const { containers } = await engine.explain(container);
-    return { status: engine.status(), containers };
+    if (container === undefined || !countsConnections) return { status: engine.status(), containers };
+    return { status: engine.status(), containers, connections: await engine.countConnections(container) };
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
     if (error.statusCode === 404) return undefined;

@@ -8,13 +8,15 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_NAME=shop':
     'Sets the service name. `a,b` registers two services. If the container has several ports, a name that is not specific to one port gets the suffix `-PORT`.',
   'SERVICE_ALIAS=db': 'Registers a second name that mirrors the health of the main service.',
+  'SERVICE_SHARED_NAME=true':
+    'Declares that several Compose projects use the name on purpose, as in a blue-green deployment. `ps` and `doctor` warn about a shared name unless all its instances have this label.',
   'SERVICE_ID=shop-1': 'Sets the service ID. The default consists of the host name, the container name and the port.',
   'SERVICE_TAGS=a,b': 'Sets the tags, separated by commas. Write `\\,` for a literal comma.',
   'SERVICE_IGNORE=yes': 'Excludes the container or the port from registration.',
   'SERVICE_PORT=9100':
     "Declares the container's port when Docker does not report it: on the host network, on another container's network, or when container addresses are registered. `9100,53/udp` declares two ports.",
   'SERVICE_CLUSTER_PORTS=5432,9187':
-    "Opens these TCP ports to the members of the datacenter and their containers, without publishing them. Each is registered with the host's address and a cluster port. In Compose, the default name becomes `PROJECT-SERVICE`. It needs `-virtual-addresses`.",
+    "Opens these TCP ports to the members of the datacenter and their containers, without publishing them. Each is registered with the host's address and a [cluster port](../guides/split-compose.md). In Compose, the default name becomes `PROJECT-SERVICE`. It needs `-virtual-addresses`.",
   'SERVICE_IP=192.0.2.7': 'Overrides the registered address.',
   'SERVICE_INTERNAL=true': "Registers the container's own address and port instead of the published ones.",
   'SERVICE_NETWORK=back':

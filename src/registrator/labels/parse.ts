@@ -60,6 +60,7 @@ export const controlKeys: readonly string[] = [
   'port',
   'cluster_ports',
   'alias',
+  'shared_name',
   'token',
   'publish_env',
   'drain_on_stop',

@@ -1,9 +1,10 @@
 /**
  * Detects different Compose services that are registered under one name, such as two services with the same image. DNS
  * would send their clients to either of them. Outside Compose, different Traefik routers identify different
- * applications. A name that a label sets is assumed to be shared on purpose.
+ * applications. A name that a label sets is not reported here; `ps` and `doctor` compare the projects of all hosts.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
+import { callMetaKeys } from '../../model/index.ts';
 import { composeLabels, labelsOf } from '../engine/container-facts.ts';
 import type { DesiredService } from './desired-service.ts';
 
@@ -36,7 +37,11 @@ export class ComposeNameCollisions {
     }
     for (const each of affected) this.#onChange(each);
 
-    const defaultNames = new Set(services.filter((each) => each.hasDefaultName).map((each) => each.definition.name));
+    const defaultNames = new Set(
+      services
+        .filter((each) => each.hasDefaultName && each.definition.meta?.[callMetaKeys.sharedName] === undefined)
+        .map((each) => each.definition.name),
+    );
     return [...defaultNames].flatMap((name) => {
       const others = [...this.#users.get(name.toLowerCase())!.keys()].filter((each) => each !== application).sort();
       if (others.length === 0) return [];

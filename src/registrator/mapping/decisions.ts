@@ -14,7 +14,7 @@ export interface Setting {
   readonly what: 'label' | 'port' | 'network' | 'flag';
   /** The label (`SERVICE_NAME`), container port (`80/tcp`), network name or `portolan registrator` flag (`-ip`). */
   readonly name: string;
-  /** The current value or an example. For `port`, it is the host port. */
+  /** The current value or an example. For `port`, it is the host port, or "" to let Docker choose one. */
   readonly value?: string;
   /** For `flag`, the equivalent key in the agent's configuration, such as `registrator.ip`. */
   readonly key?: string;
@@ -89,7 +89,7 @@ export function publishSetting(port: string, hostPort?: string, effect?: string)
 
 /** Scopes a label to one port: `SERVICE_IGNORE` becomes `SERVICE_443_IGNORE`. */
 export function forPort(setting: Setting, port: number): Setting {
-  if (setting.what !== 'label') return setting;
+  if (setting.what !== 'label' || setting.name === 'SERVICE_CLUSTER_PORTS') return setting;
   return { ...setting, name: setting.name.replace(/^SERVICE_(?!\d)/, `SERVICE_${port}_`) };
 }
 

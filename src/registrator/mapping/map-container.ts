@@ -109,6 +109,7 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     declared: general.nonEmpty('port'),
     clusterLabel: readClusterPortLabel(variables, notes),
     bridge,
+    hasClusterPorts: settings.clusterPortAccess !== undefined,
     internal: internalOf(general, settings).value,
     hasAddress: facts.task !== undefined || addressFromLabels(facts, general, settings)?.address !== undefined,
     allowsPortless: isPortlessRequested(general),
@@ -316,7 +317,8 @@ function* mergeRangesSliced(skipped: readonly Skipped[]): Generator<void, readon
       const set = first.set.map((setting): Setting => ({
         ...setting,
         name: setting.name.replace(`_${from}_`, `_${range}_`).replace(`${from}/`, `${range}/`),
-        ...(setting.what === 'port' ? { value: range } : {}),
+        ...(setting.what === 'port' && setting.value !== '' && { value: range }),
+        ...(setting.name === 'SERVICE_CLUSTER_PORTS' && { value: setting.value!.replace(/\d+$/, range) }),
       }));
       joined.push({ ...first, port: `${range}/${protocol}`, set });
     }

@@ -24,6 +24,8 @@ export interface ChosenName {
   readonly suffix: string;
   /** The name of the Compose service, if the name is the `PROJECT-SERVICE` of a container with `SERVICE_CLUSTER_PORTS`. */
   readonly shortName: string | undefined;
+  /** The short name that the service would have if no label replaced the default name. */
+  readonly lostShortName: string | undefined;
   readonly because: string;
 }
 
@@ -123,15 +125,16 @@ export function namesFor(
   const fallback = inProject ?? defaultName(facts, settings);
   const isDefault = given === undefined || given.length === 0;
   const names = isDefault ? [fallback.name] : [...new Set(given)];
-  const shortName = isDefault ? inProject?.shortName : undefined;
+  const [shortName, lostShortName] = isDefault ? [inProject?.shortName] : [undefined, inProject?.shortName];
   const because = variable?.source ?? `${fallback.because}${lacksServiceLabels(facts) ? workerHint : ''}`;
   if (candidate === undefined || !hasSuffix || (variable !== undefined && isPortSpecific(variable.scope))) {
-    return { names, suffix: '', shortName, because };
+    return { names, suffix: '', shortName, lostShortName, because };
   }
   return {
     names: names.map((name) => `${name}-${candidate.port}`),
     suffix: `-${candidate.port}`,
     shortName,
+    lostShortName,
     because: `${because}; "-${candidate.port}" because ${suffixReasons[settings.naming]}`,
   };
 }

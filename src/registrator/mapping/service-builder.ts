@@ -69,6 +69,11 @@ export class ServiceBuilder {
     const bindingSuffix = this.#portsDone.has(candidate.text) && binding !== undefined ? bindingText(binding) : '';
     this.#portsDone.add(candidate.text);
     const names = namesFor(this.#facts, candidate, applied, this.#settings, hasSuffix);
+    if (names.lostShortName !== undefined) {
+      this.#notes.addInformation(
+        `the short name "${names.lostShortName}" leads to port ${candidate.port} only on this host, because ${applied.nonEmpty('name')!.source} replaces the default name; use SERVICE_ALIAS to add a name instead`,
+      );
+    }
     const id = this.#chooseId(candidate, applied, bindingSuffix);
     yield* this.#addNamesSliced(
       names,

@@ -5,6 +5,7 @@
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import { Backoff, type ContainerInspect, type Random, type Timer } from '../../interfaces/index.ts';
 import { type ContainerFacts, isRunning, shortId } from '../engine/container-facts.ts';
+import type { OpenConnections } from '../engine/open-connections.ts';
 import type { ContainerExplanation } from '../explain.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
@@ -76,6 +77,8 @@ export interface ContainerRecord {
   explanation: ContainerExplanation | undefined;
   /** The wall-clock time of the event that is being processed, in ms. */
   eventMs: number | undefined;
+  /** The count of open connections that is in progress. */
+  counting: Promise<OpenConnections> | undefined;
 }
 
 export function createRecord(id: string, random: Random): ContainerRecord {
@@ -106,6 +109,7 @@ export function createRecord(id: string, random: Random): ContainerRecord {
     problems: { notes: [], warnings: [] },
     explanation: undefined,
     eventMs: undefined,
+    counting: undefined,
   };
 }
 

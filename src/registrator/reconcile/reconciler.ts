@@ -15,6 +15,7 @@ import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts
 import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';
 import { EngineInspector } from '../engine/inspector.ts';
+import { countOpenConnections, type OpenConnections } from '../engine/open-connections.ts';
 import { explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
 import type { RegistratorOptions } from '../options.ts';
 import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '../registrator.ts';
@@ -221,6 +222,25 @@ class Reconciler implements Registrator {
       },
       containerRef,
     );
+  }
+
+  async countConnections(containerRef: string): Promise<OpenConnections> {
+    const record = [...this.#records.values()].find(
+      ({ id, name, inspect }) =>
+        inspect !== undefined && isRunning(inspect) && matchesContainerRef(containerRef, id, name),
+    );
+    if (record === undefined) return { error: 'the container is not running' };
+    const ports = (record.explanation?.services ?? []).flatMap(
+      ({ containerPort }) => /^(\d+)\/tcp/.exec(containerPort)?.[1] ?? [],
+    );
+    // Concurrent requests share one command, so that a reader of the API cannot start many processes in a container.
+    record.counting ??= countOpenConnections(
+      this.#deps,
+      record.id,
+      new Set(ports.map(Number)),
+      this.#stopping.signal,
+    ).finally(() => (record.counting = undefined));
+    return await record.counting;
   }
 
   containerNames(): readonly string[] {

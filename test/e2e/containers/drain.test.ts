@@ -136,7 +136,7 @@ describe('portolan drain', () => {
     expect(await draining).toMatchObject({ code: 1, stderr: expect.stringContaining('is no longer drained') });
   });
 
-  test('drain warns if the host stays in the A records for an instance on another port', async () => {
+  test('drain does not warn because another host has chosen the same port', async () => {
     const Port = nextPort;
     const id = await run('fixed');
     await host.agent.put(
@@ -146,7 +146,30 @@ describe('portolan drain', () => {
     );
     host.engine.run({ name: 'fixed-2', image: 'fixed', ports: { 80: nextPort++ } });
     await waitForPassing('fixed', ['host:fixed-2:80', id, 'remote']);
-    expect((await cli('drain', '-wait=0s', 'fixed')).stderr).toContain(`connect to port ${Port} still reach`);
+    expect(await cli('drain', '-wait=0s', 'fixed')).toMatchObject({ code: 0, stderr: '' });
+  });
+
+  test('drain says how many clients are still connected to the ports of the services, and exits with code 0', async () => {
+    await run('pooled');
+    const drain = async (...sockets: string[]): Promise<string> => {
+      const rows = sockets.map((socket, index) => `   ${index}: ${socket} 00000000:00000000 00:00000000 00000000\n`);
+      host.engine.execOutput = sockets.length === 0 ? '' : `  sl  local_address rem_address   st\n${rows.join('')}`;
+      const { code, stdout } = await cli('drain', '-wait=0s', 'pooled');
+      expect(code).toBe(0);
+      return stdout;
+    };
+    const mapped = '0000000000000000FFFF0000';
+    const clients = ['020011AC:0050 0B00000A:9C40 01', `${mapped}020011AC:0050 ${mapped}010011AC:9C41 01`];
+    const others = {
+      listening: '00000000:0050 00000000:0000 0A',
+      closed: '020011AC:0050 0B00000A:9C42 06',
+      outgoing: '020011AC:9C43 0B00000A:0050 01',
+      loopback: '0100007F:0050 0100007F:9C44 01',
+      loopbackIpv6: `${'0'.repeat(24)}01000000:0050 ${'0'.repeat(24)}01000000:9C45 01`,
+    };
+    expect(await drain(...clients, ...Object.values(others))).toContain('pooled still has 2 open connections.');
+    expect(await drain(...Object.values(others))).toContain('pooled has no open connections\n');
+    expect(await drain()).toContain('The open connections of pooled are unknown: the container cannot run "cat');
   });
 
   test('-reason is stored with the drain, and a restart still ends it', async () => {

@@ -1,7 +1,7 @@
 /**
  * A Docker engine in memory on a Unix socket, so that tests can give containers to the built agent without Docker.
  * It implements what the registrator reads: version, info, list, inspect, events and logs. Commands in containers
- * exit at once with `execExitCode`.
+ * print `execOutput` and exit at once with `execExitCode`.
  */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -42,6 +42,7 @@ export class MockEngine {
   #started = 0;
   id = 'mock-engine';
   execExitCode = 0;
+  execOutput = '';
   /** Replaces the response to log requests. */
   onLogs: ((response: ServerResponse) => void) | undefined;
   readonly socketPath = join(this.#directory, 'docker.sock');
@@ -189,7 +190,7 @@ export class MockEngine {
     const [, container = '', action] = /^\/containers\/([^/]+)\/(exec|archive)$/.exec(path) ?? [];
     if (this.#find(container) !== undefined || path === '/exec/mock/start') {
       response.statusCode = action === 'exec' ? 201 : 200;
-      response.end(action === 'exec' ? '{"Id":"mock"}' : '');
+      response.end(action === 'exec' ? '{"Id":"mock"}' : action === undefined ? outputFrame(this.execOutput) : '');
       return;
     }
     const body = this.#read(path);
@@ -213,6 +214,12 @@ export class MockEngine {
     const reference = /^\/containers\/([^/]+)\/json$/.exec(path)?.[1];
     return reference === undefined ? undefined : this.#find(decodeURIComponent(reference));
   }
+}
+
+function outputFrame(text: string): Buffer {
+  const header = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]);
+  header.writeUInt32BE(Buffer.byteLength(text), 4);
+  return text === '' ? Buffer.alloc(0) : Buffer.concat([header, Buffer.from(text)]);
 }
 
 function logBody({ logs = [], tty = false }: Pick<MockContainer, 'logs' | 'tty'>, tail: number): Buffer {

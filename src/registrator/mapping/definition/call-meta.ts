@@ -7,13 +7,14 @@ import type { ContainerContext, ServiceDraft } from './definition-inputs.ts';
 /** Returns the pairs, the most important one first. */
 export function callMeta(
   { facts, settings }: ContainerContext,
-  { baseName, shortName }: ServiceDraft,
+  { baseName, shortName, applied }: ServiceDraft,
   translation: Translation | undefined,
 ): Record<string, string> {
   const pairs = [
     [callMetaKeys.clusterPort, translation?.clusterPort?.toString()],
     [callMetaKeys.access, translation?.isPublished === false ? settings.clusterPortAccess : undefined],
     [callMetaKeys.baseName, baseName],
+    [callMetaKeys.sharedName, applied.flag('shared_name')?.value === true ? 'true' : undefined],
     [callMetaKeys.project, labelsOf(facts.inspect)[composeLabels.project]],
     [callMetaKeys.shortName, shortName],
   ] as const;

@@ -2,6 +2,7 @@
 import type { Variable, Variables } from '../../labels/parse.ts';
 import { clusterPortsMax } from '../../per-container-limits.ts';
 import type { ContainerNotes } from '../container-notes.ts';
+import { labelSetting, type Skipped } from '../decisions.ts';
 import { type ContainerPort, parsePortList, sortPorts } from './container-port.ts';
 
 export interface ClusterPortLabel extends Pick<Variable, 'source'> {
@@ -32,4 +33,25 @@ export function readClusterPortLabel(variables: Variables, notes: ContainerNotes
   const ports = sortPorts(listed);
   if (ports.length > clusterPortsMax) notes.add(`${source}: only the lowest ${clusterPortsMax} ports are used`);
   return ports.length === 0 ? undefined : { source, ports: ports.slice(0, clusterPortsMax) };
+}
+
+/**
+ * Suggests the label first for a port that is not published. Calls by name need no fixed host port, so the suggestion to
+ * publish it lets Docker choose one.
+ * @param listed The ports that the label has already.
+ */
+export function withClusterPortAdvice(
+  why: Omit<Skipped, 'port'>,
+  { port }: ContainerPort,
+  listed: readonly ContainerPort[],
+): Omit<Skipped, 'port'> {
+  const value = [...listed.map((each) => each.port), port].join(',');
+  return {
+    ...why,
+    hint: `set SERVICE_CLUSTER_PORTS=${value} to open it to the cluster only; or ${why.hint}`,
+    set: [
+      labelSetting('SERVICE_CLUSTER_PORTS', value, 'opens the port to the cluster only'),
+      ...why.set.map((setting) => (setting.what === 'port' ? { ...setting, value: '' } : setting)),
+    ],
+  };
 }

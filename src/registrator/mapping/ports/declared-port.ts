@@ -27,6 +27,8 @@ export interface PortSettings {
   readonly declared: Variable | undefined;
   readonly clusterLabel: ClusterPortLabel | undefined;
   readonly bridge: BridgeResult;
+  /** Whether the agent assigns cluster ports. */
+  readonly hasClusterPorts: boolean;
   /** Whether container addresses are registered. */
   readonly internal: boolean;
   /**

@@ -5,6 +5,7 @@
 import { mapSliced, type PortBinding, filterSliced } from '../../../interfaces/index.ts';
 import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../../engine/container-facts.ts';
 import { portsMax } from '../../per-container-limits.ts';
+import { withClusterPortAdvice } from './cluster-port-label.ts';
 import { pairBindings, routedFamilyOf } from './host-bindings.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './container-port.ts';
 import { publishSetting, type Skipped } from '../decisions.ts';
@@ -127,7 +128,11 @@ export function* findCandidatesSliced(
       const reason = `it cannot have a cluster port, because ${bridge.reason}`;
       if (bindings.length === 0) return { kind: 'unpublished', reason, hint: bridge.hint, set: [], meant: false };
     }
-    if (bindings.length === 0) return { kind: 'unpublished', ...whyUnpublished(facts, network, port) };
+    if (bindings.length === 0) {
+      const why = whyUnpublished(facts, network, port);
+      const mayBeListed = portSettings.hasClusterPorts && 'address' in bridge && port.protocol === 'tcp';
+      return { kind: 'unpublished', ...(mayBeListed ? withClusterPortAdvice(why, port, clusterPorts) : why) };
+    }
     const because = ownerRef === undefined ? 'published by Docker' : `published by ${containerName(network)}`;
     return { kind: 'published', bindings, because };
   };

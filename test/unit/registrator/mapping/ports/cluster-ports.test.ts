@@ -134,13 +134,36 @@ describe('SERVICE_CLUSTER_PORTS', () => {
   });
 });
 
+describe('advice', () => {
+  test('an unpublished port gets the label as its first suggestion, with the ports that are listed already', () => {
+    const { set } = mapped({ expose: ['9187'], ...listing('5432') }).skipped[0]!;
+    expect(set.slice(0, 2)).toMatchObject([
+      { name: 'SERVICE_CLUSTER_PORTS', value: '5432,9187' },
+      { what: 'port', name: '9187/tcp', value: '' },
+    ]);
+    expect(mapped({ exposeAsWritten: ['7000-7020'] }).skipped[0]!.set[0]!.value).toBe('7000-7020');
+  });
+
+  test.each<Parameters<typeof mapped>>([
+    [{ expose: ['53/udp'] }],
+    [{ expose: ['80'] }, { clusterPortAccess: undefined }],
+  ])('the label is not suggested where it cannot work: %j', (...input) => {
+    expect(JSON.stringify(mapped(...input).skipped)).not.toContain('CLUSTER');
+  });
+
+  test('a note says that SERVICE_NAME keeps the short name on this host', () => {
+    const { notes, warnings } = mapped(listing('5432', { ...compose, SERVICE_NAME: 'orders' }));
+    expect([notes, warnings]).toEqual([[expect.stringContaining('"db" leads to port 5432 only on this host')], []]);
+  });
+});
+
 describe('metadata', () => {
   test('without the label, a Compose container keeps its name and has no short name', () => {
     const { name, meta } = mapped({ ...chosen, labels: compose }).services[0]!.definition;
     expect([name, meta!['portolan-project'], meta!['portolan-short-name']]).toEqual(['one', 'shop', undefined]);
   });
 
-  test.each(['cluster-port', 'cluster-access', 'base-name', 'project', 'short-name'])(
+  test.each(['cluster-port', 'cluster-access', 'base-name', 'project', 'short-name', 'shared-name'])(
     'no label sets portolan-%s',
     (key) => {
       const labels = { [`SERVICE_portolan-${key}`]: '1', [`SERVICE_TEMPLATE_META_portolan-${key}`]: '1' };
