@@ -41,3 +41,4 @@ export {
   redactUrls,
 } from './redaction.ts';
 export { trimTrailing } from './trim-trailing.ts';
+export { callMetaKeys } from './call-meta-keys.ts';

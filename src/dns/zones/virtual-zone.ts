@@ -1,5 +1,5 @@
 /** The interface between DNS and virtual addresses, which make `NAME.virtual.consul` one stable address. */
-import { type CheckServiceNode, serfHealthCheckId } from '../../model/index.ts';
+import { type CheckServiceNode, restoredCheckPrefix, serfHealthCheckId } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { recordType } from '../wire/message.ts';
 import { nodeAddress, serviceAddress, servicePort } from './address-translation.ts';
@@ -45,7 +45,9 @@ export function endpointsOf(
   const isHealthy = (instance: CheckServiceNode): boolean => healthy([instance], options.onlyPassing).length > 0;
   const healthOf = (instance: CheckServiceNode): InstanceEndpoint['health'] => {
     if (isHealthy(instance)) return 'healthy';
-    const Checks = instance.Checks.filter(({ CheckID }) => CheckID !== serfHealthCheckId);
+    const Checks = instance.Checks.filter(
+      ({ CheckID }) => CheckID !== serfHealthCheckId && !CheckID.startsWith(restoredCheckPrefix),
+    );
     return isHealthy({ ...instance, Checks }) ? 'agent-failed' : 'unhealthy';
   };
   return instances.map((instance) => ({
