@@ -24,20 +24,20 @@ export interface DeadHostsOptions {
   readonly logger: Logger;
 }
 
-interface Suspect {
+interface Suspect<Name> {
   /** The ports of the host's instances, by the name that has reported them. */
-  readonly reports: Map<object, readonly number[]>;
+  readonly reports: Map<Name, readonly number[]>;
   ports: readonly number[];
   reportedAtMs: number;
   silentRounds: number;
 }
 
-export class DeadHosts<Name extends object> {
+export class DeadHosts<Name> {
   readonly #options: DeadHostsOptions;
   readonly #kernel: KernelTable;
   readonly #signal: AbortSignal;
   readonly #onChange: (name: Name) => void;
-  readonly #suspects = new Map<string, Suspect>();
+  readonly #suspects = new Map<string, Suspect<Name>>();
   #isProbing = false;
 
   /** @param onChange is called for each name with an instance on a host that has died or has come back. */
@@ -52,7 +52,7 @@ export class DeadHosts<Name extends object> {
     return (this.#suspects.get(address)?.silentRounds ?? 0) >= silentRoundsMin;
   }
 
-  /** Replaces the targets of a name that are on failed nodes. A healthy instance ends the suspicion of its address. */
+  /** Replaces the targets of a name that are on failed nodes. A healthy instance revives its address at once. */
   report(name: Name, failed: readonly Endpoint[], alive: readonly string[]): void {
     for (const { reports } of this.#suspects.values()) reports.delete(name);
     for (const { address, port } of failed) {
@@ -66,7 +66,7 @@ export class DeadHosts<Name extends object> {
       this.#suspects.set(address, suspect);
     }
     const hasRevived = alive.some((address) => this.isDead(address));
-    for (const address of alive) this.#suspects.delete(address);
+    for (const suspect of alive.flatMap((address) => this.#suspects.get(address) ?? [])) suspect.silentRounds = 0;
     if (hasRevived) this.#write();
     if (this.#suspects.size > 0 && !this.#isProbing) void this.#probeUntilDone();
   }
@@ -84,7 +84,7 @@ export class DeadHosts<Name extends object> {
   }
 
   /** A live host refuses its closed gossip port. The instances are probed only otherwise, because databases log probes. */
-  async #probe(address: string, suspect: Suspect): Promise<void> {
+  async #probe(address: string, suspect: Suspect<Name>): Promise<void> {
     const { clock, gossipPort, logger } = this.#options;
     if (suspect.reports.size > 0) {
       suspect.ports = [...new Set([...suspect.reports.values()].flat())].slice(0, probesMax);
@@ -95,7 +95,7 @@ export class DeadHosts<Name extends object> {
       () => true,
       () => false,
     );
-    if (this.#signal.aborted || this.#suspects.get(address) !== suspect) return;
+    if (this.#signal.aborted) return;
     const wasDead = this.isDead(address);
     suspect.silentRounds = responds ? 0 : suspect.silentRounds + 1;
     const isForgotten = responds || clock.monotonicMs() - suspect.reportedAtMs > forgetAfterMs;
@@ -103,7 +103,7 @@ export class DeadHosts<Name extends object> {
     if (wasDead === this.isDead(address)) return;
     if (wasDead) this.#write();
     else logger.warn('a failed host does not respond; resetting the connections to it', { address });
-    for (const name of [...suspect.reports.keys()]) this.#onChange(name as Name);
+    for (const name of [...suspect.reports.keys()]) this.#onChange(name);
   }
 
   /** Resolves if the host accepts or refuses the connection. */

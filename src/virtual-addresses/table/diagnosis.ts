@@ -23,7 +23,8 @@ export async function acceptedParts(nft: Nft, range: string): Promise<ReadonlySe
     nft.accepts(replaceCommands(rulesetText(range, new Set(parts)), []));
   if (!(await accepts())) return undefined;
   const accepted = new Set<Part>();
-  for (const part of allParts) if (await accepts(part)) accepted.add(part);
+  // A part is given up until the next restart, so a failure that has another cause gets a second attempt.
+  for (const part of allParts) if ((await accepts(part)) || (await accepts(part))) accepted.add(part);
   return accepted;
 }
 
