@@ -109,7 +109,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     await exec('redis-cli', '-h', 'cache.virtual.consul', 'ping').toBe('PONG');
   });
 
-  test.each(['docker-28', 'docker-20'] as const)(
+  test.each(['docker-28', 'docker-20', 'no-proxy'] as const)(
     'every kind of caller on %s reaches local and remote instances',
     async (name) => {
       const host = hosts[name];
@@ -137,16 +137,8 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     },
   );
 
-  test('without the userland proxy, local instances are left out and the agent says why', async () => {
-    const host = hosts['no-proxy'];
-    const [local, remote] = [await host.resolve('no-proxy'), await host.resolve('docker-28')];
-    expect(remote).toBe(await hosts['docker-20'].resolve('docker-28'));
-    for (const caller of ['same-network', 'other-network', 'no-proxy', '']) {
-      expect(await host.fetch(caller, `http://${remote}/`)).toBe('docker-28:80');
-      expect(await host.fetch(caller, `http://${local}/`)).toEqual(refused);
-    }
-    expect((await host.virtual('no-proxy'))?.instances?.[0]?.excluded).toContain('userland proxy');
-    expect(await host.problems()).toMatchObject([{ code: 'virtual_addresses_limited', subject: 'userland-proxy' }]);
+  test('a name has the same address on each host', async () => {
+    expect(await hosts['no-proxy'].resolve('docker-28')).toBe(await hosts['docker-20'].resolve('docker-28'));
   });
 
   test('unknown names do not exist, and only A queries get an address', async () => {
@@ -274,7 +266,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     const cache = await host.resolve('cache');
     for (const command of ['nft flush table ip portolan', `nft delete table ip portolan && nft -f ${saved}`]) {
       await host.run('sh', '-c', command);
-      await expect.poll(() => host.run('nft', 'list', 'map', 'ip', 'portolan', 'services')).toContain(cache);
+      await expect.poll(() => host.run('nft', 'list', 'set', 'ip', 'portolan', 'names')).toContain(cache);
       await expect.poll(() => host.fetch('same-network', `http://${address}/`)).toBe('docker-28:80');
     }
   });

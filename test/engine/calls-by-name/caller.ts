@@ -14,6 +14,7 @@ export interface Call {
   readonly error?: string;
   /** The time until the connection was established. It is missing if that never happened. */
   readonly connectMs?: number;
+  readonly durationMs?: number;
 }
 
 /** A call counts as failed after this time, in ms. */
@@ -48,7 +49,7 @@ async function call(target: string): Promise<void> {
     (chunks) => (chunks.length === 0 ? { error: 'closed' } : { response: chunks.join('').trim().split('\n').at(-1) }),
     (error: NodeJS.ErrnoException) => ({ error: error.code }),
   );
-  console.log(JSON.stringify({ atMs, target, ...result, connectMs }));
+  console.log(JSON.stringify({ atMs, target, ...result, connectMs, durationMs: Date.now() - atMs }));
 }
 
 let calls = 0;

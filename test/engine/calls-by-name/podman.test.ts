@@ -1,0 +1,69 @@
+// Calls containers by name on a host with Podman, which has no userland proxy and creates its bridges on demand.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../support/dockerd.ts';
+import { Router, runIn } from '../support/router.ts';
+
+const timeout = 300_000;
+
+describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by name with Podman', { timeout }, () => {
+  const router = new Router();
+  const directory = mkdtempSync(join(tmpdir(), 'portolan-podman-names-'));
+  let engine: TestEngine;
+
+  const onHost = (...command: readonly string[]): Promise<string> => runIn(engine.netns, ...command);
+  const curl = ['curl', '-sS', '-m', '10', '--noproxy', '*'];
+  const api = async (path: string) => JSON.parse(await onHost(...curl, `127.0.0.1:8500/v1/${path}`));
+  const serve = (name: string, ...options: readonly string[]): Promise<string> =>
+    engine.run(`--name=${name}`, '-l', `SERVICE_NAME=${name}`, ...options, 'acme/plain', 'serve', name, '80');
+
+  beforeAll(async () => {
+    engine = await startEngine({ kind: 'podman-5', own: true });
+    await router.connect([engine]);
+    const flags = ['-server', '-bootstrap', `-bind=${engine.hostAddress}`, `-data-dir=${directory}`, '-node=podman'];
+    router.spawn(
+      engine.netns,
+      process.execPath,
+      bundle,
+      'agent',
+      ...flags,
+      '-registrator',
+      `-docker-host=${engine.host}`,
+      '-virtual-addresses',
+    );
+    await engine.podman('network', 'create', '--disable-dns', 'app');
+    await serve('published', '-p', '80');
+    await serve('fixed', '-p', '8080:80', '--network=app');
+    await serve('unpublished', '-l', 'SERVICE_CLUSTER_PORTS=80', '--network=app');
+  }, timeout);
+
+  afterAll(async () => {
+    await router.close();
+    await engine?.close();
+    rmSync(directory, { recursive: true, force: true });
+  }, timeout);
+
+  test.each(['published', 'fixed', 'unpublished'])('every container and the host reach the %s port', async (name) => {
+    const lookUp = () => onHost('dig', '+short', '-p', '8600', '@127.0.0.1', `${name}.virtual.consul`);
+    await expect.poll(lookUp, { timeout: 120_000 }).toMatch(/^198\./);
+    const url = `http://${await lookUp()}/`;
+    await expect.poll(() => onHost(...curl, url)).toBe(`${name}:80`);
+    for (const caller of ['published', 'fixed', 'unpublished']) {
+      const fetch = () => engine.docker('exec', caller, 'busybox', 'timeout', '10', 'wget', '-qO-', url);
+      await expect.poll(fetch, { message: caller }).toBe(`${name}:80`);
+    }
+  });
+
+  test("another machine reaches a published port's cluster port, but not an unpublished one", async () => {
+    const urlOf = async (name: string): Promise<string> => {
+      const [{ ServiceAddress, ServiceMeta }] = await api(`catalog/service/${name}`);
+      return `http://${ServiceAddress}:${ServiceMeta['portolan-cluster-port']}/`;
+    };
+    expect(await runIn(router.netns, ...curl, await urlOf('published'))).toBe('published:80');
+    await expect(runIn(router.netns, ...curl, await urlOf('unpublished'))).rejects.toMatchObject({ code: 7 });
+    expect((await api('agent/problems')).problems).toEqual([]);
+  });
+});
