@@ -1,57 +1,150 @@
-/** Measures what each event in a cluster of three hosts costs its callers. */
+/** Measures what each event in a cluster of three hosts costs a caller, beside the last release and beside HAProxy. */
+import { writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
-import { type Call, Deployment } from '../../engine/production/deployment.ts';
-import * as events from '../../engine/production/events.ts';
-import { Switch } from '../../engine/production/machine.ts';
-import { BuildEngine, buildSkipReason, repository } from '../../engine/support/images/base-images.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Call, ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
+import { currentRelease, lastRelease, type Release } from '../../engine/calls-by-name/releases.ts';
+import type { Machine } from '../../engine/production/machine.ts';
+import { buildSkipReason, repository } from '../../engine/support/images/base-images.ts';
+import { debianClient } from '../../interop/support/clients.ts';
 import { count, describeMachine, fillPage, machineText, markdownTable, progress } from '../support/report.ts';
 
-const measured: Readonly<Record<string, events.Event>> = {
-  'Rollout with `drain`': events.rollOut,
-  'Replacement of all agents': events.replaceAgents,
-  'Power cut and start of the leader': events.cutPower,
-  'Shutdown of all hosts, start of two, then the third': events.shutDownAndStartTwo,
-  'Restore into a new cluster': events.restoreIntoNewCluster,
-};
-/** Failures of one caller that are further apart than this belong to separate periods, in ms. */
-const periodGapMs = 2000;
+/** The time between two calls, which go to the name and to HAProxy in turn, in ms. */
+const intervalMs = 25;
+/** A call that takes this long has waited for a repeated SYN, in ms. */
+const delayedMsMin = 900;
+/** How long a failure lasts, in ms. Gossip needs about 13 s to declare a host failed. */
+const failureMs = 20_000;
+const byName = 'shop.virtual.consul:80';
+const byProxy = '172.17.0.1:8000';
+/** HAProxy needs fixed ports, so each replica has a twin with one. A deployment therefore does not concern it. */
+const twinPort = 8080;
 
-/** Returns the number of failures, and the longest period in which one caller had them. */
-function summarize(failures: readonly Call[]): string {
-  if (failures.length === 0) return '0';
-  const periods = new Map<string, { startMs: number; endMs: number }>();
-  let longestMs = 0;
-  for (const { from, atMs } of failures.toSorted((a, b) => a.atMs - b.atMs)) {
-    const last = periods.get(from);
-    const startMs = last !== undefined && atMs - last.endMs <= periodGapMs ? last.startMs : atMs;
-    periods.set(from, { startMs, endMs: atMs });
-    longestMs = Math.max(longestMs, atMs - startMs);
+interface Event {
+  readonly name: string;
+  readonly hasProxyResult: boolean;
+  run(cluster: ComposeCluster): Promise<unknown>;
+  repair?(cluster: ComposeCluster): Promise<unknown>;
+}
+
+const block = (verb: string, { address }: Machine): string => `iptables ${verb} FORWARD -d ${address} -j DROP`;
+
+const events: readonly Event[] = [
+  {
+    name: 'A deployment with `drain`',
+    hasProxyResult: false,
+    async run(cluster) {
+      for (const host of cluster.hosts) {
+        await host.docker('rename', 'shop', 'old');
+        await cluster.serve(host, 'shop', '-p', '80');
+        await cluster.portolan(host, 'wait', 'shop');
+        await cluster.portolan(host, 'drain', '-wait=2s', 'old');
+        await host.docker('rm', '-f', 'old');
+      }
+    },
+  },
+  {
+    name: 'All agents are replaced',
+    hasProxyResult: false,
+    async run(cluster) {
+      for (const host of cluster.hosts) {
+        await host.sh('cd agent; docker compose --progress quiet up -d --force-recreate');
+        await cluster.untilHealthy();
+      }
+    },
+  },
+  {
+    name: 'A replica is killed',
+    hasProxyResult: true,
+    run: ({ hosts }) => hosts[2].docker('kill', 'shop', 'twin').then(() => sleep(failureMs / 4)),
+    repair: ({ hosts }) => hosts[2].docker('start', 'shop', 'twin'),
+  },
+  {
+    name: 'A firewall blocks one path',
+    hasProxyResult: true,
+    run: ({ hosts: [a, , c] }) =>
+      a
+        .sh(`${block('-I', c)}; iptables -I OUTPUT -p tcp -d ${c.address} --dport ${twinPort} -j DROP`)
+        .then(() => sleep(failureMs)),
+    repair: ({ hosts: [a, , c] }) =>
+      a.sh(`${block('-D', c)}; iptables -D OUTPUT -p tcp -d ${c.address} --dport ${twinPort} -j DROP`),
+  },
+  {
+    name: 'A host loses power',
+    hasProxyResult: true,
+    run: ({ hosts }) => hosts[2].cutPower().then(() => sleep(failureMs)),
+  },
+];
+
+function summarize(calls: readonly Call[], target: string): string {
+  const own = calls.filter((call) => call.target === target);
+  const durations = own.filter(({ error }) => error === undefined).map(({ durationMs }) => durationMs!);
+  const delayed = durations.filter((ms) => ms >= delayedMsMin);
+  const longest = delayed.length === 0 ? '' : ` (${(Math.max(...delayed) / 1000).toFixed(2)} s)`;
+  return `${own.length - durations.length} / ${delayed.length}${longest} of ${count(own.length)}`;
+}
+
+async function startProxy(cluster: ComposeCluster): Promise<void> {
+  const haproxy = debianClient('haproxy');
+  if (haproxy === undefined) throw new Error('HAProxy is missing; run test/interop/support/install.sh');
+  const servers = cluster.hosts.map(({ name, address }) => ` server ${name} ${address}:${twinPort} check`);
+  const settings = [
+    'mode tcp',
+    `bind ${byProxy}`,
+    'balance random(1)',
+    'retries 3',
+    'option redispatch 1',
+    'timeout connect 1s',
+  ];
+  const config = join(cluster.directory, 'haproxy.cfg');
+  writeFileSync(config, ['global', ' maxconn 1000', 'listen shop', ...settings, ...servers, ''].join('\n'));
+  await cluster.hosts[0].sh(
+    `LD_LIBRARY_PATH=${haproxy.env['LD_LIBRARY_PATH']} ${haproxy.path} -D -f ${config} >/dev/null 2>&1`,
+  );
+}
+
+/** Returns the calls of each event. */
+async function measure(release: Release): Promise<readonly (readonly Call[])[]> {
+  const cluster = await ComposeCluster.create([hostKinds.plain, hostKinds.plain, hostKinds.plain]);
+  const callers = cluster.hosts.slice(0, 1);
+  const responses = cluster.hosts.flatMap(({ name }) => [`shop on ${name}`, `twin on ${name}`]);
+  try {
+    await cluster.start(release);
+    for (const host of cluster.hosts) {
+      await cluster.serve(host, 'shop', '-p', '80');
+      await cluster.serve(host, 'twin', '-p', `${twinPort}:80`);
+    }
+    await startProxy(cluster);
+    await cluster.startCaller(callers[0]!, release, intervalMs, [byName, byProxy]);
+    const results = [];
+    for (const event of events) {
+      await cluster.untilAnswered(responses, callers);
+      const calls = await cluster.callsDuring(() => event.run(cluster), callers);
+      progress(`${release.image}: ${event.name}: ${summarize(calls, byName)}`);
+      results.push(calls);
+      await event.repair?.(cluster);
+    }
+    return results;
+  } finally {
+    await cluster.close();
   }
-  return `${count(failures.length)} (${(longestMs / 1000).toFixed(1)} s)`;
 }
 
 const reason = await buildSkipReason();
 if (reason !== undefined) throw new Error(reason);
+const releases = [await currentRelease(), await lastRelease()] as const;
 const loadAtStart = loadavg()[0]!;
-const build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
-const deployment = new Deployment(await Switch.create(), repository, build.engine.host);
-try {
-  await deployment.setUp();
-  await deployment.startLoad();
-  const rows = [];
-  for (const [name, event] of Object.entries(measured)) {
-    const order = await deployment.leaderFirst();
-    const calls = await deployment.callsDuring(() => event(deployment, order));
-    const failures = [calls.filter((call) => call.connectionError), calls.filter((call) => call.lookupError)];
-    const cells = [name, count(calls.length), ...failures.map(summarize)];
-    progress(cells.join(' | '));
-    rows.push({ cells });
-  }
-  const table = markdownTable({ columns: ['Event', 'Calls', 'Failed connections', 'Failed lookups'], rows });
-  const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
-  fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${table}\n\n${machine}` });
-} finally {
-  await deployment.close();
-  await build.engine.close();
-}
+const [current, last] = [await measure(releases[0]), await measure(releases[1])];
+const rows = events.map(({ name, hasProxyResult }, at) => ({
+  cells: [
+    name,
+    summarize(current[at]!, byName),
+    summarize(last[at]!, byName),
+    hasProxyResult ? summarize(current[at]!, byProxy) : '',
+  ],
+}));
+const table = markdownTable({ columns: ['Event', 'Portolan', 'Version 0.2.0', 'HAProxy with retries'], rows });
+console.log(table);
+const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
+fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${table}\n\n${machine}` });

@@ -1,5 +1,5 @@
 /**
- * Measures how fast a client agent's rules follow the catalog while services change. It runs on the agent's host and
+ * Measures what a change costs a client agent, and how fast its rules follow the catalog. It runs on the agent's host and
  * prints its result as JSON. The arguments are those that main.ts passes.
  */
 import { Resolver } from 'node:dns/promises';
@@ -9,17 +9,23 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export interface ChurnResult {
+  /** The times from sending an isolated change until it took effect. */
   readonly delaysMs: readonly number[];
-  /** The CPU time of the agent and of its `nft` processes, as a share of one core. */
-  readonly cpuShare: number;
+  /** The CPU time of the agent and its child processes for an isolated change, without that of an idle agent. */
+  readonly cpuMsPerChange: number;
+  /** Their share of one core without changes, and with many. */
+  readonly idleShare: number;
+  readonly busyShare: number;
 }
 
 const [server = '', ownAddress = '', pid = '', ...numbers] = process.argv.slice(2);
-const [names = 0, seconds = 0, changesPerSecond = 0] = numbers.map(Number);
+const [existingNames = 0, names = 0, seconds = 0, changesPerSecond = 0] = numbers.map(Number);
 const instancesPerName = 3;
 const probePort = 9000;
 /** The time within which a change must reach the kernel, in ms. */
 const delayMsMax = 30_000;
+/** The pause between two isolated changes, in ms. It exceeds the agent's pause between two batches. */
+const isolationMs = 300;
 const resolver = new Resolver();
 resolver.setServers(['127.0.0.1:8600']);
 
@@ -39,8 +45,8 @@ async function resolve(name: string): Promise<string> {
   return (await resolver.resolve4(`${name}.virtual.consul`))[0]!;
 }
 
-/** Connects every 5 ms until the address accepts or refuses connections. Returns how long that took, in ms. */
-async function until(address: string, wantsAccepted: boolean): Promise<number> {
+/** Connects every 5 ms until the address accepts or refuses connections. */
+async function until(address: string, wantsAccepted: boolean): Promise<void> {
   for (const startMs = performance.now(); performance.now() - startMs < delayMsMax; await sleep(5)) {
     const socket = connect(80, address);
     const isAccepted = await once(socket, 'connect').then(
@@ -48,49 +54,64 @@ async function until(address: string, wantsAccepted: boolean): Promise<number> {
       () => false,
     );
     socket.destroy();
-    if (isAccepted === wantsAccepted) return performance.now() - startMs;
+    if (isAccepted === wantsAccepted) return;
   }
   throw new Error('the rule did not change');
 }
 
 /** Returns the user and system time of the agent and its finished children. The kernel counts in hundredths of a second. */
-function cpuSeconds(): number {
+function cpuMs(): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
-  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
+  return 10 * fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0);
+}
+
+/** Repeats a step for the duration of a measurement. */
+async function measure(step: (count: number) => Promise<unknown>): Promise<{ cpu: number; ms: number; count: number }> {
+  const [startMs, startCpu] = [performance.now(), cpuMs()];
+  let count = 0;
+  while (performance.now() - startMs < 1000 * seconds) await step(count++);
+  return { cpu: cpuMs() - startCpu, ms: performance.now() - startMs, count };
 }
 
 createServer((socket) => socket.destroy())
   .listen(probePort)
   .unref();
-const batch = 20;
-for (let first = 0; first < names; first += batch) {
+const batch = 50;
+for (let first = existingNames; first < names; first += batch) {
   const added = Array.from({ length: batch }, async (_, at) => {
-    for (let instance = 0; instance < instancesPerName; instance++)
-      await register(`name-${first + at}`, instance, 'passing');
-    await resolve(`name-${first + at}`);
+    for (let instance = 0; instance < instancesPerName; instance++) {
+      await register(`name${first + at}`, instance, 'passing');
+    }
+    await resolve(`name${first + at}`);
   });
   await Promise.all(added);
 }
 await register('probe', 0, 'passing');
 const probe = await resolve('probe');
 
-let changes = 0;
-const churn = setInterval(() => {
-  const round = Math.floor(changes / names);
-  void register(`name-${changes++ % names}`, 0, round % 2 === 0 ? 'critical' : 'passing');
-}, 1000 / changesPerSecond);
-const [startMs, startCpu] = [performance.now(), cpuSeconds()];
+const busy = await measure((count) => {
+  const status = Math.floor(count / names) % 2 === 0 ? 'critical' : 'passing';
+  return Promise.all([
+    register(`name${count % names}`, existingNames === names ? 1 : 0, status),
+    sleep(1000 / changesPerSecond),
+  ]);
+});
 const delaysMs: number[] = [];
-while (performance.now() - startMs < 1000 * seconds) {
-  await register('probe', 0, 'passing');
-  await until(probe, true);
-  await sleep(400 + 200 * Math.random());
-  const failedMs = performance.now();
-  await register('probe', 0, 'critical');
-  await until(probe, false);
-  delaysMs.push(performance.now() - failedMs);
-  await sleep(300);
-}
-clearInterval(churn);
-const result: ChurnResult = { delaysMs, cpuShare: (1000 * (cpuSeconds() - startCpu)) / (performance.now() - startMs) };
+const isolated = await measure(async (count) => {
+  await sleep(isolationMs);
+  const [startMs, isPassing] = [performance.now(), count % 2 === 1];
+  await register('probe', 0, isPassing ? 'passing' : 'critical');
+  await until(probe, isPassing);
+  delaysMs.push(performance.now() - startMs);
+});
+// A refused call makes the agent watch more closely for 30 s, so the idle agent gets the same calls.
+await register('probe', 0, 'critical');
+const idle = await measure(() => sleep(isolationMs).then(() => until(probe, false)));
+const idleShare = idle.cpu / idle.ms;
+const result: ChurnResult = {
+  delaysMs,
+  cpuMsPerChange: (isolated.cpu - idleShare * isolated.ms) / isolated.count,
+  idleShare,
+  busyShare: busy.cpu / busy.ms,
+};
 console.log(JSON.stringify(result));

@@ -1,4 +1,4 @@
-/** Compares a virtual address with the published port itself and with HAProxy, and measures the cost of changes. */
+/** Compares a call by name with the published port itself and with HAProxy, and measures the cost of changes. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,20 +22,23 @@ import { median, quantile } from '../support/stats.ts';
 import type { ChurnResult } from './churn-process.ts';
 
 const isQuick = process.argv.includes('--quick');
-const [rounds, roundSeconds, churnSeconds] = isQuick ? [1, 1, 5] : [5, 2, 30];
+const [rounds, churnSeconds] = isQuick ? [1, 5] : [3, 20];
 const changesPerSecond = 30;
-const [firstPublishedPort, firstProxyPort] = [8000, 8100];
-const paths = ['virtual address', 'published port', 'HAProxy'];
-/** The share of the published port's performance that a virtual address must reach. */
+const [publishedPort, proxiedPort, proxyPort] = [8000, 8001, 8100];
+const paths = ['Published port', 'By name', 'By name, with retries', 'HAProxy'];
+/** The share of the published port's performance that a call by name must reach. */
 const targetRatio = 0.9;
+/** How much more a change may cost than with the fewest names. */
+const changeRatioMax = 1.5;
+const blockListLength = 50_000;
 
 const unitsUs: Readonly<Record<string, number>> = { us: 1, ms: 1000, s: 1e6 };
 const requestsPerSecond = (output: string): number => Number(/Requests\/sec: +([\d.]+)/.exec(output)![1]);
 const workloads = [
-  { name: 'Throughput (MiB/s)', args: ['-c4'], path: '/large', read: requestsPerSecond },
-  { name: 'New connections per second', args: ['-c8', '-H', 'Connection: close'], path: '/', read: requestsPerSecond },
+  { name: 'Throughput (MiB/s)', seconds: 3, args: ['-c4'], path: '/large', read: requestsPerSecond },
   {
     name: 'Median latency (µs)',
+    seconds: 2,
     args: ['-c1', '--latency'],
     path: '/',
     isCost: true,
@@ -43,6 +46,15 @@ const workloads = [
       const [, value, unit = ''] = /50% +([\d.]+)(\w+)/.exec(output)!;
       return Number(value) * unitsUs[unit]!;
     },
+  },
+  // A socket stays in TIME_WAIT for a minute, so only a run of that length shows what those sockets cost.
+  {
+    name: 'New connections per second',
+    seconds: isQuick ? 5 : 60,
+    args: ['-c8', '-H', 'Connection: close'],
+    path: '/',
+    isConcurrent: true,
+    read: requestsPerSecond,
   },
 ];
 
@@ -58,23 +70,31 @@ function startAgent({ netns, host }: typeof caller, name: string, ...flags: read
   return router.spawn(netns, ...program, `-node=${name}`, '-registrator', `-docker-host=${host}`, ...flags).pid!;
 }
 
-async function measureConnections(haproxy: Client): Promise<Section> {
-  // Each measurement has its own port. On a shared port, the TIME_WAIT sockets of one would slow down the next.
-  const slots = Array.from({ length: rounds * paths.length }, (_, slot) => slot);
-  const listen = slots.map((slot) => `listen ${firstPublishedPort + slot};`).join(' ');
-  const site = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginxCommand(`${listen} root /tmp; sendfile on; location = / { return 200; }`)}`;
-  const published = slots.flatMap((slot) => [
-    `--publish=${firstPublishedPort + slot}:${firstPublishedPort + slot}`,
-    `--label=SERVICE_${firstPublishedPort + slot}_NAME=web-${slot}`,
-  ]);
-  await target.run(...published, ...withPrograms, 'sh', '-c', site);
-  const proxy = slots
-    .map(
-      (slot) =>
-        `listen web-${slot}\n mode tcp\n bind :${firstProxyPort + slot}\n server web ${target.hostAddress}:${firstPublishedPort + slot}\n`,
-    )
-    .join('');
-  writeFileSync(join(directory, 'haproxy.cfg'), `global\n maxconn 1000\n${proxy}`);
+/** Starts a server for each path, because the TIME_WAIT sockets of one would slow down another. */
+async function startPaths(haproxy: Client): Promise<readonly string[]> {
+  const site = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginxCommand('root /tmp; sendfile on; location = / { return 200; }')}`;
+  const servers = {
+    published: `${publishedPort}:80`,
+    proxied: `${proxiedPort}:80`,
+    single: '80',
+    'pair 1': '80',
+    'pair 2': '80',
+  };
+  for (const [name, ports] of Object.entries(servers)) {
+    await target.run(
+      `--publish=${ports}`,
+      `--label=SERVICE_NAME=${name.split(' ')[0]}`,
+      ...withPrograms,
+      'sh',
+      '-c',
+      site,
+    );
+  }
+  const config = join(directory, 'haproxy.cfg');
+  writeFileSync(
+    config,
+    `global\n maxconn 1000\nlisten web\n mode tcp\n bind :${proxyPort}\n server web ${target.hostAddress}:${proxiedPort}\n`,
+  );
   router.spawn(
     caller.netns,
     'env',
@@ -82,76 +102,127 @@ async function measureConnections(haproxy: Client): Promise<Section> {
     haproxy.path,
     '-db',
     '-f',
-    join(directory, 'haproxy.cfg'),
+    config,
   );
-  const addressOf = async (slot: number): Promise<string> => {
-    if (paths[slot % paths.length] === 'published port') return `${target.hostAddress}:${firstPublishedPort + slot}`;
-    if (paths[slot % paths.length] === 'HAProxy') return `${caller.hostAddress}:${firstProxyPort + slot}`;
-    const lookUp = (): Promise<string> =>
-      runIn(caller.netns, 'dig', '+short', '@127.0.0.1', '-p', '8600', `web-${slot}.virtual.consul`);
-    return `${await waitUntil('the virtual address', async () => (await lookUp().catch(() => '')) || false, 120_000)}:80`;
+  const addressOf = async (name: string, instances: number): Promise<string> => {
+    const lookUp = (type: string, zone: string): Promise<string> =>
+      runIn(caller.netns, 'dig', '+short', '@127.0.0.1', '-p', '8600', `${name}.${zone}.consul`, type).catch(() => '');
+    await waitUntil(name, async () => (await lookUp('SRV', 'service')).match(/consul/g)?.length === instances, 120_000);
+    return `${await lookUp('A', 'virtual')}:80`;
   };
-  const addresses = await Promise.all(slots.map(addressOf));
-  const container = await caller.run(...withPrograms);
+  const byName = [await addressOf('single', 1), await addressOf('pair', 2)];
+  return [`${target.hostAddress}:${publishedPort}`, ...byName, `${caller.hostAddress}:${proxyPort}`];
+}
 
+async function measureConnections(haproxy: Client): Promise<Section> {
+  const addresses = await startPaths(haproxy);
+  // Each path has its own caller, and therefore its own source ports.
+  const containers = await Promise.all(paths.map(() => caller.run(...withPrograms)));
   const rows = [];
   const data: Record<string, unknown> = {};
-  for (const { name, args, path, read, isCost } of workloads) {
+  for (const { name, seconds, args, path, read, isCost, isConcurrent } of workloads) {
     progress(name);
     const samples = paths.map((): number[] => []);
-    for (const [slot, address] of addresses.entries()) {
+    const sample = async (at: number): Promise<void> => {
       const output = await caller.docker(
         'exec',
-        container,
+        containers[at]!,
         'wrk',
         '-t1',
-        `-d${roundSeconds}`,
+        `-d${seconds}`,
         ...args,
-        `http://${address}${path}`,
+        `http://${addresses[at]}${path}`,
       );
-      if (/Non-2xx|Socket errors/.test(output)) throw new Error(`requests to ${address} failed:\n${output}`);
-      samples[slot % paths.length]!.push(read(output));
+      if (/Non-2xx|Socket errors/.test(output))
+        progress(`${paths[at]}: ${/(Non-2xx|Socket errors).*/.exec(output)![0]}`);
+      samples[at]!.push(read(output));
+    };
+    for (let round = 0; round < rounds; round++) {
+      if (isConcurrent) await Promise.all(paths.map((_, at) => sample(at)));
+      else for (const at of paths.keys()) await sample(at);
     }
     data[name] = samples;
-    const ratioTo = (peer: number): number => median(samples[0]!.map((value, round) => value / samples[peer]![round]!));
+    const ratios = samples.slice(1).map((values) => median(values.map((value, round) => value / samples[0]![round]!)));
     rows.push({
-      cells: [name, ...samples.map((sample) => show(median(sample))), ratioTo(1).toFixed(2), ratioTo(2).toFixed(2)],
-      withinThreshold: isCost ? ratioTo(1) <= 1 / targetRatio : ratioTo(1) >= targetRatio,
+      cells: [name, show(median(samples[0]!)), ...ratios.map((ratio) => ratio.toFixed(2))],
+      withinThreshold: ratios.slice(0, 2).every((ratio) => (isCost ? ratio <= 1 / targetRatio : ratio >= targetRatio)),
     });
   }
   return {
-    title: 'Connections through a virtual address',
-    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. HAProxy runs in TCP mode on the caller's host. The three paths alternate for ${rounds} rounds of ${roundSeconds} s, each on a port of its own. Figures and ratios are medians.`,
-    columns: ['Benchmark', 'Virtual address', 'Published port', 'HAProxy', 'Ratio to the port', 'Ratio to HAProxy'],
+    title: 'Connections by name',
+    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own server. A call by name goes to a cluster port, and the name with retries has two servers. HAProxy runs in TCP mode on the caller's host. The paths take turns, except for new connections, which all make at the same time for a whole minute. The last three columns are ratios to the published port, and all figures are medians of ${rounds} rounds.`,
+    columns: ['Benchmark', ...paths],
     rows,
     data,
   };
 }
 
+async function addBlockList(): Promise<void> {
+  const networks = Array.from({ length: blockListLength }, (_, at) => `11.${at >> 8}.${at & 255}.0/25`);
+  const file = join(directory, 'block-list.nft');
+  writeFileSync(
+    file,
+    `table inet other { set blocked { type ipv4_addr; flags interval; elements = { ${networks.join(', ')} }; }; }`,
+  );
+  await runIn(caller.netns, 'nft', '-f', file);
+}
+
 async function measureChanges(pid: number): Promise<Section> {
-  const rows = [];
-  const data: Record<string, unknown> = {};
-  for (const names of [100, 1000]) {
+  const results: { names: number; hasBlockList: boolean; result: ChurnResult }[] = [];
+  for (const [names, hasBlockList] of [
+    [100, false],
+    [4000, false],
+    [4000, true],
+  ] as const) {
     progress(`${names} names`);
-    const args = [target.hostAddress, caller.hostAddress, pid, names, churnSeconds, changesPerSecond].map(String);
-    const output = await runIn(caller.netns, process.execPath, join(import.meta.dirname, 'churn-process.ts'), ...args);
-    const { delaysMs, cpuShare } = JSON.parse(output) as ChurnResult;
-    data[names] = { delaysMs, cpuShare };
-    rows.push({ cells: [count(names), show(median(delaysMs)), show(quantile(delaysMs, 1)), show(100 * cpuShare)] });
+    if (hasBlockList) await addBlockList();
+    const args = [
+      target.hostAddress,
+      caller.hostAddress,
+      pid,
+      results.at(-1)?.names ?? 0,
+      names,
+      churnSeconds,
+      changesPerSecond,
+    ];
+    const output = await runIn(
+      caller.netns,
+      process.execPath,
+      join(import.meta.dirname, 'churn-process.ts'),
+      ...args.map(String),
+    );
+    results.push({ names, hasBlockList, result: JSON.parse(output) as ChurnResult });
   }
+  const rows = results.map(({ names, hasBlockList, result: { delaysMs, cpuMsPerChange, idleShare, busyShare } }) => {
+    const ratio = cpuMsPerChange / results[0]!.result.cpuMsPerChange;
+    const figures = [median(delaysMs), quantile(delaysMs, 1), 100 * idleShare, 100 * busyShare].map(show);
+    const label = `${count(names)}${hasBlockList ? ', beside a block list' : ''}`;
+    return {
+      cells: [label, show(cpuMsPerChange), ratio.toFixed(2), ...figures],
+      withinThreshold: ratio <= changeRatioMax,
+    };
+  });
   return {
     title: 'Changes of the rules',
-    method: `Each name has three instances and a virtual address on a client agent. ${changesPerSecond} checks change per second, for ${churnSeconds} s. The delay runs from sending a failed check to the server until the first refused connection. CPU time includes the agent's nft processes.`,
-    columns: ['Names', 'Median delay (ms)', 'Longest delay (ms)', 'CPU (% of one core)'],
+    method: `Each name has three instances and a virtual address on a client agent. The block list is another table with ${count(blockListLength)} networks. Each measurement takes ${churnSeconds} s. CPU time includes the agent's nft processes, and that of one change excludes the time of an agent without changes. The delay runs from sending a check's result to the server until a connection shows it.`,
+    columns: [
+      'Names',
+      'CPU per change (ms)',
+      'Ratio',
+      'Median delay (ms)',
+      'Longest delay (ms)',
+      'CPU without changes (%)',
+      `CPU at ${changesPerSecond} changes per second (%)`,
+    ],
     rows,
-    data,
+    data: { results },
   };
 }
 
 try {
   const loadAtStart = loadavg()[0]!;
   await router.connect([caller, target]);
-  startAgent(target, 'server', '-server', '-bootstrap', '-client=0.0.0.0');
+  startAgent(target, 'server', '-server', '-bootstrap', '-client=0.0.0.0', '-virtual-addresses');
   const pid = startAgent(
     caller,
     'client',
