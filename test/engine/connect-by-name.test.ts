@@ -239,7 +239,10 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
       };
       await Promise.all([startBackend(0), startBackend(1)]);
       await caller.resolve('shop', 2);
-      const nginx = nginxCommand('location / { proxy_pass http://shop.virtual.consul; proxy_next_upstream off; }');
+      // With these timeouts, a request that hangs becomes an error whose phase nginx logs.
+      const nginx = nginxCommand(
+        'location / { proxy_pass http://shop.virtual.consul; proxy_next_upstream off; proxy_connect_timeout 20s; proxy_read_timeout 20s; }',
+      );
       await caller.start('nginx', '--network=app', ...withPrograms, 'sh', '-c', nginx);
       await expect.poll(() => caller.fetch('same-network', 'http://nginx/')).toMatch(/^shop-/);
       const load = 'while :; do wget -qO- http://nginx/ 2>&1; busybox usleep 20000; done';
@@ -253,7 +256,8 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
       }
       const responses = async (): Promise<string[]> => (await caller.docker('logs', 'load')).split('\n');
       await expect.poll(responses).toContain(`shop-${replacements + 1}:80`);
-      expect((await responses()).filter((line) => !/^shop-\d+:80$/.test(line))).toEqual([]);
+      const failures = (await responses()).filter((line) => !/^shop-\d+:80$/.test(line));
+      expect(failures, await caller.build.cli(['logs', 'nginx'])).toEqual([]);
       await caller.docker('rm', '-f', 'load', 'nginx');
     },
   );

@@ -154,7 +154,9 @@ export class KernelTable {
   }
 
   #enqueue(work: () => Promise<void>): Promise<void> {
-    return (this.#queue = this.#queue.then(work));
+    const report = (error: unknown): void =>
+      this.#options.logger.error('failed to update the nftables table', { error });
+    return (this.#queue = this.#queue.then(work).catch(report));
   }
 
   #schedule(): void {

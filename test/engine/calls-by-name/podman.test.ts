@@ -57,12 +57,13 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
     }
   });
 
-  test("another machine reaches a published port's cluster port, but not an unpublished one", async () => {
+  test('another machine reaches a published port, but not a cluster port', async () => {
     const urlOf = async (name: string): Promise<string> => {
-      const [{ ServiceAddress, ServiceMeta }] = await api(`catalog/service/${name}`);
-      return `http://${ServiceAddress}:${ServiceMeta['portolan-cluster-port']}/`;
+      const [{ ServiceAddress, ServicePort }] = await api(`catalog/service/${name}`);
+      return `http://${ServiceAddress}:${ServicePort}/`;
     };
     expect(await runIn(router.netns, ...curl, await urlOf('published'))).toBe('published:80');
+    expect(await onHost(...curl, await urlOf('unpublished'))).toBe('unpublished:80');
     await expect(runIn(router.netns, ...curl, await urlOf('unpublished'))).rejects.toMatchObject({ code: 7 });
     expect((await api('agent/problems')).problems).toEqual([]);
   });
