@@ -213,8 +213,8 @@ export class AgentLifecycle {
         this.#pidFile = config.pidFile;
       },
       () => components.virtualAddresses?.start(),
-      () => components.containerDns?.markReady(),
       () => components.restoredContainers.readyForLookups(),
+      () => components.containerDns?.markReady(),
       async () => {
         for (const { host, port } of await dns.start(dnsAddresses(config))) {
           for (const network of ['udp', 'tcp']) {
