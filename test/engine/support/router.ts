@@ -53,7 +53,9 @@ export class Router {
       await runIn(this.netns, 'ip', 'address', 'add', `${gatewayOf(engine)}/24`, 'dev', link);
       await runIn(this.netns, 'ip', 'link', 'set', link, 'up');
     }
-    this.spawn(this.netns, ...dnsmasq, '--local=/#/', `--address=/example.org/${exampleAddress}`);
+    // Only a host record gives an AAAA query an empty response instead of NXDOMAIN, which fails the whole lookup in musl.
+    const records = [`--address=/example.org/${exampleAddress}`, `--host-record=www.example.org,${exampleAddress}`];
+    this.spawn(this.netns, ...dnsmasq, '--local=/#/', ...records);
   }
 
   /** Starts a program on the router or on a host. It runs until `close`. */

@@ -3,6 +3,7 @@ import packet, { type Answer } from 'dns-packet';
 import { describe, expect, test } from 'vitest';
 import { responseCode } from '../../../../src/dns/wire/message.ts';
 import { hasLoopbackRange } from '../../../helpers/loopback.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
 import { addressesOf, outsideAddress, queryFor, startContainerDns, startUpstream } from './fixture.ts';
 
 const name = 'www.example.org';
@@ -179,6 +180,7 @@ test.runIf(hasLoopbackRange)("a client that floods a silent zone does not displa
     void busy.ask(`${sent <= 1100 ? sent : 1}.silent.example.org`);
     if (sent % 100 === 0) expect(addressesOf(await client.ask('n1.node.consul'))).toEqual(['10.0.0.1']);
   }
+  await waitUntil("the resolver's limit to fail a query", () => busy.replies.length > 0);
   upstream.isPrompt = true;
   expect(addressesOf(await client.ask(name))).toEqual([outsideAddress]);
   upstream.respond(0);

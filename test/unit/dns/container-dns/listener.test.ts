@@ -1,11 +1,12 @@
 // Tests whom container DNS serves, what it reports, and how it behaves while the agent starts and stops.
 import { describe, expect, test, vi } from 'vitest';
+import { defaultDnsOptions } from '../../../../src/dns/index.ts';
 import { responseCode } from '../../../../src/dns/wire/message.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { hasLoopbackRange } from '../../../helpers/loopback.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { queryTcp, queryUdp } from '../dns-client.ts';
-import { addressesOf, gateway, outsideAddress, queryFor, startContainerDns } from './fixture.ts';
+import { addressesOf, gateway, outsideAddress, queryFor, startContainerDns, startUpstream } from './fixture.ts';
 
 const timeoutMs = 30_000;
 
@@ -29,6 +30,17 @@ describe.each([
     const { port } = await startContainerDns({ isLocalClient: () => classify(isLocal) });
     expect((await queryTcp(port, queryFor('n1.node.consul'), timeoutMs)) !== null).toBe(isLocal);
   });
+});
+
+test('new recursors take effect within 2 s, and the responses of the old ones are discarded', async () => {
+  const [old, next] = [await startUpstream(true), await startUpstream(true)];
+  let options = { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', recursors: [old.address] };
+  const { clock, client } = await startContainerDns({ options: () => options });
+  await client.ask('www.example.org');
+  options = { ...options, recursors: [next.address] };
+  await clock.advance(2000);
+  await client.ask('www.example.org');
+  expect([old.queries.length, next.queries.length]).toEqual([1, 1]);
 });
 
 describe('problems', () => {
