@@ -16,7 +16,7 @@ import {
 } from '../rpc/index.ts';
 import { outdatedWaitMsMax } from './blocking-queries.ts';
 import type { Cluster } from './cluster-interface.ts';
-import { isAlive, type LanServers } from './lan-servers.ts';
+import { isAlive, type LanServers, raftId } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
 import type { SecureCallName } from './primary/routing.ts';
 
@@ -29,7 +29,7 @@ const waitFactorMax = 17 / 16;
 
 interface StaleReadRelayDeps {
   readonly datacenter: string;
-  readonly log: Pick<Consensus, 'leaderAddress' | 'peers' | 'stateAgeNs'>;
+  readonly log: Pick<Consensus, 'leaderAddress' | 'configuration' | 'stateAgeNs'>;
   readonly lan: LanServers;
   readonly cluster: Cluster | undefined;
   /** Returns the wait time of a blocking query, in ms. */
@@ -95,8 +95,12 @@ export class StaleReadRelay {
 
   async #find(cluster: Cluster): Promise<void> {
     const { datacenter, log, lan } = this.#deps;
-    // A server that is in another cluster must not be used, so only the peers in the Raft configuration are asked.
-    const peers = log.leaderAddress === '' ? log.peers.flatMap((address) => lan.at(address) ?? []) : [];
+    // A server that has lost its data has a new ID. It must not be used, because it may have formed an empty cluster.
+    const entries = log.leaderAddress === '' ? log.configuration.Servers : [];
+    const peers = entries.flatMap(({ ID, Address }) => {
+      const server = lan.at(Address);
+      return server !== undefined && raftId(server) === ID && isAlive(server) ? [server] : [];
+    });
     const ask = async (server: RpcServerAddress): Promise<void> => {
       const leader = await cluster.callServer(
         server,
@@ -106,7 +110,7 @@ export class StaleReadRelay {
       );
       if (leader !== '' && !this.#isStopped) this.#server ??= server;
     };
-    await Promise.allSettled(peers.filter(isAlive).map(ask));
+    await Promise.allSettled(peers.map(ask));
     this.#search = undefined;
     this.isAvailable();
   }

@@ -142,6 +142,25 @@ describeWith('a server that does not receive updates', needs, ({ prerequisites }
     }
   });
 
+  test('returns no stopped instance when only its link to the leader fails', { timeout: timeoutMs }, async () => {
+    onTestFailed(() => cluster.keepLogs());
+    await cluster.waitUntilFormed(servers);
+    const leader = await cluster.leader();
+    const [follower, third] = servers.filter((server) => server !== leader) as [Member, Member];
+    const addresses = async (): Promise<readonly string[]> =>
+      (await follower.dns('api.service.consul', 'A')).flatMap((answer) => (answer.type === 'A' ? [answer.data] : []));
+    for (const server of servers) await untilWritten(server, '/v1/agent/service/register', { Name: 'api' });
+    await expect.poll(addresses, { timeout: wakeLimitMs }).toHaveLength(3);
+    cluster.network.partition([follower.host], [leader.host]);
+    try {
+      for (const server of [follower, third]) await server.request('PUT', '/v1/agent/service/deregister/api');
+      await expect.poll(addresses, { timeout: wakeLimitMs }).toEqual([leader.address]);
+    } finally {
+      cluster.network.heal();
+    }
+    await cluster.waitUntilFormed(servers);
+  });
+
   test('forwards reads if the snapshot of the leader does not fit on its disk', { timeout: timeoutMs }, async () => {
     onTestFailed(() => cluster.keepLogs());
     await cluster.waitUntilFormed([...servers, client]);

@@ -61,6 +61,7 @@ beforeEach(() => {
     get hasCommittedState() {
       return state.lastContactNs !== Number.MAX_SAFE_INTEGER;
     },
+    configuration: { Servers: [] },
     verifyLeader: () => verifyLeader(),
     onLeadership: (listener: () => void) => {
       listeners.push(listener);
