@@ -9,7 +9,7 @@ import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts'
 
 /** The limit on concurrent queries. Further queries are dropped and counted, and clients retry them. */
 const queriesMax = 4096;
-const droppedMetric: readonly string[] = ['dns', 'udp_dropped'];
+const droppedCounter: readonly string[] = ['dns', 'udp_dropped'];
 
 /** Returns the response to one packet, or null to send nothing. Never rejects. */
 type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
@@ -77,7 +77,7 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
       const response = await respond(packet, 'udp', `${from.address}:${from.port}`);
       if (response !== null) via.send(response, from);
     };
-    if (!(queue?.add(from.address, task) ?? start(task))) metrics.count(droppedMetric);
+    if (!(queue?.add(from.address, task) ?? start(task))) metrics.count(droppedCounter);
   };
   const onPacket: OnPacket = (packet, from, via) => {
     const admission = admits?.(from.address, packet) ?? true;
@@ -86,7 +86,7 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
       const task = async (): Promise<void> => {
         if (await admission) serve(packet, from, via);
       };
-      if (!start(task)) metrics.count(droppedMetric);
+      if (!start(task)) metrics.count(droppedCounter);
     }
   };
   const socket = isUnspecified(host)
