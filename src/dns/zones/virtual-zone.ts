@@ -31,7 +31,7 @@ export interface InstanceEndpoint {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
-  /** `agent-failed` means that only the check of its node's agent fails. The instance itself may still work. */
+  /** `agent-failed` means that its agent has failed, or has returned and not yet confirmed it. It may still work. */
   readonly health: 'healthy' | 'agent-failed' | 'unhealthy';
 }
 

@@ -1,5 +1,5 @@
 /** Gives names this node's instances from the local state, which is current even while no server responds. */
-import type { CheckServiceNode } from '../../model/index.ts';
+import { type CheckServiceNode, restoredCheckPrefix } from '../../model/index.ts';
 import { ServiceNames } from './service-names.ts';
 
 export interface OwnServicesOptions {
@@ -39,6 +39,13 @@ export class OwnServices {
     const { ownInstances, localServices, token } = this.#options;
     if (!this.#names.covers(service)) return [];
     const accepted = new Set(acceptedIds ?? localServices().map(({ ID }) => ID));
-    return [service, ...this.#names.suffixedOf(service)].flatMap((each) => ownInstances.of(each, token(), accepted));
+    return [service, ...this.#names.suffixedOf(service)]
+      .flatMap((each) => ownInstances.of(each, token(), accepted))
+      .map(withoutRestoredCheck);
   }
+}
+
+/** That check protects callers who use a published port. The table verifies by itself which local container answers. */
+function withoutRestoredCheck(row: CheckServiceNode): CheckServiceNode {
+  return { ...row, Checks: row.Checks.filter(({ CheckID }) => !CheckID.startsWith(restoredCheckPrefix)) };
 }

@@ -1,5 +1,6 @@
 // Tests what the agent does about failed nodes, and which failed calls it reports.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { restoredCheckPrefix } from '../../../src/model/index.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
 
 const failed = { agent: 'critical' };
@@ -36,6 +37,13 @@ describe('the last resort', () => {
   ])('an instance with %s', async (_, fields, targets) => {
     await host.register('db', '10.0.0.1', { ...failed, ...fields });
     expect(await host.targets('db')).toEqual(targets);
+  });
+
+  test('an instance stays in use while its returning agent compares it with Docker', async () => {
+    const restored = { check: `${restoredCheckPrefix}db`, status: 'critical' };
+    await host.register('db', '10.0.0.1', restored);
+    await host.setLocal([{ Service: 'web', Meta: containerMeta('a', 80), ...restored }], [{ serviceId: 'web' }]);
+    expect([await host.targets('db'), await host.targets('web')]).toEqual([['10.0.0.1:3000'], ['172.17.0.2:80']]);
   });
 
   test('a tagged name has none, and the setting turns it off', async () => {

@@ -122,6 +122,7 @@ export class SimulatedHost {
   async register(name: string, Address: string, options: Record<string, unknown> = {}): Promise<void> {
     const {
       status = 'passing',
+      check,
       agent = 'passing',
       Node = `node-${Address}`,
       NodeAddress = Address,
@@ -129,7 +130,7 @@ export class SimulatedHost {
     } = options;
     const Service = { ID: `${name}-${Address}`, Service: name, Address, Port: 3000, ...fields };
     const Checks = [
-      { CheckID: Service.ID, Name: 'check', ServiceID: Service.ID, Status: status },
+      { CheckID: check ?? Service.ID, Name: 'check', ServiceID: Service.ID, Status: status },
       { CheckID: 'agent', Name: 'agent', Status: agent },
     ];
     await this.single.call('Catalog.Register', { Node, Address: NodeAddress, Service, Checks } as never);
@@ -138,10 +139,10 @@ export class SimulatedHost {
 
   /** Replaces this node's local state and container ports. Undefined ports have not been compared with the engine. */
   async setLocal(services: readonly Record<string, unknown>[], ports: readonly Partial<ContainerPort>[] | undefined) {
-    this.#local = services.map(({ status = 'passing', ...fields }) => ({
+    this.#local = services.map(({ status = 'passing', check = 'check', ...fields }) => ({
       Node: { Node: 'here', Address: ownAddress },
       Service: { ID: fields['Service'], Address: ownAddress, Weights: null, ...fields },
-      Checks: [{ CheckID: 'check', Status: status }],
+      Checks: [{ CheckID: check, Status: status }],
     })) as never;
     this.#ports = ports?.map((port) => ({
       ...{ serviceId: '', address: '172.17.0.2', port: 80, hardwareAddress: 'aa:00:00:00:00:01', run: 'first' },
