@@ -49,7 +49,7 @@ export type ProblemCode =
   | 'name_without_instance'
   /** A healthy instance accepts no connection from this host. The subject is its address and port. */
   | 'instance_unreachable'
-  /** The DNS server for containers cannot listen, or has no resolver for other names. This problem has no subject. */
+  /** The DNS server for containers cannot listen, or has no resolver that responds. This problem has no subject. */
   | 'container_dns_failure'
   /** The latest reload of the configuration failed. This problem has no subject. */
   | 'reload_failed'
