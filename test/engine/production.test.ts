@@ -1,8 +1,13 @@
-// Follows the cluster tutorial on three hosts with the image and compose/host, and applies the events of production to
-// it while a container on each host calls a service by name.
+// Follows the cluster tutorial on three hosts with deploy/cluster.sh over SSH, and applies the events of production to
+// the cluster while a container on each host calls a service by name.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isSoak, runSeed } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
+import { programPath } from '../tools/support/programs.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
@@ -25,6 +30,15 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   let firstCall: string;
 
   const failedConnections = (calls: readonly Call[]): readonly Call[] => calls.filter((call) => call.connectionError);
+  const failedCalls = (calls: readonly Call[]): readonly Call[] =>
+    calls.filter((call) => call.lookupError ?? call.connectionError);
+  const type = (commands: string): Promise<string> => deployment.workstation.type(commands);
+  const fromManual = (page: string, heading: string, block = 0): Promise<string> =>
+    type(deployment.workstation.commandsOf(page, heading, block));
+  const onEachHost = (...args: string[]): Promise<string[]> =>
+    Promise.all(deployment.hosts.map((host) => host.docker(...args)));
+  const webContainers = (format: string): Promise<string[]> =>
+    onEachHost('ps', '--all', '--filter=name=shop-web', `--format=${format}`);
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
@@ -50,6 +64,27 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     }
   });
 
+  test('the script passes ShellCheck', async () => {
+    expect(await type('shellcheck deploy/cluster.sh')).toBe('');
+  });
+
+  test('a service calls its database on another host by its short name, and no port is published', async () => {
+    expect(await deployment.workstation.follow(4, 1)).toBe('+PONG');
+    expect((await onEachHost('ps', '--format={{.Ports}}')).join()).not.toContain('->');
+  });
+
+  test("the manual's CLI commands run from the workstation", async () => {
+    expect(await deployment.workstation.follow(4, 2)).toContain('shop-db-1');
+    expect(await fromManual('guides/workstation.md', 'Run a command')).toMatch(/host-c[^]*No problems found/);
+  });
+
+  test('setting up again restarts nothing, and one of three servers cannot be retired', async () => {
+    const before = await onEachHost('ps', '--quiet');
+    await deployment.workstation.follow(2);
+    await expect(type('deploy/cluster.sh retire 10.0.0.11')).rejects.toThrow('Add its replacement first');
+    expect(await onEachHost('ps', '--quiet')).toEqual(before);
+  });
+
   test('the read-only container writes a debug archive to standard output', async () => {
     const args = ['debug', '-duration=10s', '-interval=10s', '-capture=agent', '-output=-'];
     const archive = await deployment.portolan(deployment.hosts[0], 'admin', ...args);
@@ -57,11 +92,90 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(archive[0]).toBe('\u001f');
   });
 
-  test('a rollout fails no call', async () => {
-    const calls = await deployment.callsDuring(() => events.rollOut(deployment, deployment.hosts));
-    expect(calls.filter((call) => call.lookupError ?? call.connectionError)).toEqual([]);
+  test('three consecutive rollouts and a broken one fail no call, and end on the last working version', async () => {
+    const calls = await deployment.callsDuring(async () => {
+      for (const version of ['1.29', '1.30', '1.31']) {
+        await deployment.rollOut();
+        expect(await webContainers('{{.Image}}')).toEqual(Array(3).fill(`nginx:${version}-alpine`));
+      }
+      const before = await webContainers('{{.ID}} {{.State}}');
+      await expect(
+        type('WEB_VERSION=broken PORTOLAN_TIMEOUT=3 deploy/cluster.sh rollout compose/shop/compose.yaml web'),
+      ).rejects.toThrow('the rollout stopped at 10.0.0.11');
+      expect(await webContainers('{{.ID}} {{.State}}')).toEqual(before);
+      await deployment.untilHealthy();
+    });
+    expect(failedCalls(calls)).toEqual([]);
     const versions = calls.toSorted((a, b) => a.atMs - b.atMs).map(({ instance }) => instance!.split(' ')[0]);
-    expect([versions[0], versions.at(-1)]).toEqual(['1.28', '1.29']);
+    expect([...new Set(versions)]).toEqual(['1.28', '1.29', '1.30', '1.31']);
+    expect(versions.at(-1)).toBe('1.31');
+  });
+
+  test('an interrupted rollout keeps the previous container', async () => {
+    const before = await webContainers('{{.ID}} {{.State}}');
+    // Like Ctrl-C, the signal goes to the whole process group while the script waits for the broken container.
+    const output = await type(`
+      set -m
+      WEB_VERSION=broken deploy/cluster.sh rollout compose/shop/compose.yaml web 10.0.0.11 2>~/log &
+      until grep -qE 'waiting until|cluster.sh:' ~/log; do sleep 0.2; done
+      sleep 1; kill -INT -$!; wait $! || cat ~/log`);
+    expect(output).toContain('the rollout stopped at 10.0.0.11');
+    expect(await webContainers('{{.ID}} {{.State}}')).toEqual(before);
+    await deployment.untilHealthy();
+  });
+
+  test('a container with a volume stops before its successor starts', async () => {
+    const host = deployment.hosts[2];
+    const since = await host.sh('date +%s.%N');
+    await type('deploy/cluster.sh rollout compose/shop/compose.yaml db');
+    const filters = ['label=com.docker.compose.service=db', 'event=start', 'event=die'].map((each) => `-f=${each}`);
+    const period = [`--since=${since}`, `--until=${await host.sh('date +%s.%N')}`];
+    expect(await host.docker('events', ...period, ...filters, '--format={{.Action}}')).toBe('die\nstart');
+  });
+
+  test('a rotated token is revoked, and its successor works', async () => {
+    const previous = deployment.token('deploy');
+    await fromManual('guides/workstation.md', 'Rotate a token');
+    const readSelf = (token: string): Promise<string> =>
+      type(`CONSUL_HTTP_TOKEN=${token} deploy/cluster.sh cli acl token read -self`);
+    expect(await readSelf(deployment.token('deploy'))).toContain('deploy.token');
+    await expect(readSelf(previous)).rejects.toThrow('ACL not found');
+  });
+
+  test('a fourth host joins, survives a broken upgrade, stays out after a leave, and is retired without a failed call', async () => {
+    const { spare, hosts, workstation } = deployment;
+    const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
+    await deployment.boot([spare]);
+    const calls = await deployment.callsDuring(async () => {
+      await fromManual('guides/workstation.md', 'Add a host');
+
+      const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
+      await writeFile(settings, "PORTOLAN_LOCAL_CONFIG='no_such_key = 1'");
+      await expect(type(`deploy/cluster.sh upgrade ${spare.address}`)).rejects.toThrow(
+        /no_such_key[^]*the previous one runs again/,
+      );
+      await writeFile(settings, '');
+
+      await type(`deploy/cluster.sh cli -host=${spare.address} leave || [ $? = 137 ]`);
+      const isWaiting = async (): Promise<boolean> =>
+        (await spare.sh('docker logs portolan 2>&1')).includes('This agent has left its cluster');
+      await deployment.until('the restarted container to stay out', isWaiting);
+      expect(await members()).toMatch(/^host-d +\S+ +left /m);
+      await fromManual('guides/workstation.md', 'Add a host');
+
+      const startMs = Date.now();
+      await type(`deploy/cluster.sh rollout compose/shop/compose.yaml web ${spare.address}`);
+      const isCalled = async (): Promise<boolean> =>
+        (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
+      await deployment.until('a call to the new host', isCalled);
+      await fromManual('guides/workstation.md', 'Retire a host');
+    });
+    expect(failedCalls(calls)).toEqual([]);
+    expect(await members()).toMatch(/^host-d +\S+ +left /m);
+    const remains = 'nft list ruleset; iptables-save; docker ps -a; docker images; docker volume ls; find .';
+    expect(await spare.sh(remains)).not.toMatch(/portolan|0x0?1000000|secret/);
+    await spare.docker('rm', '--force', 'shop-web-1');
+    await spare.cutPower();
   });
 
   test('replacing the agents fails no connection and changes no registration', async () => {
@@ -73,10 +187,41 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
         Checks.map(({ CheckID, Status, ModifyIndex }) => `${CheckID} ${Status} ${ModifyIndex}`),
       ]);
     const before = await registrations();
+    const agents = (): Promise<string[]> => onEachHost('inspect', '--format={{.Id}}', 'portolan');
+    const previousAgents = await agents();
+    // This upgrade also applies the setting with which the next test scrapes the agents.
+    const [addListener, upgrade] = deployment.workstation
+      .commandsOf('operations/monitoring.md', 'Prometheus')
+      .split('\n');
+    expect(upgrade).toBe(deployment.workstation.commandsOf('tutorial-cluster.md', '7. ').trim());
+    await type(addListener!);
     const calls = await deployment.callsDuring(() => events.replaceAgents(deployment, deployment.hosts));
     expect(failedConnections(calls)).toEqual([]);
-    expect(new Set(calls.filter((call) => call.lookupError).map(({ from }) => from)).size).toBe(3);
+    expect(new Set([...previousAgents, ...(await agents())]).size).toBe(6);
     expect(await registrations()).toEqual(before);
+  });
+
+  test('Prometheus scrapes every agent as the manual describes, and the CLI still works', async () => {
+    const { clusterDirectory: cwd, onLan } = deployment.workstation;
+    const page = await readFile(join(repository, 'docs/operations/monitoring.md'), 'utf8');
+    await writeFile(
+      join(cwd, 'prometheus.yml'),
+      `global: { scrape_interval: 2s }\n${/```yaml\n([^]*?)```/.exec(page)![1]}`,
+    );
+    await type(`cp deploy/alerts.yaml ${cwd}/secrets/viewer.token ${cwd}`);
+    const [command, ...args] = [...onLan, programPath('Prometheus'), '--web.listen-address=127.0.0.1:9090'];
+    const prometheus = spawn(command, args, { cwd, stdio: 'ignore' });
+    const exited = once(prometheus, 'exit');
+    try {
+      const query = `${onLan.join(' ')} curl -s --noproxy '*' '127.0.0.1:9090/api/v1/query?query=sum(consul_cluster_has_leader)'`;
+      await deployment.until('three agents in Prometheus', async () =>
+        (await type(`${query} || true`)).includes('"3"]'),
+      );
+    } finally {
+      prometheus.kill();
+      await exited;
+    }
+    expect(await type('deploy/cluster.sh cli doctor')).toMatch(/^No problems found/);
   });
 
   test('the cluster recovers from a power cut of its leader', async () => {

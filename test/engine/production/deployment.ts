@@ -1,11 +1,11 @@
 /** The deployment of the cluster tutorial: three hosts with `compose/host`, a service on each, and constant load. */
-import { mkdtempSync, readFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Machine, type Switch } from './machine.ts';
-import { Workstation } from './workstation.ts';
+import type { Machine, Switch } from './machine.ts';
+import { SshMachine, Workstation } from './workstation.ts';
 import { pollCommand } from '../support/poll-command.ts';
 
 /** How long the cluster may take to recover from an event on a busy machine, in ms. */
@@ -13,9 +13,20 @@ const recoveryMsMax = 180_000;
 /** The longest time from the start of a call until caller.mjs has printed its result, in ms. */
 const callMsMax = 5500;
 
+/** The versions of the web service, in the order of their rollout. */
+const webVersions = ['1.28', '1.29', '1.30', '1.31'];
+
 /** Replaces nginx. The last line of its page names the version and the host. */
 const nginx = (version: string): string =>
-  `trap exit TERM; printf '<title>Welcome to nginx!</title>\\n${version} on %s\\n' "$MACHINE" >/tmp/index.html; httpd -p 80 -h /tmp; sleep 1000000 & wait`;
+  `printf '<title>Welcome to nginx!</title>\\n${version} on %s\\n' "$MACHINE" >/tmp/index.html; httpd -p 80 -h /tmp`;
+
+/** The commands that start the substitutes for the tutorial's images, by image name. */
+const substitutes = {
+  ...Object.fromEntries(webVersions.map((version) => [`nginx:${version}-alpine`, nginx(version)])),
+  // This version responds with 404, so its check fails.
+  'nginx:broken-alpine': 'httpd -p 80 -h /tmp',
+  'redis:7': "(nc -ll -p 6379 -e sh -c 'read -r _; echo +PONG' &)",
+};
 
 /** One line of caller.mjs. */
 export interface Call {
@@ -35,19 +46,24 @@ type TokenName = 'viewer' | 'deploy' | 'admin';
 export class Deployment {
   readonly workstation: Workstation;
   readonly hosts: Order;
+  /** A fourth host, which stays switched off unless a test boots it. */
+  readonly spare: Machine;
   readonly #repository: string;
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-production-'));
   readonly #lan: Switch;
+  #rollouts = 0;
 
   /** @param dockerHost the workstation's engine, which has the image `portolan`. */
   constructor(lan: Switch, repository: string, dockerHost: string) {
     this.#lan = lan;
     this.#repository = repository;
-    const machines = join(this.#directory, 'machines');
+    // The user who logs in to the hosts must be able to reach its home directories.
+    chmodSync(this.#directory, 0o755);
     const directory = join(this.#directory, 'workstation');
-    this.workstation = new Workstation({ directory, machines, dockerHost, repository });
+    this.workstation = new Workstation({ directory, lan, dockerHost, repository });
     const machine = (name: string, address: string, ...dockerdArgs: string[]): Machine =>
-      new Machine(lan, { name, address, directory: join(machines, address), dockerdArgs });
+      new SshMachine(lan, { name, address, directory: join(this.#directory, name), dockerdArgs }, this.workstation);
+    this.spare = machine('host-d', '10.0.0.14');
     this.hosts = [
       machine('host-a', '10.0.0.11'),
       machine('host-b', '10.0.0.12', '--feature=containerd-snapshotter=true'),
@@ -59,29 +75,30 @@ export class Deployment {
     return this.hosts.filter(({ isRunning }) => isRunning);
   }
 
-  /** Starts the hosts, and gives them substitutes for the images that the tutorial pulls. */
-  async boot(): Promise<void> {
+  /** Starts hosts, and gives them substitutes for the images that the tutorial pulls. */
+  async boot(hosts: readonly Machine[] = this.hosts): Promise<void> {
     const busybox = join(this.#repository, '.cache/base-images/busybox-1.36.tar');
     const prepare = async (host: Machine): Promise<void> => {
       await host.boot();
       await host.docker('import', busybox, 'busybox');
-      for (const version of ['1.28', '1.29']) {
-        const changes = [
-          `ENV MACHINE=${host.name}`,
-          'EXPOSE 80',
-          `CMD ${JSON.stringify(['sh', '-c', nginx(version)])}`,
-        ];
-        await host.docker('import', ...changes.map((change) => `--change=${change}`), busybox, `nginx:${version}`);
+      for (const [image, start] of Object.entries(substitutes)) {
+        const command = JSON.stringify(['sh', '-c', `trap exit TERM; ${start}; sleep 1000000 & wait`]);
+        await host.docker('import', `--change=ENV MACHINE=${host.name}`, `--change=CMD ${command}`, busybox, image);
       }
     };
-    await Promise.all(this.hosts.map(prepare));
+    await Promise.all(hosts.map(prepare));
   }
 
   /** Follows the tutorial up to the first call by name, and returns the output of that call. */
   async setUp(): Promise<string> {
     await this.boot();
-    for (const [step, block] of [[2], [3], [3, 1], [4]] as const) await this.workstation.follow(step, block);
-    return this.workstation.follow(4, 1);
+    for (const step of [2, 3]) await this.workstation.follow(step);
+    return this.workstation.follow(4);
+  }
+
+  /** Deploys a version of the web service as the tutorial does. By default, it is the one after the current version. */
+  async rollOut(version = webVersions[++this.#rollouts % webVersions.length]!): Promise<void> {
+    await this.workstation.type(this.workstation.commandsOf('tutorial-cluster.md', '5. ').replace('1.29', version));
   }
 
   /** Starts a caller on each host. It borrows Node.js from the agent's image. */
@@ -170,7 +187,7 @@ export class Deployment {
   }
 
   token(name: TokenName): string {
-    return readFileSync(join(this.#directory, `workstation/cluster/secrets/${name}.token`), 'utf8').trim();
+    return readFileSync(join(this.workstation.clusterDirectory, `secrets/${name}.token`), 'utf8').trim();
   }
 
   /** Runs the CLI in the agent of a host. */
@@ -190,7 +207,7 @@ export class Deployment {
         .sh('docker ps -aq | xargs -r docker rm -f')
         .catch(() => undefined)
         .then(() => host.cutPower());
-    await Promise.all(this.hosts.map(switchOff));
+    await Promise.all([...this.hosts, this.spare].map(switchOff));
     await this.#lan.close();
     await rm(this.#directory, { recursive: true, force: true });
   }

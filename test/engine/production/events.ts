@@ -33,11 +33,7 @@ async function untilMissed(deployment: Deployment, lost: Machine, others: readon
 }
 
 export const rollOut: Event = async (deployment) => {
-  const { workstation, hosts } = deployment;
-  const current = Number((await hosts[0].docker('ps', '--filter=name=shop-', '--format={{.Names}}')).split('-')[1]);
-  await workstation.type(
-    workstation.commandsOf(5).replaceAll(/shop-(\d)/g, (_, at) => `shop-${current + Number(at) - 1}`),
-  );
+  await deployment.rollOut();
   await untilRecovered(deployment);
 };
 

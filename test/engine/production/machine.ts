@@ -76,6 +76,11 @@ export class Switch {
     return new Switch(namespaces);
   }
 
+  /** A process in the switch's network namespace. */
+  get pid(): number {
+    return this.#namespaces.pid;
+  }
+
   /** Gives the network namespace of a process the interface `eth0`. */
   async connect(port: string, pid: number): Promise<void> {
     // Only the network namespace is entered, because the switch has other process IDs.

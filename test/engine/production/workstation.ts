@@ -1,61 +1,70 @@
-/** The reader of the cluster tutorial: a terminal with Docker, whose `ssh` and `scp` reach the simulated hosts. */
-import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+/** The reader of the manual: a terminal with Docker in a clone of the repository, which reaches the hosts over SSH. */
+import { execFile, execFileSync } from 'node:child_process';
+import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { commandBlocks } from '../../manual/blocks.mjs';
-import { dockerEnv } from './machine.ts';
+import { dockerEnv, Machine, type MachineOptions, type Switch } from './machine.ts';
 
 const run = promisify(execFile);
 
-/** Replaces `ssh`. It runs the command in the home directory of the machine with the given address. */
-const ssh = `#!/bin/sh
-while :; do
-  case $1 in
-    -o) shift 2 ;;
-    -*) shift ;;
-    *) break ;;
-  esac
-done
-machine=$MACHINES/$1
-shift
-DOCKER_HOST= exec nsenter --target="$(cat "$machine/pid")" --net --uts --pid --mount sh -c "cd $machine/home; $*"
-`;
-/** Replaces `scp -rp DIRECTORY HOST:`. The copy belongs to an ordinary user, as it does after a login. */
-const scp = `#!/bin/sh
-home=$MACHINES/\${3%:}/home
-cp -rp "$2" "$home" && chown -R 1000:1000 "$home/$2"
-`;
+/** The ordinary user that the workstation logs in as. Its group owns each host's Docker socket. */
+const login = { name: 'operator', id: 22_022 };
+const dockerPath = (dockerEnv as NodeJS.ProcessEnv)['PATH'];
 
 export interface WorkstationOptions {
+  /** The home directory. */
   readonly directory: string;
-  /** The directory with the disk of each machine, named by its address. */
-  readonly machines: string;
+  readonly lan: Switch;
   readonly dockerHost: string;
   readonly repository: string;
 }
 
 export class Workstation {
-  readonly #state: string;
+  /** The directory in which deploy/cluster.sh keeps the secrets and the list of hosts. */
+  readonly clusterDirectory: string;
+  /** The private key of the user. The hosts also use it as their host key. */
+  readonly key: string;
+  /** The command prefix that runs a program on the LAN. */
+  readonly onLan: readonly [string, ...string[]];
+  readonly #repository: string;
   readonly #env: NodeJS.ProcessEnv;
-  readonly #tutorial: string;
 
-  constructor({ directory, machines, dockerHost, repository }: WorkstationOptions) {
+  constructor({ directory, lan, dockerHost, repository }: WorkstationOptions) {
+    this.clusterDirectory = join(directory, 'cluster');
+    this.key = join(directory, 'key');
+    this.onLan = ['nsenter', `--target=${lan.pid}`, '--net'];
+    this.#repository = repository;
     const bin = join(directory, 'bin');
     mkdirSync(bin, { recursive: true });
-    for (const [name, script] of Object.entries({ ssh, scp })) writeFileSync(join(bin, name), script, { mode: 0o755 });
-    this.#state = join(directory, 'shell-state');
-    writeFileSync(this.#state, `cd '${repository}'\n`);
-    const PATH = `${bin}:${(dockerEnv as NodeJS.ProcessEnv)['PATH']}`;
-    this.#env = { ...dockerEnv, PATH, HOME: directory, MACHINES: machines, DOCKER_HOST: dockerHost };
-    this.#tutorial = readFileSync(join(repository, 'docs/tutorial-cluster.md'), 'utf8');
+    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', this.key]);
+    writeFileSync(join(directory, 'known_hosts'), `10.0.0.* ${readFileSync(`${this.key}.pub`, 'utf8')}`);
+    const settings = [
+      `User ${login.name}`,
+      `IdentityFile ${this.key}`,
+      `UserKnownHostsFile ${directory}/known_hosts`,
+      'BatchMode yes',
+      // The default key exchange takes several times as much CPU time.
+      'KexAlgorithms curve25519-sha256',
+    ];
+    writeFileSync(join(directory, 'ssh_config'), settings.join('\n'));
+    // The wrapper is needed because ssh ignores $HOME when it looks for its configuration.
+    const ssh = `#!/bin/sh\nexec ${this.onLan.join(' ')} /usr/bin/ssh -F ${directory}/ssh_config "$@"\n`;
+    writeFileSync(join(bin, 'ssh'), ssh, { mode: 0o755 });
+    this.#env = {
+      ...dockerEnv,
+      PATH: `${bin}:${dockerPath}`,
+      HOME: directory,
+      DOCKER_HOST: dockerHost,
+      // The callers' requests are short, so a drain need not take the default 10 s.
+      PORTOLAN_DRAIN_WAIT: '1',
+    };
   }
 
-  /** Runs commands with the variables, functions and directory that earlier commands left, and stops at an error. */
-  async type(commands: string, timeoutMs = 300_000): Promise<string> {
-    const save = `{ declare -p hosts host shop CONSUL_HTTP_TOKEN 2>/dev/null || true; declare -f; echo "cd '$PWD'"; }`;
-    const script = `. '${this.#state}'\n${commands}\n${save} >'${this.#state}'`;
-    const running = run('bash', ['-eo', 'pipefail', '-c', script], { env: this.#env, timeout: timeoutMs });
+  /** Runs commands and stops at the first error. @returns their standard output. */
+  async type(commands: string, timeoutMs = 600_000): Promise<string> {
+    const options = { cwd: this.#repository, env: this.#env, timeout: timeoutMs };
+    const running = run('bash', ['-eo', 'pipefail', '-c', commands], options);
     running.child.stdin?.end();
     try {
       return (await running).stdout.trim();
@@ -65,13 +74,38 @@ export class Workstation {
     }
   }
 
-  /** Returns one command block of a numbered step of the tutorial. */
-  commandsOf(step: number, block = 0): string {
-    const section = this.#tutorial.split(/^## /m).find((text) => text.startsWith(`${step}. `))!;
+  /** Returns one command block below a heading of a page in docs/. The heading is identified by its beginning. */
+  commandsOf(page: string, heading: string, block = 0): string {
+    const text = readFileSync(join(this.#repository, 'docs', page), 'utf8');
+    const section = text.split(/^## /m).find((each) => each.startsWith(heading))!;
     return commandBlocks(section)[block]!.code;
   }
 
+  /** Runs one command block of a numbered step of the cluster tutorial. */
   follow(step: number, block = 0): Promise<string> {
-    return this.type(this.commandsOf(step, block));
+    return this.type(this.commandsOf('tutorial-cluster.md', `${step}. `, block));
+  }
+}
+
+/** A machine that runs an SSH server for the workstation. */
+export class SshMachine extends Machine {
+  constructor(lan: Switch, options: MachineOptions, { key }: Workstation) {
+    super(lan, { ...options, dockerdArgs: [...options.dockerdArgs, `--group=${login.id}`] });
+    const { directory } = options;
+    chownSync(join(directory, 'home'), login.id, login.id);
+    const account = `${login.name}:*:${login.id}:${login.id}::${directory}/home:/bin/sh\n`;
+    writeFileSync(join(directory, 'passwd'), account + readFileSync('/etc/passwd', 'utf8'));
+    const settings = [
+      `HostKey ${key}`,
+      `AuthorizedKeysFile ${key}.pub`,
+      'StrictModes no',
+      `SetEnv PATH=${dockerPath} DOCKER_CONFIG=${dockerEnv.DOCKER_CONFIG}`,
+    ];
+    writeFileSync(join(directory, 'sshd_config'), settings.join('\n'));
+  }
+
+  override async boot(): Promise<void> {
+    await super.boot();
+    await this.sh('mount --bind ../passwd /etc/passwd; mkdir /run/sshd; /usr/sbin/sshd -f "$PWD/../sshd_config"');
   }
 }

@@ -60,7 +60,9 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
       ...configuration,
       global: { scrape_interval: '1s', evaluation_interval: '1s' },
     };
-    const text = JSON.stringify(own).replace('localhost:8500', `127.0.0.1:${ports.http}`);
+    const text = JSON.stringify(own).replace(/"targets":\[.*?\]/, `"targets":["127.0.0.1:${ports.http}"]`);
+    // This agent has no ACLs, so it accepts any token.
+    writeFileSync(join(directory, 'viewer.token'), 'unused');
     writeFileSync(join(directory, 'prometheus.yml'), text);
     copyFileSync(join(repository, 'deploy/alerts.yaml'), join(directory, 'alerts.yaml'));
     const port = await freePort();
