@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason, type TestEngine } from './support/dockerd.ts';
+import { engineEnv } from './support/engine-programs.ts';
 
 const run = promisify(execFile);
 const kind = 'docker-28';
@@ -174,6 +175,27 @@ describe.skipIf(skip)('the image', () => {
     }
   }, 300_000);
 
+  test('the image starts from a clone that only its owner can read', async () => {
+    const context = 'Dockerfile LICENSE package.json package-lock.json deploy/build src docker docs dist';
+    await run(
+      'sh',
+      ['-c', `tar -c --mode=go-rwx --exclude=dist/parts/cache ${context} | docker build -q -t private -`],
+      {
+        cwd: repository,
+        env: { ...engineEnv(kind), DOCKER_HOST: engine.host, DOCKER_BUILDKIT: '0' },
+      },
+    );
+    const id = await engine.run(...hardened, ...quickStart, 'private');
+    await waitForHealthy(id);
+    expect(await inside(id, 'wget', '-q', '-O', '-', 'http://127.0.0.1:8500/ui/')).toContain('<title>');
+    await engine.docker('rm', '-fv', id);
+  }, 300_000);
+
+  test("the image's scripts keep their line endings in a clone on Windows", async () => {
+    const checkOut = ['-c', 'core.autocrlf=true', 'cat-file', '--filters', 'HEAD:docker/entrypoint.sh'];
+    expect((await run('git', checkOut, { cwd: repository })).stdout).toMatch(/^#!\/bin\/sh\n/);
+  });
+
   test('two containers cannot use one volume at the same time, and a stopped server exits with code 0', async () => {
     const server = [
       ...hardened,
@@ -209,7 +231,8 @@ describe.skipIf(skip)('the image', () => {
     const line = /^docker run -d --name portolan [^`]*/m.exec(readme)![0];
     const here = line
       .replaceAll(' /var/run:/', ` ${build.socketDir}:/`)
-      .replaceAll(' /var/run/docker.sock', ` ${build.socket}`);
+      // No DNS query may leave the test's network namespace.
+      .replace(' agent ', ' agent -recursor=127.0.0.1:1 ');
     await run('sh', ['-c', here], { env: { ...process.env, DOCKER_HOST: engine.host } });
     await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
     const services = (...names: readonly string[]): Promise<Readonly<Record<string, unknown>>> =>
@@ -240,7 +263,7 @@ describe.skipIf(skip)('the image', () => {
     expect(await inside('portolan', 'portolan', 'health')).toBe('The agent is running');
 
     await waitForLog('stale', /Docker daemon is unreachable.*the mounted socket file is stale/);
-    await expect(inside('stale', 'portolan', 'health')).rejects.toThrow('/var/run/docker.sock is stale');
+    await expect(inside('stale', 'portolan', 'health')).rejects.toThrow('socket /run/docker.sock is stale');
     await engine.docker('rm', '-fv', 'portolan', 'stale');
   }, 180_000);
 

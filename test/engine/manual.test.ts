@@ -1,33 +1,29 @@
-// Follows the tutorial and the guide to DNS on port 53 with a real engine. The commands are read from the pages.
+// Follows the guide to DNS on port 53 with a real engine. The commands and options are read from the page.
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { otherClient } from '../interop/support/clients.ts';
 import { commandBlocks } from '../manual/blocks.mjs';
 import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import { dockerConfigDir, engineEnv } from './support/engine-programs.ts';
 import { pollCommand } from './support/poll-command.ts';
-import { importPrograms } from './support/images/program-image.ts';
 
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
-/** The timeout of a step that builds an image or starts a stack, in ms. */
+/** The timeout of a step that builds an image, in ms. */
 const slowStepMs = 300_000;
 
 const readPage = (path: string): Promise<string> => readFile(join(repository, path), 'utf8');
 const commandsOf = (page: string): string[] => commandBlocks(page).map(({ code }) => code.trim());
 const blockOf = (page: string, language: string): string =>
   new RegExp(`\`\`\`${language}\n([^]*?)\`\`\``).exec(page)![1]!;
-const linesOf = (output: string): string[] => output.split('\n').filter((line) => line !== '');
 
 describe.skipIf(skip)('the manual', () => {
   let build: BuildEngine;
   let folder: string;
-  let tutorial: string;
 
   const withTestSocket = (text: string): string =>
     text
@@ -59,59 +55,14 @@ describe.skipIf(skip)('the manual', () => {
   }
 
   beforeAll(async () => {
-    build = await BuildEngine.start();
-    // Compose names the project, and therefore the containers, after the directory.
-    folder = join(await mkdtemp(join(tmpdir(), 'portolan-manual-')), 'tutorial');
-    await mkdir(folder);
-    tutorial = await readPage('docs/tutorial.md');
-    await onHost(commandsOf(tutorial)[0]!, repository);
+    build = await BuildEngine.start({ agentImage: 'cached' });
+    folder = await mkdtemp(join(tmpdir(), 'portolan-manual-'));
   }, slowStepMs);
 
   afterAll(async () => {
     await build?.engine.close();
-    if (folder !== undefined) await rm(join(folder, '..'), { recursive: true, force: true });
+    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   });
-
-  test(
-    'the tutorial routes requests to the healthy replicas',
-    async () => {
-      const traefik = otherClient('traefik');
-      if (traefik === undefined) throw new Error('Traefik is missing; run test/interop/support/install.sh');
-      await importPrograms(build.engine, 'traefik:v3', {
-        programs: [traefik.path],
-        changes: ['ENTRYPOINT ["traefik"]'],
-      });
-      await writeFile(join(folder, 'compose.yaml'), withTestSocket(blockOf(tutorial, 'yaml')));
-
-      // Each call of `next` returns the next command of the tutorial page.
-      const commands = commandsOf(tutorial).slice(1).flatMap(linesOf);
-      const next = (): string => commands.shift()!;
-      const addresses = (count: number) => (output: string) => output.match(/^[\d.]+$/gm)?.length === count;
-      const replicas = (count: number) => (output: string) =>
-        linesOf(output).length === count && linesOf(output).every((line) => /^[\da-f]{12}$/.test(line));
-
-      await onHost(next());
-      await onHost(next());
-      await waitForOutput(next(), (output) => output.match(/tutorial-web-\d.*passing/g)?.length === 2);
-      await waitForOutput(next(), addresses(2));
-      expect(JSON.parse(await onHost(next()))).toMatchObject([{ Service: { Port: 80 } }, { Service: { Port: 80 } }]);
-      await waitForOutput(next(), replicas(2));
-
-      await onHost(next());
-      await waitForOutput(next(), addresses(1));
-      const remaining = await waitForOutput(next(), replicas(1));
-      expect(remaining).toBe(await onHost('docker exec tutorial-web-2 hostname'));
-      await waitForOutput(next(), (output) => output.includes('404 Not Found'));
-
-      await onHost(next());
-      await onHost(next());
-      await waitForOutput(next(), replicas(3));
-
-      await onHost(next());
-      expect(commands).toEqual([]);
-    },
-    slowStepMs,
-  );
 
   describe('DNS on port 53', () => {
     let guide: string;
@@ -132,7 +83,7 @@ describe.skipIf(skip)('the manual', () => {
 
     /** Expects that the agent has no privileges, and that containers can reach a service by its name. */
     async function expectUnprivilegedDns(): Promise<void> {
-      const lookup = commandsOf(guide)[2]!;
+      const lookup = commandsOf(guide)[1]!;
       await waitForOutput(lookup, (output) => /Name:\s+consul\.service\.consul/.test(output));
       for (const network of ['bridge', 'other']) {
         const request = `docker run --rm --network ${network} --dns ${gateway} busybox:1.36 wget -qO- shop.service.consul:8081/health`;
@@ -144,20 +95,26 @@ describe.skipIf(skip)('the manual', () => {
       expect(status).toMatch(/^CapBnd:\t0+$/m);
     }
 
-    test("the guide's container command serves DNS on port 53 without privileges", async () => {
-      await onHost(commandsOf(guide)[0]!);
+    /** Runs an agent without capabilities, as the installation page describes. */
+    async function startAgent(options: string, flags = ''): Promise<void> {
+      await onHost(`docker run -d --name portolan --read-only --cap-drop ALL --security-opt no-new-privileges \
+        --group-add "$(stat -c %g /var/run/docker.sock)" -v /var/run:/host/run:ro -e DOCKER_HOST=unix:///host/run/docker.sock \
+        ${options} portolan agent -server -bootstrap-expect=1 -bind=127.0.0.1 -registrator ${flags}`);
+    }
+
+    test('an agent on a bridge network serves DNS on port 53 without privileges', async () => {
+      await startAgent(/`(-p [^`]*)`/.exec(guide)![1]!, /`(-client=[^`]*)`/.exec(guide)![1]);
       try {
         await expectUnprivilegedDns();
       } finally {
-        await onHost('docker rm -f portolan && docker volume rm portolan');
+        await onHost('docker rm -fv portolan');
       }
     });
 
-    test("the README's command serves DNS on port 53 on the host network after the sysctl change", async () => {
+    test('an agent on the host network serves DNS on port 53 without privileges after the sysctl change', async () => {
       await writeFile(join(folder, 'dns.hcl'), blockOf(guide, 'hcl'), { mode: 0o644 });
-      await onHost(commandsOf(guide)[1]!);
-      const command = /^docker run -d --name portolan [^`]*/m.exec(await readPage('README.md'))![0];
-      await onHost(command.replace('docker run', `docker run -v ${folder}/dns.hcl:/portolan/config/dns.hcl:ro`));
+      await onHost(commandsOf(guide)[0]!);
+      await startAgent(`--network host ${/`(-v [^`]*)`/.exec(guide)![1]}`);
       await expectUnprivilegedDns();
     });
   });

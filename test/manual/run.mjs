@@ -77,6 +77,18 @@ function installations() {
   step('install the packages and build the checkout', 'node deploy/build/setup.mjs --build', { cwd: clone });
 }
 
+/** The namespace of this part has no network access. */
+function offlineInstallation() {
+  const blocks = commandBlocks(readFileSync(join(clone, 'docs/installation.md'), 'utf8'));
+  const [pack, install] = ['npm pack', '--offline'].map((text) => blocks.find(({ code }) => code.includes(text)).code);
+  const folder = emptyFolder('offline');
+  step('pack a built clone', `${pack}\nmv portolan-*.tgz ${folder}`, { cwd: clone });
+  step('install that package without network access', `${install}\nnpm uninstall -g portolan`, {
+    cwd: folder,
+    expected: version,
+  });
+}
+
 /** Starts the agent `command`, runs `work` once the agent has a leader, and then stops the agent. */
 async function withAgent(command, cwd, work) {
   const agent = spawn('sh', ['-c', command], { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -104,9 +116,11 @@ async function withAgent(command, cwd, work) {
   await ended;
 }
 
-async function firstScreen() {
+async function runFromSource() {
   const readme = readFileSync(join(clone, 'README.md'), 'utf8');
-  const [{ code: start }, { code: then }] = commandBlocks(readme).filter(({ mark }) => mark === 'run by');
+  const [{ code: start }, { code: then }] = commandBlocks(readme).filter(
+    ({ detail }) => detail === 'test/manual/run.mjs',
+  );
   // There is no Docker engine here, so the commands that depend on a container are skipped, and `ps` exits with 2.
   const commands = then
     .replace('portolan ps', 'portolan ps || [ $? = 2 ]')
@@ -114,10 +128,10 @@ async function firstScreen() {
     .filter((line) => !/^(docker|dig) /.test(line))
     .join('\n');
   const folder = emptyFolder('first');
-  // The commands run as written, except that the clone is copied to reuse its installed packages.
-  const script = start.replace('git clone <this repository> portolan', `cp -r ${clone} portolan`);
+  // The clone is copied to reuse its installed packages.
+  const script = `cp -r ${clone} portolan && cd portolan\n${start}`;
   await withAgent(script, folder, () => {
-    step('README: the first screen', commands, { cwd: join(folder, 'portolan'), expected: /container/i });
+    step('README: run from source', commands, { cwd: join(folder, 'portolan'), expected: /container/i });
   });
 }
 
@@ -165,6 +179,7 @@ if (process.env.MANUAL_PART === undefined) {
 } else if (process.env.MANUAL_PART === 'install') {
   installations();
 } else {
-  await firstScreen();
+  offlineInstallation();
+  await runFromSource();
   await pages();
 }

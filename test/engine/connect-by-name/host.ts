@@ -1,4 +1,4 @@
-/** A Docker host whose agent runs from the image, with the command of the guide "Connect by name". */
+/** A Docker host whose agent runs from the image, with the README's command. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AgentProblem, VirtualAddress } from '../../../src/model/index.ts';
@@ -6,8 +6,8 @@ import { waitUntil } from '../../helpers/wait.ts';
 import { runIn } from '../support/router.ts';
 import { type BuildEngine, repository } from '../support/images/base-images.ts';
 
-const guide = readFileSync(join(repository, 'docs/guides/connect-by-name.md'), 'utf8');
-const [, guideOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(guide) ?? [];
+const readme = readFileSync(join(repository, 'README.md'), 'utf8');
+const [, readmeOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(readme) ?? [];
 
 export class Host {
   readonly name: string;
@@ -40,9 +40,11 @@ export class Host {
   }
 
   /** @param resolver the host's own resolver. */
-  async startAgent(resolver: string, args: readonly string[], options = guideOptions): Promise<void> {
+  async startAgent(resolver: string, args: readonly string[], options = readmeOptions): Promise<void> {
     const words = options
       .replace('/var/run:', `${this.build.socketDir}:`)
+      // The test engine shares this machine's file, so `--dns` stands for the host's resolver.
+      .replace('-v /etc/resolv.conf:/host/etc/resolv.conf:ro', '')
       .split(/[\s\\]+/)
       .filter(Boolean);
     const flags = ['-registrator', '-virtual-addresses', '-container-dns', `-node=${this.name}`, ...args];

@@ -1,0 +1,67 @@
+# Shows calls by name on one machine: an agent with its web UI, three replicas that publish no port, and a caller that
+# never retries. The README's quick start runs it from the repository's root:
+#
+#   docker compose -f compose/one-box/by-name.yaml up --build
+#   docker kill demo-shop-1
+#
+# The agent is in development mode, which has no authentication. These variables adapt the file to other installations:
+#
+#   DOCKER_GATEWAY      the address of the bridge docker0, if it is not 172.17.0.1
+#   DOCKER_SOCKET_DIR   the directory of docker.sock, if it is not /var/run
+name: demo
+
+services:
+  portolan: # compose/host/compose.yaml explains these options.
+    build: ../..
+    image: portolan
+    container_name: portolan
+    network_mode: host
+    command: agent -dev -bind=127.0.0.1 -virtual-addresses -container-dns -log-level=warn
+    environment:
+      DOCKER_HOST: unix:///host/run/docker.sock
+    volumes:
+      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
+      - /etc/resolv.conf:/host/etc/resolv.conf:ro
+    labels:
+      SERVICE_IGNORE: "true"
+    healthcheck: { interval: 2s } # The other services wait for the agent.
+    user: "0"
+    entrypoint: [portolan-drop-root]
+    cap_drop: [ALL]
+    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID]
+    security_opt: [label=disable]
+    read_only: true
+
+  shop:
+    image: busybox:1.36
+    command: sh -c "echo replica $$(hostname) >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
+    init: true
+    deploy: { replicas: 3 }
+    labels:
+      SERVICE_NAME: shop
+      SERVICE_CLUSTER_PORTS: "80"
+      SERVICE_CHECK_HTTP: /
+      SERVICE_CHECK_INTERVAL: 2s
+    depends_on: &agent { portolan: { condition: service_healthy } }
+
+  caller:
+    image: busybox:1.36
+    init: true
+    network_mode: bridge # Docker's own DNS and routing cannot lead from this network to the replicas.
+    dns: ${DOCKER_GATEWAY:-172.17.0.1}
+    depends_on: *agent
+    command:
+      - sh
+      - -c
+      - |
+        call() { timeout 5 wget -Y off -qO- http://shop.virtual.consul/; }
+        attempts=0
+        until call 2>/dev/null; do
+          attempts=$$((attempts + 1))
+          if [ $$attempts = 15 ]; then
+            echo 'Calls by name do not work on this machine. They need a Linux kernel with nftables, which Docker Desktop may lack.'
+            echo 'This command shows the cause: docker exec portolan portolan doctor'
+          fi
+          sleep 1
+        done
+        while sleep 0.5; do call || echo 'The call FAILED'; done
