@@ -108,5 +108,6 @@ export const examples: Readonly<Record<string, string>> = {
   validate: 'validate /etc/portolan/config',
   version: 'version',
   wait: 'wait -timeout=1m db',
+  'virtual-addresses remove': 'virtual-addresses remove',
   watch: 'watch -type=service -service=shop ./on-change.sh',
 };

@@ -10,7 +10,9 @@ import { expectHealthy, HeapGauge, residentBytes } from './support/fuzz.ts';
 const ports = { http: 21_720, dns: 21_721 } as const;
 const slowHeadersPorts = { http: 21_725, dns: 21_726 } as const;
 const idleConnections = 5_000;
-/** The number of connections that the test opens from one address. The agent's default limit is 200. */
+/** The agent's limit of connections per address. It differs from the default, so that it also applies to loopback. */
+const perAddressMax = 250;
+/** The number of connections that the test opens from one address. */
 const perAddress = 150;
 /** The memory limit for each idle connection, including its socket and parser (bytes). */
 const idleBytesMax = 40 * 1024;
@@ -26,7 +28,14 @@ const gauge = new HeapGauge();
 const agent = new AgentProcess({
   ports,
   env: gauge.env,
-  args: ['-registrator=false', '-log-level=err', '-server-port=21722', '-serf-lan-port=21723', '-serf-wan-port=21724'],
+  args: [
+    '-registrator=false',
+    '-log-level=err',
+    '-server-port=21722',
+    '-serf-lan-port=21723',
+    '-serf-wan-port=21724',
+    `-hcl=limits { http_max_conns_per_client = ${perAddressMax} }`,
+  ],
 });
 const open = new Set<Socket>();
 
@@ -102,8 +111,8 @@ test.each([
   );
 });
 
-test('an address with 200 connections is refused another until one closes', async () => {
-  const sockets = await Promise.all(Array.from({ length: 200 }, () => connected(ports.http, '127.0.2.1')));
+test('an address at the connection limit is refused another connection until one closes', async () => {
+  const sockets = await Promise.all(Array.from({ length: perAddressMax }, () => connected(ports.http, '127.0.2.1')));
   const refused = await connected(ports.http, '127.0.2.1');
   refused.write('GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
   expect(await received(refused)).toMatch(/^HTTP\/1\.1 429 [^]*Too many connections from 127\.0\.2\.1/);
@@ -166,7 +175,7 @@ test('blocking queries are released when their clients disconnect or half-close'
     }
     await expectStillServing();
     await closeAll(sockets);
-    // These requests let the agent process the disconnects first, so that the next round stays below the limit of 200.
+    // These requests let the agent process the disconnects first, so that the next round stays below the limit.
     await expectStillServing();
   }
   await agent.request('PUT', '/v1/kv/watched', 'now');

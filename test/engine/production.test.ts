@@ -1,5 +1,6 @@
 // Follows the cluster tutorial on three hosts with deploy/cluster.sh over SSH, and applies the events of production to
 // the cluster while a container on each host calls a service by name.
+// @schedule alone, because a host that gets no CPU time would make calls fail.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -74,6 +74,7 @@ const contexts: readonly Readonly<Record<string, object>>[] = [
     check: { name: 'zc', http: 'http://zz', interval: '9s' },
     watches: { type: 'key', key: 'zk', handler_type: 'http', http_handler_config: { path: 'http://zz' } },
     http_handler_config: { path: 'http://zz' },
+    addresses: { http: '10.9.9.8' },
     'ports[]': { name: 'zp', port: 9, default: true },
   },
 ];

@@ -211,7 +211,8 @@ test.runIf(hasIpv6 && hasLoopbackRange)(
   'a listener on :: also listens on IPv4, unless an IPv4 address is configured too',
   async () => {
     const { server } = await serve();
-    const [all] = await server.start([{ host: '::', port: 0 }]);
+    // The kernel could choose a port that is free for IPv6 but not for IPv4.
+    const [all] = await server.start([{ host: '::', port: await freePort() }]);
     expect(codeAt(await queryUdp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
     expect(codeAt(await queryTcp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
     const port = await freePort();

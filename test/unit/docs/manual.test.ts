@@ -103,6 +103,10 @@ const values = new Set([
   'portolan_version',
   'num_peers',
   'last_log_index',
+  // These are chains of the nftables table.
+  'translate_received',
+  'cluster_port',
+  'verify_container',
 ]);
 
 describe('inline code in the manual', () => {
