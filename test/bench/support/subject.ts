@@ -1,11 +1,12 @@
 /** Starts and monitors a measured program, Portolan or Consul. Both accept the same command-line arguments. */
 import { type ChildProcess, execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
+import { exactCpuMs } from './cpu-time.ts';
 import { http, type HttpTarget, json } from './http.ts';
 
 /** The start-up timeout (ms). */
@@ -189,10 +190,7 @@ export class RunningSubject extends AgentLauncher {
    * Returns the CPU time with microsecond resolution, for short intervals. Threads that have exited are not counted.
    */
   exactCpuMs(): number {
-    const tasks = `/proc/${this.pid}/task`;
-    return readdirSync(tasks)
-      .map((task) => Number(readFileSync(`${tasks}/${task}/schedstat`, 'utf8').split(' ')[0]) / 1e6)
-      .reduce((sum, ms) => sum + ms, 0);
+    return exactCpuMs(this.pid!);
   }
 
   async stop(): Promise<void> {
