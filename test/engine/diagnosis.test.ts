@@ -45,7 +45,7 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
 
   /** Starts the container `NAME-1` of the service `NAME` on the other host. */
   const run = (name: string, options = ['-p', '80', ...checked], command = server()): Promise<string> =>
-    other.docker('run', '-d', `--name=${name}-1`, '-l', `SERVICE_NAME=${name}`, ...options, 'nginx:1.28', ...command);
+    other.docker('run', '-d', `--name=${name}-1`, '-l', `SERVICE_NAME=${name}`, ...options, 'app:1', ...command);
   const untilHealthy = (name: string): Promise<string> => deployment.portolan(observer, 'viewer', 'wait', name);
 
   beforeAll(async () => {
@@ -53,6 +53,7 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
     deployment = new Deployment(await Switch.create(), repository, build.engine.host);
     await deployment.setUp();
     [firstLeader, other, observer] = await deployment.leaderFirst();
+    for (const image of ['app:1', 'app:2']) await other.docker('tag', 'busybox', image);
     await untilNothingIsReported();
   }, timeout);
 
@@ -67,8 +68,8 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
       run('orders', published, server('exit 3')),
       run('reports', [...published, '--memory=16m', '--memory-swap=16m'], server('exec tail /dev/zero')),
       run('mailer', [...published, '--restart=always'], ['sh', '-c', 'exit 7']),
-      run('search', []),
-      other.docker('run', '-d', '--name=billing-1', '-p', '80', '-l', 'SERVICE_NAEM=billing', 'nginx:1.28'),
+      run('search', ['--expose=80']),
+      other.docker('run', '-d', '--name=billing-1', '-p', '80', '-l', 'SERVICE_NAEM=billing', 'app:1', ...server()),
       run('payments', published, server('rm /tmp/index.html')),
       run('stock'),
     ]);
@@ -98,9 +99,9 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
           .join(''),
       ),
     );
-    await untilSays(['doctor', 'http://shpo.virtual.consul/'], 1, /No service is named shpo\. Did you mean shop\?/);
+    await untilSays(['doctor', 'http://stokc.virtual.consul/'], 1, /No service is named stokc\. Did you mean stock\?/);
     await untilSays(['ps', '-cluster'], 1, /orders-1 of orders .* crashed[^]*search-1 .* not registered/);
-    await untilSays(['ps', 'payments'], 1, /image nginx:1\.28\npayments is critical since[^]*label SERVICE_NAME/);
+    await untilSays(['ps', 'payments'], 1, /image app:1\npayments is critical since[^]*label SERVICE_NAME/);
     await untilSays(['ps', 'search'], 1, /search-1 is not registered/);
     await untilSays(['ps', 'orders'], 1, /crashed/);
 
@@ -119,8 +120,8 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
     const options = ['-d', '--name=stock-2', '-p', '80', '-l', 'SERVICE_NAME=stock', ...checked];
     const steps = [
       async () => {
-        await other.docker('run', ...options, 'nginx:1.29', ...slowStart);
-        await untilSays(['doctor', 'stock'], 0, /stock-2 +nginx:1\.29 .* critical: .*(refused|reset|EOF)/i);
+        await other.docker('run', ...options, 'app:2', ...slowStart);
+        await untilSays(['doctor', 'stock'], 0, /stock-2 +app:2 .* critical: .*(refused|reset|EOF)/i);
       },
       async () => {
         await other.docker('exec', 'stock-2', 'kill', '-USR1', '1');
@@ -156,7 +157,7 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
       new RegExp(`The agent on ${firstLeader.name} is stopped`),
     );
     expect(stopped).not.toContain('is down, or cut off');
-    await untilSays(['doctor', 'stock'], 0, /stock-2 +nginx:1\.29/);
+    await untilSays(['doctor', 'stock'], 0, /stock-2 +app:2/);
     await firstLeader.docker('start', 'portolan');
     await untilNothingIsReported();
 
