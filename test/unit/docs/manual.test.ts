@@ -87,12 +87,18 @@ const flagNames = new Set([
   ...completionNodes().flatMap(({ flags }) => flags.map(({ name }) => name)),
 ]);
 
+/** The codes of the findings of `doctor`, which are the only strings of this form in these folders. */
+const findingCodes = ['src/views/findings', 'src/cli/cluster-view']
+  .flatMap((folder) => readdirSync(join(root, folder)).map((name) => readFileSync(join(root, folder, name), 'utf8')))
+  .flatMap((source) => source.match(/(?<=')[a-z]+(?:_[a-z]+)+(?=')/g) ?? []);
+
 /**
  * Names in the manual that look like configuration keys, but are problem codes or subjects, a TLS listener name, entries of
  * `connect.ca_config`, setting values, a gossip tag or fields of `portolan info`.
  */
 const values = new Set([
   ...Object.keys(problemKinds),
+  ...findingCodes,
   'internal_rpc',
   'connect_root',
   'connect_intermediate',
