@@ -159,11 +159,12 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     const withoutAgent = await cluster.callsDuring(async () => {
       await untilFailed(c);
       await sleep(sizeOf({ quick: 6000, soak: 120_000 }));
+      expect(await query()).toBe('42');
+      await c.docker('start', 'portolan');
+      await cluster.untilHealthy();
     }, [a, b]);
     expect(withoutAgent.filter(({ error }) => error !== undefined)).toEqual([]);
-    expect(await query()).toBe('42');
     expect([...new Set(await session())]).toEqual([expect.stringMatching(/^\d+$/)]);
-    await c.docker('start', 'portolan');
     await untilRecovered();
 
     const cutPower = async (): Promise<void> => {

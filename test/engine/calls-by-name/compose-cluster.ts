@@ -187,11 +187,15 @@ export class ComposeCluster {
     try {
       await pollCommand(what, condition, recoveryMsMax);
     } catch (error) {
-      const tail = async (host: Machine): Promise<string> =>
-        `${host.name}:\n${await host.sh('docker logs --tail=25 portolan 2>&1 || true')}`;
-      const logs = await Promise.all(this.#machines.filter(({ isRunning }) => isRunning).map(tail));
-      throw new Error([(error as Error).message, ...logs].join('\n'), { cause: error });
+      throw new Error(`${(error as Error).message}\n${await this.logs()}`, { cause: error });
     }
+  }
+
+  /** Returns the end of each agent's log. */
+  async logs(): Promise<string> {
+    const tail = async (host: Machine): Promise<string> =>
+      `${host.name}:\n${await host.sh('docker logs --tail=100 portolan 2>&1 || true')}`;
+    return (await Promise.all(this.#machines.filter(({ isRunning }) => isRunning).map(tail))).join('\n');
   }
 
   portolan(host: Machine, ...args: readonly string[]): Promise<string> {

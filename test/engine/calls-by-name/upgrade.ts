@@ -86,7 +86,8 @@ export function describeUpgrade(skipReason: string | undefined): void {
     test('one host at a time, with its old Compose file, fails no call and keeps the addresses', async () => {
       const before = await addresses();
       const calls = await cluster.callsDuring(() => replaceAgents(current));
-      expect([wrongAnswers(calls), calls.filter(({ error }) => error !== undefined)]).toEqual([[], []]);
+      const failures = calls.filter(({ error }) => error !== undefined);
+      expect([wrongAnswers(calls), failures], await cluster.logs()).toEqual([[], []]);
       expect(await addresses()).toEqual(before);
       const { addresses: names } = await cluster.read<VirtualAddressesView>(
         cluster.hosts[1],
