@@ -358,6 +358,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await inside('systemctl', 'restart', 'portolan');
     const lookUp = (): Promise<string> => inside('dig', '+short', '@127.0.0.1', 'tide.virtual.consul');
     await expect.poll(lookUp, { timeout: 60_000 }).toMatch(/^198\.1[89]\./);
-    await expect.poll(() => inside('nft', 'list', 'table', 'ip', 'portolan')).toContain('192.0.2.9:80');
+    const listTable = (): Promise<string> => inside('nft', 'list', 'table', 'ip', 'portolan');
+    await expect.poll(listTable, { timeout: 60_000 }).toContain('192.0.2.9 . 80');
   });
 });

@@ -27,6 +27,17 @@ test.each<[string, ContainerSpec]>([
   expect(taggedAddressesOf(spec)).toBeUndefined();
 });
 
+test('a service at a cluster port gets no WAN address', () => {
+  const { services } = map(
+    { labels: { SERVICE_CLUSTER_PORTS: '5432' } },
+    { wanAddresses, clusterPortAccess: 'members' },
+    { clusterPorts: new Map([['5432/tcp', { port: 56_001 }]]) },
+  );
+  expect(services.map(({ definition }) => [definition.port, definition.taggedAddresses])).toEqual([
+    [56_001, undefined],
+  ]);
+});
+
 test('an IPv6 WAN address is used only for a port that is published for IPv6, with that port', () => {
   const options = { wanAddresses: { wan: '2001:db8::7' } };
   const ipv4 = { HostIp: '0.0.0.0', HostPort: '49153' };
