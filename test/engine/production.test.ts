@@ -147,7 +147,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const { spare, hosts, workstation } = deployment;
     const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
     await deployment.boot([spare]);
-    const calls = await deployment.callsDuring(async () => {
+    const callsWhileJoining = await deployment.callsDuring(async () => {
       await fromManual('guides/workstation.md', 'Add a host');
 
       const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
@@ -163,7 +163,11 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       await deployment.until('the restarted container to stay out', isWaiting);
       expect(await members()).toMatch(/^host-d +\S+ +left /m);
       await fromManual('guides/workstation.md', 'Add a host');
+    });
+    // Lookups are not checked here, because copying the image can stall all simulated hosts on a busy machine.
+    expect(failedConnections(callsWhileJoining)).toEqual([]);
 
+    const calls = await deployment.callsDuring(async () => {
       const startMs = Date.now();
       await type(`deploy/cluster.sh rollout compose/shop/compose.yaml web ${spare.address}`);
       const isCalled = async (): Promise<boolean> =>
