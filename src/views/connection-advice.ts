@@ -4,7 +4,7 @@ import type { HostRow } from './host-rows.ts';
 import type { QueryTarget } from './query-snippets.ts';
 import { virtualNameOf } from './virtual-address-text.ts';
 
-export interface ConnectionAdvice {
+interface ConnectionAdvice {
   /** The preferred destination, such as `db:5432` or `shop.virtual.consul`. */
   readonly destination: string;
   readonly sentences: readonly string[];

@@ -27,6 +27,7 @@ export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
 export { bytes, portText, shortImage } from './format.ts';
+export { calledNamesOf, sharedNameFindings } from './findings/shared-name-findings.ts';
 export { connectionAdvice } from './connection-advice.ts';
 export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';
 export { availabilityNames, availabilityOfInstances } from './availability.ts';

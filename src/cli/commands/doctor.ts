@@ -13,6 +13,8 @@ import { writeJson } from '../json-output.ts';
 import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
 import { bootstrapWarnings } from '../shared/bootstrap-warnings.ts';
 import { createContainerEngine } from '../shared/container-engine.ts';
+import { listAgentServices } from '../shared/container-service-lookup.ts';
+import { findSharedNames } from '../shared/shared-names.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
 /** The agent's default ports. */
@@ -99,8 +101,16 @@ export const doctor = command({
         ['Node', process.versions.node],
       ],
     });
+    const services = state === 'read' ? await listAgentServices(client()).catch(() => []) : [];
+    const sharedNames = (await findSharedNames(client(), services)).map(({ cause, remedy }) => ({
+      text: cause,
+      fix: remedy,
+    }));
     const warnings = [
-      ...agentWarnings(findings).map(({ text, fix }) => ({ text: printable(text), fix: printable(fix) })),
+      ...[...agentWarnings(findings), ...sharedNames].map(({ text, fix }) => ({
+        text: printable(text),
+        fix: printable(fix),
+      })),
       ...report.warnings,
     ];
     const failure = failureOf(findings, endpoint);

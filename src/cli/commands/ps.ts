@@ -1,6 +1,7 @@
 import { exitFindings, shellQuote } from '../../views/index.ts';
 import { findName, listCluster } from '../cluster-view/index.ts';
 import { CliError, command } from '../command.ts';
+import { findSharedNames } from '../shared/shared-names.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import {
   clusterAvailability,
@@ -85,11 +86,19 @@ export const ps = command({
       for (const line of problems) warn(toAnsi(line, false));
       writeJson(io, lines.map(toJsonRow));
     } else {
-      const cluster = target === undefined ? [] : await clusterAvailability(client(), lines);
+      const services = lines.flatMap(({ service, meta = {} }) =>
+        service ? { Service: service.name, Meta: meta } : [],
+      );
+      const [cluster, sharedNames] = await Promise.all([
+        target === undefined ? [] : clusterAvailability(client(), lines),
+        findSharedNames(client(), services),
+      ]);
       const exits = exitFindings(ownReport(host), renderOptions.nowMs).filter(
         ({ container }) => (target ?? container) === container,
       );
-      const failures = exits.length === 0 ? [] : [...findingParagraphs(exits, Math.min(width, problemWidthMax)), []];
+      const findings = [...exits, ...sharedNames];
+      const failures =
+        findings.length === 0 ? [] : [...findingParagraphs(findings, Math.min(width, problemWidthMax)), []];
       for (const line of [...problems, ...failures, ...page, ...(cluster.length > 0 ? [[], ...cluster] : [])])
         outStyled(toAnsi(line, color));
     }

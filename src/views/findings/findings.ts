@@ -5,6 +5,7 @@ import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
 import { containerFindings } from './container-findings.ts';
 import { criticalFirst, type Finding } from './finding.ts';
 import { healthcheckFinding, type Instance, instanceFinding } from './instance-findings.ts';
+import { sharedNameFindings } from './shared-name-findings.ts';
 
 /**
  * Returns the findings, critical ones first. Instances on nodes that are down get none, because the caller reports each
@@ -49,7 +50,7 @@ export function findingsOf(
   });
 
   return criticalFirst(
-    [...ofContainers, ...ofInstances].map((finding) =>
+    [...ofContainers, ...ofInstances, ...sharedNameFindings(instances)].map((finding) =>
       isCovered(finding) ? { ...finding, severity: 'warning' } : finding,
     ),
   );

@@ -1,18 +1,25 @@
 /** Shows the name at which programs connect to a service, if this agent has virtual addresses. */
 import type { JSX } from 'preact';
-import type { VirtualAddressesView } from '../../../model/index.ts';
+import type { CheckServiceNode, VirtualAddressesView } from '../../../model/index.ts';
 import { describeVirtualAddress, virtualNameOf } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { usePolled } from '../../data/live-query.ts';
 import { datacenter } from '../../router.ts';
 import { queryTarget } from '../catalog/query-examples.tsx';
 
-export function ConnectByName(props: { readonly name: string }): JSX.Element | null {
+export function ConnectByName(props: {
+  readonly name: string;
+  readonly instances: readonly CheckServiceNode[];
+}): JSX.Element | null {
   const { data } = usePolled<VirtualAddressesView>(
     `/v1/agent/virtual-addresses?service=${encodeURIComponent(props.name)}`,
   );
   const virtualName = virtualNameOf(props.name, queryTarget());
-  if (data?.enabled !== true || virtualName === undefined) return null;
+  // Virtual addresses carry only TCP.
+  const isUdp =
+    props.instances.length > 0 &&
+    props.instances.every(({ Service }) => Service.Meta?.['portolan-port']?.includes('/udp'));
+  if (data?.enabled !== true || virtualName === undefined || isUdp) return null;
   const lines = data.addresses.filter((each) => each.datacenter === datacenter.value).flatMap(describeVirtualAddress);
   return (
     <section>

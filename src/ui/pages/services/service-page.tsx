@@ -141,7 +141,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
         <InstanceTable instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${name}`}>
-        <ConnectByName name={name} />
+        <ConnectByName name={name} instances={data} />
         <section>
           <h2>Query this service</h2>
           <QueryExamples name={name} instances={data} />
