@@ -13,8 +13,11 @@ let host: ContainerHost;
 
 const read = async (token: string): Promise<HostReportsView['hosts']> =>
   ((await server.get(`/v1/internal/ui/hosts?node=worker`, token)).json as HostReportsView | undefined)?.hosts ?? [];
+/** A report can list an exit before the container's service is deregistered. */
+const isSettled = ({ exits, containers, changes }: HostReportsView['hosts'][number]): boolean =>
+  exits.length > 0 && changes.length === 1 && containers.flatMap(({ services }) => services).length === 1;
 const untilCrashIsReported = () =>
-  waitUntil('the report', async () => (await read(management)).find(({ exits }) => exits.length > 0), timeoutMs);
+  waitUntil('the report', async () => (await read(management)).find(isSettled), timeoutMs);
 
 async function tokenWith(Name: string, Rules: string): Promise<string> {
   await server.put('/v1/acl/policy', { Name, Rules }, management);
