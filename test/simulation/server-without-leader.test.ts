@@ -50,7 +50,15 @@ async function setUp() {
     ofStoredService: (name, usesIndex) => services.of(name, usesIndex),
   });
   const dns = { caller: lookups.dnsCaller(), cacheGeneration };
-  const apis = new LookupApis({ config, token: aclTokens.reader, clock, random, http: { caller: server.caller }, dns });
+  const cache = { read: () => Promise.reject(new Error('this test makes no cached read')) };
+  const apis = new LookupApis({
+    config,
+    token: aclTokens.reader,
+    clock,
+    random,
+    http: { caller: server.caller, cache },
+    dns,
+  });
   /** The time limit is that of one attempt at another server. */
   const resolve = async () => (await cluster.within(apis.dns('app'), 1100))?.addresses;
   return { cluster, leader, follower, third, state, resolve };

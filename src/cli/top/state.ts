@@ -51,7 +51,7 @@ export function initialState(host: Host): TopState {
   };
 }
 
-const emptyCluster: Cluster = { services: [], nodes: [], members: [], failingChecks: [] };
+const emptyCluster: Cluster = { services: [], nodes: [], members: [], failingChecks: [], reports: [] };
 /**
  * Caches the listing that was built from each agent response. Building it for every redraw would be slow, because a
  * cluster may have 10,000 services.

@@ -43,7 +43,8 @@ await once(upstream, 'listening');
 async function send(from: string, to: string, perSecond: number, nameOf: (at: number) => string): Promise<number> {
   const socket = createSocket({ type: 'udp4', recvBufferSize: 1 << 21 }).bind(0, from);
   const count = perSecond * roundSeconds;
-  const { promise: allResponded, resolve } = Promise.withResolvers<void>();
+  let resolve: () => void;
+  const allResponded = new Promise<void>((done) => (resolve = done));
   let [responses, addresses] = [0, 0];
   socket.on('message', (reply) => {
     if (packet.decode(reply).answers?.[0]?.type === 'A') addresses++;

@@ -195,7 +195,9 @@ async function measureChanges(pid: number): Promise<Section> {
   }
   const rows = results.map(({ names, hasBlockList, result: { delaysMs, cpuMsPerChange, idleShare, busyShare } }) => {
     const ratio = cpuMsPerChange / results[0]!.result.cpuMsPerChange;
-    const figures = [median(delaysMs), quantile(delaysMs, 1), 100 * idleShare, 100 * busyShare].map(show);
+    const figures = [median(delaysMs), quantile(delaysMs, 1), 100 * idleShare, 100 * busyShare].map((value) =>
+      show(value),
+    );
     const label = `${count(names)}${hasBlockList ? ', beside a block list' : ''}`;
     return {
       cells: [label, show(cpuMsPerChange), ratio.toFixed(2), ...figures],

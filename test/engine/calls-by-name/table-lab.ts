@@ -24,7 +24,7 @@ export const range = '198.19.0.0/16';
 type Commands = typeof commands;
 
 /** Runs endpoints.ts on a host. */
-export class Endpoints {
+class Endpoints {
   readonly #child: ChildProcess;
   readonly #waiting: ((result: never) => void)[] = [];
 

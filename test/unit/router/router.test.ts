@@ -54,7 +54,7 @@ describe('server selection', () => {
     const { router, forgotten } = setUp({ s1: responds }, { onServerUp: () => ups++ });
     expect(ups).toBe(1);
     router.addServer(server('s1', { acls: '1' }));
-    expect([ups, router.health.servers[0]!.acls]).toEqual([1, '1']);
+    expect([ups, router.health.servers[0]]).toMatchObject([1, { acls: '1' }]);
     router.addServer(server('s1', { address: '10.0.0.99' }));
     expect([ups, router.health.servers[0]!.address, forgotten]).toEqual([2, '10.0.0.99', ['s1']]);
   });

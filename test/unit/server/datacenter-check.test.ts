@@ -15,6 +15,9 @@ test.each([
   ['FederationState.Get', { Datacenter: 'dc2', TargetDatacenter: 'dc1' }, 'served'],
   ['FederationState.Get', { Datacenter: 'dc1', TargetDatacenter: 'dc2' }, rejected],
 ])('in dc1, the call %s with %j results in "%s"', async (method, request, expected) => {
-  const handlers = withDatacenterCheck({ [method]: (_: object) => Promise.resolve('served') }, 'dc1');
+  const handlers = withDatacenterCheck(
+    { [method]: () => Promise.resolve('served') } as Record<string, (request: object) => Promise<string>>,
+    'dc1',
+  );
   expect(await handlers[method]!(request).catch((error: Error) => error.message)).toBe(expected);
 });

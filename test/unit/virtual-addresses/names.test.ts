@@ -98,7 +98,7 @@ describe('addresses', () => {
     await host.register('web', '10.0.0.1');
     const address = await host.lookUp('web');
     host.cutOff();
-    await host.files.write('virtual-addresses.json', text, { sync: true });
+    await host.files.write('virtual-addresses.json', text);
     await host.restart();
     expect(host.kernel.targets(address)).toEqual({ '10.0.0.1:3000': 1 });
     host.reconnect();

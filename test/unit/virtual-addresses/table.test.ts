@@ -181,7 +181,7 @@ describe('a restart during an outage', () => {
     host.kernel.recorded = Object.fromEntries(
       Object.entries(listings).map(([args, json]) => [args, JSON.stringify(json)]),
     );
-    await host.files.write('virtual-addresses.json', JSON.stringify(book), { sync: true });
+    await host.files.write('virtual-addresses.json', JSON.stringify(book));
     await host.restart();
   }
 

@@ -119,5 +119,8 @@ test('a change of server health wakes only the readers whose result needs a loca
     expect(client.router.health.isCurrent).toBe(hasLeader);
   }
   const reads = cluster.requests.filter(({ method }) => method === 'Health.ServiceNodes');
-  expect([woken, ...new Set(reads.map(({ request }) => request.ServiceName))]).toEqual([['service-0'], 'service-0']);
+  expect([woken, ...new Set(reads.map(({ request }) => (request as { ServiceName?: string }).ServiceName))]).toEqual([
+    ['service-0'],
+    'service-0',
+  ]);
 });

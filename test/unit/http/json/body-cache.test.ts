@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { ListEncoder } from '../../../../src/http/json/cached-list-encoders.ts';
+import type { Body } from '../../../../src/http/response.ts';
 import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
@@ -16,7 +17,7 @@ test.each([10, 20_000, 700_000])(
       .padEnd(length, 'x');
     const list = [{ text }, { text: 'last' }];
     const encoder = new ListEncoder<object>((record) => record);
-    const body = await encoder.body(list, context);
+    const body = (await encoder.body(list, context)) as Body;
     expect(encoder.body(list, context)).toBe(body);
     expect(Buffer.from(body.bytes).toString()).toBe(JSON.stringify(list));
     const chunks = [...body.chunks, ...(await body.gzipped()).chunks];

@@ -12,7 +12,7 @@ import {
   ServiceRowEncoder,
 } from '../../../../src/http/json/nested-lists.ts';
 import { nodeInfoView, nodeView, serviceView } from '../../../../src/http/json/record-view.ts';
-import type { Body } from '../../../../src/http/response.ts';
+import type { Body, JsonBody } from '../../../../src/http/response.ts';
 import type { Node, NodeInfo, NodeService } from '../../../../src/model/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -26,7 +26,8 @@ const rows = fc.dictionary(
   fc.string().map((name): Row => ({ name })),
 );
 /** Returns the text of a body that is built either synchronously or in time slices. */
-const textOf = async (body: Body | Promise<Body>): Promise<string> => Buffer.from((await body).bytes).toString();
+const textOf = async (body: JsonBody | Promise<JsonBody>): Promise<string> =>
+  Buffer.from(((await body) as Body).bytes).toString();
 const clock = new VirtualClock();
 const layouts = [{ pretty: false }, { pretty: true }] as const;
 

@@ -11,11 +11,13 @@ import { buildBody } from '../../../../src/http/json/time-sliced-body.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/cached-list-encoders.ts';
 import { agentSelfBody } from '../../../../src/http/json/nested-lists.ts';
 import { ClientDisconnectedError } from '../../../../src/http/request.ts';
-import { Body } from '../../../../src/http/response.ts';
+import { Body, type StreamedBody } from '../../../../src/http/response.ts';
 import { OrderedMap } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 
-const joinChunks = (pieces, clock) => buildBody({ pretty: false, clock }, () => pieces.values());
+/** Without a memory limit, a body is never streamed. */
+const joinChunks = async (pieces: readonly string[], clock: BusyClock) =>
+  (await buildBody({ pretty: false, clock }, () => pieces.values())) as Body;
 
 describe('a body of 100,000 records', () => {
   test('encoding a body of 100,000 records yields to the event loop repeatedly', async () => {
@@ -57,7 +59,7 @@ describe('/v1/agent/self with thousands of definitions', () => {
     'the body of /v1/agent/self is encoded in time slices and equals the body encoded in one pass (pretty: %s)',
     async (pretty) => {
       const clock = new BusyClock();
-      const { bytes } = await agentSelfBody(self as never, { pretty, clock });
+      const { bytes } = (await agentSelfBody(self as never, { pretty, clock })) as Body;
       expect(clock.yields).toBeGreaterThan(3);
       const expected = encodeGoJson({ ...self, Member: { ...Member, Tags: { a: '2', b: '1' } } }, { pretty });
       expect(Buffer.from(bytes).toString()).toBe(expected);
@@ -82,7 +84,7 @@ test('a long list is encoded from a consistent snapshot, and only once for concu
   expect(encoded).toBeLessThan(1_000);
   for (let at = 0; at < 2_000; at++) state.set(`s${at}`, { at: -1 });
   state.delete('s7');
-  expect(Buffer.from((await first).bytes).toString()).toBe(expected);
+  expect(Buffer.from(((await first) as Body).bytes).toString()).toBe(expected);
   expect(encoded).toBe(2_000);
   expect(encoder.body(before, plan)).toBeInstanceOf(Body);
 });
@@ -99,7 +101,7 @@ test('only the JSON of the first 10,000 records of a list is cached', async () =
   const [list, map] = [new ListEncoder(view), new MapEncoder(view)];
   for (const expected of [10_500, 500]) {
     encoded = 0;
-    const bodies = [await list.body([...records], plan), await map.body([...named], plan)];
+    const bodies = [await list.body([...records], plan), await map.body([...named], plan)] as Body[];
     expect(bodies.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual([
       JSON.stringify(records),
       JSON.stringify(Object.fromEntries(named)),
@@ -131,7 +133,7 @@ test.each([false, true])('a body for which memory is short is streamed and not c
   expect(encoded).toBeLessThan(600);
   for (let reader = 0; reader < 2; reader++) {
     encoded = 0;
-    expect(await text(body.open())).toBe(encodeGoJson(records, { pretty }));
+    expect(await text((body as StreamedBody).open())).toBe(encodeGoJson(records, { pretty }));
     expect(encoded).toBe(records.length);
   }
   expect(await encoder.body(records, { pretty, clock })).toBeInstanceOf(Body);

@@ -87,6 +87,7 @@ describe('other datacenters', () => {
           datacenters: () => ['dc1', 'dc2', 'dc3'],
           serversOf: (datacenter) => [{ name: 's', datacenter, address: '192.0.2.1', port: 8300 }],
           coordinates: () => [],
+          disconnect: () => undefined,
         },
       },
     });
