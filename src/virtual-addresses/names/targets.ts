@@ -149,7 +149,7 @@ function reasonAgainst(ip: IpNumber, isLocal: boolean, host: HostFacts): string 
 }
 
 /**
- * Without its agent, nobody reports that an instance has changed. A tag such as `primary` may have moved, and Docker may
+ * Without its agent, a change of the instance is not reported. A tag such as `primary` may have moved, and Docker may
  * have given a port or a container's address to another service.
  */
 function mayBeLastResort(

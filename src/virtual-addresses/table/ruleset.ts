@@ -137,7 +137,7 @@ const tableText = (range: string): string => `table ${table} {
     meta priority @local_targets ct label set 126 # if containers
     meta l4proto tcp dnat ip addr . port to meta priority map @targets
   }
-  # An attempt on trial loses its translation before the caller repeats the SYN, so that the next one is translated anew.
+  # An attempt on trial loses its translation before the caller repeats the SYN, so that the next one is translated again.
   chain trial {
     ct timeout set "one_second" ct label set 127 # if retries
     goto translate
@@ -157,7 +157,7 @@ const tableText = (range: string): string => `table ${table} {
     ${repeat(ringStepsMax, `meta priority @avoided ${toSuccessor}`)}
   }
   # Replaces a target whose attempt has failed. One lost packet must not move load, so the target is avoided only if it
-  # has answered nobody meanwhile. A target that the agent has removed has no successor.
+  # has answered no caller meanwhile. A target that the agent has removed has no successor.
   chain move_on {
     meta priority != @answered update @avoided { meta priority }
     ${toSuccessor} goto skip_avoided
