@@ -12,7 +12,10 @@ interface ComposeFile {
   readonly services: Readonly<Record<string, { environment?: Record<string, string>; volumes?: string[] }>>;
 }
 
-const directories = readdirSync(examples, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+/** `shop` is an application for a cluster, and has no agent of its own. */
+const directories = readdirSync(examples, { withFileTypes: true }).filter(
+  (entry) => entry.isDirectory() && entry.name !== 'shop',
+);
 
 test.each(directories.map(({ name }) => name))(
   'compose/%s mounts the Docker socket from either DOCKER_SOCKET_DIR or DOCKER_SOCKET',

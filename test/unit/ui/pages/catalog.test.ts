@@ -13,7 +13,7 @@ const maintenance = (Notes: string): HealthCheck =>
   check({ CheckID: '_service_maintenance:web', Status: 'critical', Notes });
 
 test.each(['', 'ticket 42: slow disk'])('the UI recognizes a drain with the reason "%s"', (reason) => {
-  expect(maintenanceOf(maintenance(drainReason(1_000, reason)))).toEqual({ kind: 'drain', reason });
+  expect(maintenanceOf(maintenance(drainReason(1_000, reason)))).toEqual({ kind: 'drain', reason, sinceMs: 1_000 });
 });
 
 test.each([
