@@ -15,7 +15,7 @@ export const virtualAddressesRemove = command({
     if (args.length > 0) throw new CliError('This command takes no arguments', { usage: true });
     const programs = new HostPrograms(new SystemProcessRunner({ clock: new SystemClock() }), io.env.PATH);
     await attempt('Error removing the rules', removeRules(programs));
-    out('This host has no rules of Portolan.');
+    out('Done. No rule of Portolan is left on this host.');
     return 0;
   },
 });
