@@ -254,12 +254,13 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
 
   test('Portolan and Serf acknowledge the probes of each other', () => untilProbed(own[0]!, serfs[0]!));
 
-  test.runIf(isSoak)('no member is suspected while the pool is idle', { timeout: idleMs + 60_000 }, async () => {
-    await sleep(idleMs);
-    for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
-    await untilAllSee(all(), namesOf(all()), 'alive');
-    console.log(`gossip between namespaces: ${idleMs / 1_000} s without a suspicion in nine logs`);
-  });
+  if (isSoak)
+    test('no member is suspected while the pool is idle', { timeout: idleMs + 60_000 }, async () => {
+      await sleep(idleMs);
+      for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
+      await untilAllSee(all(), namesOf(all()), 'alive');
+      console.log(`gossip between namespaces: ${idleMs / 1_000} s without a suspicion in nine logs`);
+    });
 
   test('killed members are marked as failed, and can rejoin after a restart', async () => {
     const victims = [own[1]!, serfs[1]!, consuls[1]!];
@@ -302,16 +303,17 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test.runIf(isSoak)('a member stays alive during a short pause', async () => {
-    const frozen = [own[2]!, serfs[2]!, consuls[2]!];
-    const rest = without(...frozen);
-    for (const victim of frozen) victim.signal('SIGSTOP');
-    await sleep(2_000);
-    for (const victim of frozen) victim.signal('SIGCONT');
-    await sleep(10_000);
-    await untilAllSee(all(), namesOf(all()), 'alive');
-    for (const { log } of rest) expect(log).not.toMatch(/EventMemberFailed: [psc]3/);
-  });
+  if (isSoak)
+    test('a member stays alive during a short pause', async () => {
+      const frozen = [own[2]!, serfs[2]!, consuls[2]!];
+      const rest = without(...frozen);
+      for (const victim of frozen) victim.signal('SIGSTOP');
+      await sleep(2_000);
+      for (const victim of frozen) victim.signal('SIGCONT');
+      await sleep(10_000);
+      await untilAllSee(all(), namesOf(all()), 'alive');
+      for (const { log } of rest) expect(log).not.toMatch(/EventMemberFailed: [psc]3/);
+    });
 
   test('a member is marked failed during a long pause, and recovers afterwards', async () => {
     const frozen = [own[2]!, serfs[2]!, consuls[2]!];

@@ -15,9 +15,7 @@ test.each([
   ['FederationState.Get', { Datacenter: 'dc2', TargetDatacenter: 'dc1' }, 'served'],
   ['FederationState.Get', { Datacenter: 'dc1', TargetDatacenter: 'dc2' }, rejected],
 ])('in dc1, the call %s with %j results in "%s"', async (method, request, expected) => {
-  const handlers = withDatacenterCheck(
-    { [method]: () => Promise.resolve('served') } as Record<string, (request: object) => Promise<string>>,
-    'dc1',
-  );
+  const serve: (request: object) => Promise<string> = () => Promise.resolve('served');
+  const handlers = withDatacenterCheck({ [method]: serve }, 'dc1');
   expect(await handlers[method]!(request).catch((error: Error) => error.message)).toBe(expected);
 });

@@ -17,7 +17,9 @@ import { BusyClock } from '../../../helpers/busy-clock.ts';
 
 /** Without a memory limit, a body is never streamed. */
 const joinChunks = async (pieces: readonly string[], clock: BusyClock) =>
-  (await buildBody({ pretty: false, clock }, () => pieces.values())) as Body;
+  (await buildBody({ pretty: false, clock }, function* () {
+    yield* pieces;
+  })) as Body;
 
 describe('a body of 100,000 records', () => {
   test('encoding a body of 100,000 records yields to the event loop repeatedly', async () => {
