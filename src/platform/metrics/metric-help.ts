@@ -53,7 +53,7 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     ),
     'virtual.connections': gauge(
       'connections',
-      "Number of connection attempts since the kernel's table was created. It is updated every 10 s.",
+      "Number of connection attempts since the kernel's table was created. It is updated once a minute while names are called.",
       'name',
       'address',
     ),
