@@ -74,7 +74,8 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
       run('stock'),
     ]);
     await Promise.all(['orders', 'reports', 'payments', 'stock'].map(untilHealthy));
-    await other.sh('for name in orders reports payments; do docker exec $name-1 kill -USR1 1; done');
+    // The signal comes from the host, because a `docker exec` fails if the container exits before it returns.
+    await other.sh(`kill -USR1 $(docker inspect -f '{{.State.Pid}}' orders-1 reports-1 payments-1)`);
     await deployment.portolan(other, 'deploy', 'drain', '-wait=0s', '-min-healthy=0', 'stock-1');
 
     const on = `on ${other.name}`;

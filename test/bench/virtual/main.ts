@@ -1,5 +1,5 @@
 /** Compares a call by name with the published port itself and with HAProxy, and measures the cost of changes. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startEngine } from '../../engine/support/dockerd.ts';
@@ -60,6 +60,7 @@ const workloads = [
 
 const haproxyProgram = debianClient('haproxy');
 if (haproxyProgram === undefined) throw new Error('HAProxy is missing; run test/interop/support/install.sh');
+if (!existsSync('/usr/bin/wrk')) throw new Error('wrk is missing; run apt-get install wrk');
 
 const directory = mkdtempSync(join(tmpdir(), 'portolan-bench-virtual-'));
 const [caller, target] = [await startEngine({ own: true }), await startEngine({ own: true })];
