@@ -16,7 +16,7 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that se
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'portolan-names-'));
-    const [, settings] = /containers included:\n\n```hcl\n([^]*?)```/.exec(await readFile(page, 'utf8')) ?? [];
+    const [, settings] = /containers included\..*\n\n```hcl\n([^]*?)```/.exec(await readFile(page, 'utf8')) ?? [];
     const file = join(folder, 'dns.hcl');
     await writeFile(file, settings!);
     engine = await startEngine({ own: true });
