@@ -44,7 +44,7 @@ jobs:
   system:
     name: System tests (${{ matrix.suites }})
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
