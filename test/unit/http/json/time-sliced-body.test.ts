@@ -9,6 +9,7 @@ import { describe, expect, test } from 'vitest';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
 import { buildBody } from '../../../../src/http/json/time-sliced-body.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/cached-list-encoders.ts';
+import type { Chunks } from '../../../../src/http/json/chunk-encoders.ts';
 import { agentSelfBody } from '../../../../src/http/json/nested-lists.ts';
 import { ClientDisconnectedError } from '../../../../src/http/request.ts';
 import { Body, type StreamedBody } from '../../../../src/http/response.ts';
@@ -17,7 +18,7 @@ import { BusyClock } from '../../../helpers/busy-clock.ts';
 
 /** Without a memory limit, a body is never streamed. */
 const joinChunks = async (pieces: readonly string[], clock: BusyClock) =>
-  (await buildBody({ pretty: false, clock }, function* () {
+  (await buildBody({ pretty: false, clock }, function* (): Chunks {
     yield* pieces;
   })) as Body;
 
