@@ -5,7 +5,7 @@
 import type { Config } from '../config/index.ts';
 import type { Clock, Timer } from '../interfaces/index.ts';
 
-/** The maximum wait for the first join, in ms. It is well below systemd's default start timeout of 90 s. */
+/** The maximum wait for the first join, in ms. It must end before systemd's default start timeout of 90 s. */
 const joinWaitMsMax = 30_000;
 
 interface ReadinessOptions {

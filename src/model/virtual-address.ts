@@ -27,7 +27,7 @@ export interface VirtualInstance {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
-  /** The address and port to which this host's kernel connects, such as a cluster port. It is "" if it is left out. */
+  /** The address and port that this host connects to, such as a cluster port, or "" for a skipped instance. */
   readonly target: string;
   /** The port in the container, which a caller dials to select it. It is 0 if the instance is no container. */
   readonly containerPort: number;

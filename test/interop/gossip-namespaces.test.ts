@@ -1,6 +1,6 @@
 // Runs Portolan, Serf 0.9.4 and Consul 1.8.7 members on nine hosts of one network. All must agree on joins, leaves,
 // crashes, pauses, partitions and name conflicts. The simulations assert the detection times. Only a soak run asserts that
-// nobody is suspected, because that needs an idle machine. PORTOLAN_SOAK_MS=600000 extends its idle phase.
+// no member is suspected, because that needs an idle machine. PORTOLAN_SOAK_MS=600000 extends its idle phase.
 // @schedule light
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeUserEvent } from '../../src/codec/index.ts';

@@ -73,7 +73,7 @@ export function inheritedCandidates({ byPort, anyPort }: InheritedRoutes): reado
 
 /**
  * @param taken the targets of the name's other ports, to which the chosen ones are added.
- * @param reasons receives the reason for each usable candidate that is left out.
+ * @param reasons receives the reason whenever a usable candidate is skipped.
  */
 function choose(
   group: readonly Candidate[],

@@ -26,7 +26,7 @@ export interface HostFacts {
 export interface Candidate {
   /** It is undefined for a target that an earlier process has left in the table. */
   readonly endpoint: InstanceEndpoint | undefined;
-  /** Where the kernel connects to, or why the instance is left out. */
+  /** The kernel's destination, or the reason for skipping the instance. */
   readonly target: Endpoint | { readonly reason: string };
   readonly weight: number;
   /** Instances with the same value share a host, and may fail together. */

@@ -41,7 +41,7 @@ export class KernelTable {
   readonly #rewriteListeners: (() => void)[] = [];
   /** The elements that are still to replace those of a set. */
   readonly #expiring = new Map<ExpiringSet, readonly Element[]>();
-  /** The owners that are left out because nft has rejected their elements. */
+  /** The owners whose elements nft has rejected. The table omits them. */
   readonly #rejected = new Set<string>();
   /** The owners that are new since the last successful batch. */
   readonly #unwritten = new Set<string>();

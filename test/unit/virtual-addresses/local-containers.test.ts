@@ -68,7 +68,7 @@ describe('local instances', () => {
     expect([await host.targets('web'), host.kernel.keys('local_targets')]).toEqual([['172.17.0.7:22'], []]);
   });
 
-  test('a port of the routing mesh is left out', async () => {
+  test('the agent skips a port of the routing mesh', async () => {
     host.routingMesh = ['web'];
     await host.setLocal([{ ...web, Meta: containerMeta('a', 80) }], []);
     expect(await host.targets('web')).toEqual([]);
@@ -167,7 +167,7 @@ describe("Docker's filter", () => {
     expect([await host.targets('db'), host.problems.current]).toEqual([['172.17.0.3:5432'], []]);
   });
 
-  test('without the chain and the proxy, a local instance is left out and reported', async () => {
+  test('without the chain and the proxy, a local instance is skipped and reported', async () => {
     host.kernel.dockerUser = {};
     host.procFiles['/proc/sys/net/ipv4/conf/docker0/route_localnet'] = '1\n';
     await host.setLocal([web], [webPort]);

@@ -155,7 +155,7 @@ describe('targets', () => {
     ['10.0.0.1', { Port: 0 }, 'no port'],
     ['10.0.0.1', { Meta: containerMeta('a', '53/udp') }, 'UDP'],
     ['172.17.0.2', {}, 'another host'],
-  ])('an instance at %j %j is left out', async (address, fields, reason) => {
+  ])('the agent skips an instance at %j %j', async (address, fields, reason) => {
     await host.register('web', address, { Node: 'there', NodeAddress: '10.0.0.9', ...fields });
     expect(await host.targets('web')).toEqual([]);
     const [{ instances } = { instances: [] }] = await host.virtual.status();

@@ -123,7 +123,7 @@ describe('writing', () => {
     expect(host.problems.current).toMatchObject([{ subject: 'elements' }]);
   });
 
-  test('the parts that a kernel rejects are left out and reported', async () => {
+  test('the agent omits and reports the parts that a kernel rejects', async () => {
     host.kernel.reject = (batch) => (/ fib |ct timeout/.test(batch) ? 'Error: No such file or directory' : undefined);
     await host.restart();
     await host.setLocal([{ Service: 'web', Port: 8080, Meta: containerMeta('a', 80) }], [{ serviceId: 'web' }]);
