@@ -1,10 +1,9 @@
 // Tests container DNS with the resolvers of glibc, musl and nginx on one host: short names, and a restart of the agent.
-import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { DnsHost } from './container-dns/dns-host.ts';
+import { buildLookupPrograms, libraries } from './container-dns/lookup-programs.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import { nginxCommand, withPrograms } from './support/images/busybox-images.ts';
 import { exampleAddress } from './support/router.ts';
@@ -13,7 +12,6 @@ const timeout = 300_000;
 const poll = { timeout: 60_000 };
 const skipReason = engineSkipReason({ kind: 'docker-28' });
 const projects = ['shop', 'blog'] as const;
-const libraries = ['glibc', 'musl'] as const;
 
 const inProject = (project: string, service: string): string[] => [
   `--label=com.docker.compose.project=${project}`,
@@ -42,9 +40,7 @@ describe.skipIf(skipReason !== undefined).each([
 
   beforeAll(async () => {
     host = await DnsHost.create(kind);
-    const source = join(import.meta.dirname, 'container-dns/lookup.c');
-    execFileSync('gcc', ['-o', join(host.directory, 'glibc'), source]);
-    execFileSync('musl-gcc', ['-static', '-o', join(host.directory, 'musl'), source]);
+    buildLookupPrograms(host.directory);
     await docker('network', 'create', '--subnet=10.250.0.0/24', 'shared');
     await host.startAgent();
     const nginx = nginxCommand('resolver 127.0.0.11; location / { set $name db; proxy_pass http://$name; }');

@@ -7,11 +7,11 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isSoak, runSeed } from '../helpers/settings.ts';
-import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { programPath } from '../tools/support/programs.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
+import { applyRandomEvents } from './production/random-events.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
 
@@ -107,7 +107,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       await deployment.untilHealthy();
     });
     expect(failedCalls(calls)).toEqual([]);
-    const versions = calls.toSorted((a, b) => a.atMs - b.atMs).map(({ instance }) => instance!.split(' ')[0]);
+    const versions = calls.toSorted((a, b) => a.atMs - b.atMs).map(({ instance }) => instance!.split(' ')[1]);
     expect([...new Set(versions)]).toEqual(['1.28', '1.29', '1.30', '1.31']);
     expect(versions.at(-1)).toBe('1.31');
   });
@@ -244,13 +244,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   if (isSoak)
-    test(`the cluster recovers from random events (seed ${runSeed})`, { timeout: soakMs + timeout }, async () => {
-      const random = new SeededRandom(runSeed);
-      const all = Object.entries(events);
-      for (const endMs = Date.now() + soakMs; Date.now() < endMs;) {
-        const [name, event] = all[Math.floor(random.next() * all.length)]!;
-        const order = deployment.startingWith(Math.floor(random.next() * deployment.hosts.length));
-        await expect(event(deployment, order), `${name} from ${order[0].name}`).resolves.toBeUndefined();
-      }
+    test(`only the called service answers during random events (seed ${runSeed})`, { timeout: soakMs + timeout }, async () => {
+      const totals = await applyRandomEvents(deployment, { seed: runSeed, durationMs: soakMs });
+      console.log(`${totals.responses} responses were checked during ${totals.events} events`);
+      expect(totals.responses).toBeGreaterThan(0);
     });
 });

@@ -3,12 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Call, ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
+import { type Call, serve } from '../../engine/calls-by-name/checked-calls.ts';
+import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
 import { currentRelease, lastRelease, type Release } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import { buildSkipReason, repository } from '../../engine/support/images/base-images.ts';
 import { debianClient } from '../../interop/support/clients.ts';
 import { count, describeMachine, fillPage, machineText, markdownTable, progress } from '../support/report.ts';
+import { lookupCallers, measureLookups } from './lookups.ts';
 
 /** The time between two calls, which go to the name and to HAProxy in turn, in ms. */
 const intervalMs = 25;
@@ -30,6 +32,13 @@ interface Event {
 
 const block = (verb: string, { address }: Machine): string => `iptables ${verb} FORWARD -d ${address} -j DROP`;
 
+async function replaceAgents(cluster: ComposeCluster): Promise<void> {
+  for (const host of cluster.hosts) {
+    await host.sh('cd agent; docker compose --progress quiet up -d --force-recreate');
+    await cluster.untilHealthy();
+  }
+}
+
 const events: readonly Event[] = [
   {
     name: 'A deployment with `drain`',
@@ -37,7 +46,7 @@ const events: readonly Event[] = [
     async run(cluster) {
       for (const host of cluster.hosts) {
         await host.docker('rename', 'shop', 'old');
-        await cluster.serve(host, 'shop', '-p', '80');
+        await serve(host, 'shop', '-p', '80');
         await cluster.portolan(host, 'wait', 'shop');
         await cluster.portolan(host, 'drain', '-wait=2s', 'old');
         await host.docker('rm', '-f', 'old');
@@ -47,12 +56,7 @@ const events: readonly Event[] = [
   {
     name: 'All agents are replaced',
     hasProxyResult: false,
-    async run(cluster) {
-      for (const host of cluster.hosts) {
-        await host.sh('cd agent; docker compose --progress quiet up -d --force-recreate');
-        await cluster.untilHealthy();
-      }
-    },
+    run: replaceAgents,
   },
   {
     name: 'A replica is killed',
@@ -104,19 +108,28 @@ async function startProxy(cluster: ComposeCluster): Promise<void> {
   );
 }
 
-/** Returns the calls of each event. */
-async function measure(release: Release): Promise<readonly (readonly Call[])[]> {
+interface Measurement {
+  /** The calls during each event. */
+  readonly calls: readonly (readonly Call[])[];
+  /** The failed lookups of each caller while the agents are replaced. */
+  readonly lookups: readonly string[];
+}
+
+async function measure(release: Release): Promise<Measurement> {
   const cluster = await ComposeCluster.create([hostKinds.plain, hostKinds.plain, hostKinds.plain]);
   const callers = cluster.hosts.slice(0, 1);
   const responses = cluster.hosts.flatMap(({ name }) => [`shop on ${name}`, `twin on ${name}`]);
   try {
     await cluster.start(release);
     for (const host of cluster.hosts) {
-      await cluster.serve(host, 'shop', '-p', '80');
-      await cluster.serve(host, 'twin', '-p', `${twinPort}:80`);
+      await serve(host, 'shop', '-p', '80');
+      await serve(host, 'twin', '-p', `${twinPort}:80`);
     }
     await startProxy(cluster);
     await cluster.startCaller(callers[0]!, release, intervalMs, [byName, byProxy]);
+    await cluster.untilAnswered(responses, callers);
+    const lookups = await measureLookups(cluster, () => replaceAgents(cluster));
+    progress(`${release.image}: failed lookups: ${lookups.join(', ')}`);
     const results = [];
     for (const event of events) {
       await cluster.untilAnswered(responses, callers);
@@ -125,7 +138,7 @@ async function measure(release: Release): Promise<readonly (readonly Call[])[]> 
       results.push(calls);
       await event.repair?.(cluster);
     }
-    return results;
+    return { calls: results, lookups };
   } finally {
     await cluster.close();
   }
@@ -139,12 +152,17 @@ const [current, last] = [await measure(releases[0]), await measure(releases[1])]
 const rows = events.map(({ name, hasProxyResult }, at) => ({
   cells: [
     name,
-    summarize(current[at]!, byName),
-    summarize(last[at]!, byName),
-    hasProxyResult ? summarize(current[at]!, byProxy) : '',
+    summarize(current.calls[at]!, byName),
+    summarize(last.calls[at]!, byName),
+    hasProxyResult ? summarize(current.calls[at]!, byProxy) : '',
   ],
 }));
 const table = markdownTable({ columns: ['Event', 'Portolan', 'Version 0.2.0', 'HAProxy with retries'], rows });
-console.log(table);
+const lookupTable = markdownTable({
+  columns: ['Failed lookups while all agents are replaced', 'Portolan', 'Version 0.2.0'],
+  rows: lookupCallers.map(({ title }, at) => ({ cells: [title, current.lookups[at]!, last.lookups[at]!] })),
+});
+const tables = `${table}\n\n${lookupTable}`;
+console.log(tables);
 const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
-fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${table}\n\n${machine}` });
+fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${tables}\n\n${machine}` });

@@ -11,7 +11,8 @@ import type { Machine } from '../production/machine.ts';
 import { engineSkipReason } from '../support/dockerd.ts';
 import { buildSkipReason } from '../support/images/base-images.ts';
 import { withPrograms } from '../support/images/busybox-images.ts';
-import { ComposeCluster, failedConnections, hostKinds, wrongAnswers } from './compose-cluster.ts';
+import { failedConnections, serve, wrongAnswers } from './checked-calls.ts';
+import { ComposeCluster, hostKinds } from './compose-cluster.ts';
 import { currentRelease } from './releases.ts';
 import { describeUpgrade } from './upgrade.ts';
 
@@ -70,8 +71,8 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     const startServices = async (host: Machine, index: number): Promise<void> => {
       // The callers are on the default bridge, so their calls to this service cross Docker's isolation of networks.
       await host.docker('network', 'create', '-o', 'com.docker.network.bridge.name=br-shop', 'shop');
-      await cluster.serve(host, 'shop', '--network=shop', ...(host === b ? unpublished : published));
-      for (const [at, name, options] of singles) if (at === index) await cluster.serve(host, name, ...options);
+      await serve(host, 'shop', '--network=shop', ...(host === b ? unpublished : published));
+      for (const [at, name, options] of singles) if (at === index) await serve(host, name, ...options);
       const targets = singles.flatMap(([, name]) => [name, 'shop']).map((name) => `${name}.virtual.consul:80`);
       await cluster.startCaller(host, release, 60, targets);
     };

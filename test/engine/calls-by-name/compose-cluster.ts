@@ -1,4 +1,4 @@
-/** Three servers with `compose/host` on hosts of different kinds, services that state who they are, and their callers. */
+/** Three servers with `compose/host` on hosts of different kinds, with a caller on each. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { Machine, type MachineOptions, Switch } from '../production/machine.ts';
 import { repository } from '../support/images/base-images.ts';
 import { pollCommand } from '../support/poll-command.ts';
-import type { Call as PrintedCall } from './caller.ts';
+import { type Call, loggedCalls, startCaller } from './checked-calls.ts';
 import type { Release } from './releases.ts';
 import { nftDirectories } from './table-lab.ts';
 
@@ -18,7 +18,6 @@ const recoveryMsMax = 180_000;
 /** The longest time from the start of a call until caller.ts has printed its result, in ms. */
 const callMsMax = 10_500;
 
-export type Call = PrintedCall & { readonly from: string };
 type HostKind = Pick<MachineOptions, 'dockerdArgs' | 'beforeDocker'>;
 
 /** The machine gets its own copy of ufw's configuration. The rules are those of the tutorial of version 0.2.0. */
@@ -109,42 +108,13 @@ export class ComposeCluster {
     await host.sh(`cd agent; echo PORTOLAN_IMAGE=${image} >.env; docker compose --progress quiet up -d`);
   }
 
-  /** Starts a web server whose page says `NAME on HOST`. The options publish its port 80, or give it a cluster port. */
-  async serve(host: Machine, name: string, ...options: readonly string[]): Promise<void> {
-    const labels = [`SERVICE_NAME=${name}`, 'SERVICE_CHECK_HTTP=/'].map((label) => `--label=${label}`);
-    const script = `echo ${name} on ${host.name} >/tmp/index.html; trap exit TERM; httpd -p 80 -h /tmp; sleep 1000000 & wait`;
-    const defaults = [`--name=${name}`, '--restart=unless-stopped', '--dns=172.17.0.1'];
-    await host.docker('run', '-d', ...defaults, ...labels, ...options, 'busybox', 'sh', '-c', script);
-  }
-
-  /** Starts caller.ts in a container, which borrows Node.js from the agent's image. */
-  async startCaller(host: Machine, { image }: Release, intervalMs: number, targets: readonly string[]): Promise<void> {
-    const options = [
-      '--name=caller',
-      '--restart=unless-stopped',
-      '--dns=172.17.0.1',
-      '--no-healthcheck',
-      '-l',
-      'SERVICE_IGNORE=1',
-    ];
-    const script = [
-      `--volume=${import.meta.dirname}/caller.ts:/caller.mts:ro`,
-      '--entrypoint=node',
-      image,
-      '--no-warnings',
-      '/caller.mts',
-    ];
-    await host.docker('run', '-d', ...options, ...script, String(intervalMs), ...targets);
+  startCaller(host: Machine, { image }: Release, intervalMs: number, targets: readonly string[]): Promise<void> {
+    return startCaller(host, { name: 'caller', image, intervalMs, targets });
   }
 
   /** Returns the finished calls that the running hosts have started since a time. */
-  async callsSince(sinceMs: number, hosts: readonly Machine[] = this.#machines): Promise<readonly Call[]> {
-    const read = async (host: Machine): Promise<readonly Call[]> => {
-      const log = await host.docker('logs', `--since=${Math.floor(sinceMs / 1000)}`, 'caller');
-      return [...log.matchAll(/^\{.*\}$/gm)].map(([line]) => ({ ...JSON.parse(line), from: host.name }));
-    };
-    const calls = await Promise.all(hosts.filter(({ isRunning }) => isRunning).map(read));
-    return calls.flat().filter(({ atMs }) => atMs >= sinceMs);
+  callsSince(sinceMs: number, hosts: readonly Machine[] = this.#machines): Promise<readonly Call[]> {
+    return loggedCalls<Call>(hosts, 'caller', sinceMs);
   }
 
   /** Returns all calls that started during an event. */
@@ -232,11 +202,3 @@ export class ComposeCluster {
     return join(this.directory, 'secrets', name);
   }
 }
-
-/** Returns the calls that another service has answered. */
-export const wrongAnswers = (calls: readonly Call[]): readonly Call[] =>
-  calls.filter(({ target, response }) => response !== undefined && !response.startsWith(`${target.split('.')[0]} on `));
-
-/** Returns the calls that did not get a connection. One that an instance had accepted may be lost with that instance. */
-export const failedConnections = (calls: readonly Call[]): readonly Call[] =>
-  calls.filter(({ connectMs }) => connectMs === undefined);

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { VirtualAddressesView } from '../../../src/model/index.ts';
 import type { Machine } from '../production/machine.ts';
-import { ComposeCluster, hostKinds, wrongAnswers } from './compose-cluster.ts';
+import { serve, wrongAnswers } from './checked-calls.ts';
+import { ComposeCluster, hostKinds } from './compose-cluster.ts';
 import { currentRelease, lastRelease, type Release } from './releases.ts';
 
 const timeout = 900_000;
@@ -71,9 +72,9 @@ export function describeUpgrade(skipReason: string | undefined): void {
       // The last release needs this rule for calls to a host's own containers.
       await c.sh('ufw allow proto tcp from 172.16.0.0/12 to any port 32768:60999');
       await startBranch();
-      for (const host of cluster.hosts) await cluster.serve(host, 'shop', '-p', '80');
-      await cluster.serve(a, 'billing', '-p', '80');
-      await cluster.serve(c, 'mail', '-p', '80');
+      for (const host of cluster.hosts) await serve(host, 'shop', '-p', '80');
+      await serve(a, 'billing', '-p', '80');
+      await serve(c, 'mail', '-p', '80');
       const targetsIn = (datacenter: string) =>
         ['shop', 'billing', 'mail'].map((name) => `${name}.virtual${datacenter}.consul:80`);
       for (const host of cluster.hosts) await cluster.startCaller(host, last, 50, targetsIn(''));

@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { loggedCalls } from '../calls-by-name/checked-calls.ts';
 import type { Machine, Switch } from './machine.ts';
 import { SshMachine, Workstation } from './workstation.ts';
 import { pollCommand } from '../support/poll-command.ts';
@@ -16,9 +17,9 @@ const callMsMax = 5500;
 /** The versions of the web service, in the order of their rollout. */
 const webVersions = ['1.28', '1.29', '1.30', '1.31'];
 
-/** Replaces nginx. The last line of its page names the version and the host. */
+/** Replaces nginx. The last line of its page names the service, the version and the host. */
 const nginx = (version: string): string =>
-  `printf '<title>Welcome to nginx!</title>\\n${version} on %s\\n' "$MACHINE" >/tmp/index.html; httpd -p 80 -h /tmp`;
+  `printf '<title>Welcome to nginx!</title>\\nshop ${version} on %s\\n' "$MACHINE" >/tmp/index.html; httpd -p 80 -h /tmp`;
 
 /** The commands that start the substitutes for the tutorial's images, by image name. */
 const substitutes = {
@@ -32,7 +33,7 @@ const substitutes = {
 export interface Call {
   readonly atMs: number;
   readonly from: string;
-  /** The version and the host of the instance that responded, such as `1.28 on host-a`. */
+  /** The service, version and host of the instance that responded, such as `shop 1.28 on host-a`. */
   readonly instance?: string;
   readonly lookupError?: string;
   readonly connectionError?: string;
@@ -111,12 +112,8 @@ export class Deployment {
   }
 
   /** Returns the finished calls that the running hosts have started since a time. */
-  async callsSince(sinceMs: number): Promise<readonly Call[]> {
-    const read = async (host: Machine): Promise<readonly Call[]> => {
-      const log = await host.docker('logs', `--since=${Math.floor(sinceMs / 1000)}`, 'caller');
-      return [...log.matchAll(/^\{.*\}$/gm)].map(([line]) => ({ ...JSON.parse(line), from: host.name }));
-    };
-    return (await Promise.all(this.runningHosts.map(read))).flat().filter(({ atMs }) => atMs >= sinceMs);
+  callsSince(sinceMs: number): Promise<readonly Call[]> {
+    return loggedCalls<Call>(this.hosts, 'caller', sinceMs);
   }
 
   /** Returns all calls that started during an event. */
