@@ -10,7 +10,8 @@
  * so its result is fetched again after the token TTL.
  */
 import type { Config } from '../config/index.ts';
-import { type Clock, type Metrics, type Timer, waitAtMost } from '../interfaces/index.ts';
+import type { Clock, Metrics, Timer } from '../interfaces/index.ts';
+import { waitAtMost } from '../lib/index.ts';
 import { CallError, failedWith, queryNotFound } from '../model/index.ts';
 import type { CacheControl, CachedCall, CachedCaller, CachedReply } from '../model/index.ts';
 import type { CallName, CallReply, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';

@@ -7,7 +7,8 @@ import {
   logLevelProblem,
   withLocation,
 } from '../config/index.ts';
-import { type Clock, runSliced } from '../interfaces/index.ts';
+import type { Clock } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import { readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
 /** A configuration that a reload has read but not yet applied. */

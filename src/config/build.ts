@@ -3,8 +3,7 @@
  * those that depend on several keys. It checks the address rules first, then the collected conversion errors, then the
  * services. This is Consul's order, which matters because only the first failure is reported.
  */
-import { mapSliced } from '../interfaces/index.ts';
-import { frozenList } from '../lib/index.ts';
+import { frozenList, mapSliced } from '../lib/index.ts';
 import { buildAddresses } from './addresses.ts';
 import { caSettings } from './ca-key-mapping.ts';
 import type { ClusterSecret } from './cluster-secret/format.ts';

@@ -5,8 +5,7 @@
  * - Its path in {@link Config}, such as `acl.enabled`. Portolan's users may rely on these paths.
  */
 import { formatGoDuration } from '../codec/index.ts';
-import { mapSliced } from '../interfaces/index.ts';
-import { hostPort, isSecretSetting, nsPerMs } from '../lib/index.ts';
+import { hostPort, isSecretSetting, mapSliced, nsPerMs } from '../lib/index.ts';
 import type { Config, GossipConfig } from './config.ts';
 import { redacted, sanitized, sanitizedDefinition } from './debug-redaction.ts';
 

@@ -3,7 +3,7 @@
  * cluster secret, list flags, files in order, scalar and map flags, `-hcl` fragments and `-hcl-env` fragments. The
  * caller reads the files, so this module does no I/O.
  */
-import { runSync } from '../interfaces/index.ts';
+import { runSync } from '../lib/index.ts';
 import { buildConfigSliced } from './build.ts';
 import type { ClusterSecret } from './cluster-secret/format.ts';
 import { agentSettingsOf, requireMatchingSettings } from './cluster-secret/settings.ts';

@@ -1,5 +1,6 @@
 /** Defines the dependencies of the probes and their shared timeout helper. */
-import { type Clock, type DockerEngine, type Timer, withTimeout } from '../interfaces/index.ts';
+import type { Clock, DockerEngine, Timer } from '../interfaces/index.ts';
+import { withTimeout } from '../lib/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 
 /** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */

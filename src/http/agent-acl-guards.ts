@@ -2,7 +2,7 @@
  * ACL guards for the endpoints of the agent and of its local services and checks, one table entry per endpoint. No
  * guard is installed while ACLs are disabled.
  */
-import { runSliced } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import { type HealthCheck, isAnonymousToken, permissionDeniedText } from '../model/index.ts';
 import { type Authorizer, UnresolvedAuthorizer } from '../server/index.ts';
 import type { EndpointContext } from './endpoint-context.ts';

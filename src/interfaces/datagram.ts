@@ -1,11 +1,11 @@
 /** An unreliable packet socket, such as UDP. Packets may be lost, duplicated or reordered. */
-import type { Endpoint } from './stream.ts';
+import type { SocketAddress } from './stream.ts';
 
 export interface DatagramSocket {
   /** The bound address. The port is never 0. */
-  readonly local: Endpoint;
+  readonly local: SocketAddress;
   /** Sends one packet. It never blocks or throws; a packet that cannot be sent is dropped. */
-  send(packet: Uint8Array, to: Endpoint): void;
+  send(packet: Uint8Array, to: SocketAddress): void;
   close(): void;
 }
 
@@ -15,5 +15,5 @@ export interface DatagramNetwork {
    * @param onPacket receives every packet and may keep its bytes.
    * @throws Error if the address is in use or is not local.
    */
-  bind(at: Endpoint, onPacket: (packet: Uint8Array, from: Endpoint) => void): Promise<DatagramSocket>;
+  bind(at: SocketAddress, onPacket: (packet: Uint8Array, from: SocketAddress) => void): Promise<DatagramSocket>;
 }

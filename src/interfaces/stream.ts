@@ -1,7 +1,7 @@
 /** An ordered, bidirectional byte stream with backpressure, such as TCP or TLS. */
 
 /** An IP address and a port. */
-export interface Endpoint {
+export interface SocketAddress {
   /** IPv4 or IPv6 in text, without brackets. */
   readonly address: string;
   readonly port: number;
@@ -20,8 +20,8 @@ export interface StreamEvents {
 }
 
 export interface Stream {
-  readonly local: Endpoint;
-  readonly remote: Endpoint;
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
   /**
    * Sets the event handlers. Events are buffered until the first call. A later call replaces the handlers, for example
    * when the first byte of a connection selects the protocol.
@@ -45,7 +45,7 @@ export interface Stream {
 
 export interface StreamListener {
   /** The listen address. The port is never 0. */
-  readonly local: Endpoint;
+  readonly local: SocketAddress;
   /** Stops accepting connections. Existing streams stay open. */
   close(): Promise<void>;
 }
@@ -58,12 +58,12 @@ export interface StreamNetwork {
    * @throws Error if the connection is refused, the peer is unreachable, the timeout expires or the signal aborts.
    */
   connect(
-    to: Endpoint,
+    to: SocketAddress,
     options: { readonly timeoutMs: number; readonly from?: string; readonly signal?: AbortSignal },
   ): Promise<Stream>;
   /**
    * Starts listening. Port 0 picks a free port.
    * @throws Error if the address is in use or is not local.
    */
-  listen(at: Endpoint, onStream: (stream: Stream) => void): Promise<StreamListener>;
+  listen(at: SocketAddress, onStream: (stream: Stream) => void): Promise<StreamListener>;
 }

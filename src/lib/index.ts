@@ -42,3 +42,19 @@ export {
 } from './redaction.ts';
 export { trimTrailing } from './trim-trailing.ts';
 export { callMetaKeys } from './call-meta-keys.ts';
+export { Backoff, backoffMs } from './async/backoff.ts';
+export { CertificateDeadlines } from './certificate-deadlines.ts';
+export { followQuery } from './async/follow-query.ts';
+export { rateLimitedLogger } from './rate-limited-logger.ts';
+export { withChildAbort } from './async/child-abort.ts';
+export { waitAtMost, withTimeout } from './async/timeout.ts';
+export {
+  runSync,
+  runSliced,
+  mapSliced,
+  yieldToEventLoop,
+  pacer,
+  sliceMsMax,
+  filterSliced,
+  forEachSliced,
+} from './async/time-slice.ts';

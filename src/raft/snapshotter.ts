@@ -2,7 +2,8 @@
  * Takes and installs snapshots. A snapshot is taken after enough new entries or bytes, so that the log can be
  * compacted. A snapshot is installed when the leader's log no longer contains the entries that this server needs.
  */
-import { type Clock, runSliced, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import { type Clock, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import type { Applier } from './applier.ts';
 import { decodeConfiguration, decodePeers } from './configuration.ts';
 import type { RaftEvent } from './core/actions.ts';

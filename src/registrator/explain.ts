@@ -3,13 +3,8 @@
  * which setting changes that. The explanation is the reconciler's last result, so it matches the actual registrations.
  * It is computed here only for containers that the reconciler has not processed.
  */
-import {
-  type Clock,
-  type ContainerInspect,
-  type ContainerSummary,
-  EngineError,
-  runSliced,
-} from '../interfaces/index.ts';
+import { type Clock, type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';

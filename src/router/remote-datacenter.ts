@@ -2,7 +2,7 @@
  * Routes a server's calls to the servers of one other datacenter. It ranks them as a client ranks its own servers
  * (server-health.ts), so a server that has failed is avoided until it answers a probe again.
  */
-import { withChildAbort } from '../interfaces/index.ts';
+import { withChildAbort } from '../lib/index.ts';
 import { CallError } from '../model/index.ts';
 import { type CallServerOptions, RpcError, type RpcServerAddress, type ServersCallName } from '../rpc/index.ts';
 import { CallSender } from './call-sender.ts';

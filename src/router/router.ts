@@ -3,8 +3,8 @@
  * receives all calls. While there is no leader, calls are retried for a few seconds.
  */
 import type { ConsulServer } from '../gossip/index.ts';
-import { type Logger, type Metrics, sleep, waitAtMost } from '../interfaces/index.ts';
-import { hostPort, messageOf } from '../lib/index.ts';
+import { type Logger, type Metrics, sleep } from '../interfaces/index.ts';
+import { hostPort, messageOf, waitAtMost } from '../lib/index.ts';
 import { CallError, noKnownServers, rpcRateLimitExceeded } from '../model/index.ts';
 import type { CallName, CallReply, CallRequest, DCRequest, QueryMeta } from '../model/index.ts';
 import {

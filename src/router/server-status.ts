@@ -3,8 +3,8 @@
  * read, because only its metadata shows the age of the server's state.
  */
 import { afterWithStallGrace } from '../gossip/index.ts';
-import { type Clock, type Logger, sleep, withChildAbort } from '../interfaces/index.ts';
-import { messageOf, nsPerMs } from '../lib/index.ts';
+import { type Clock, type Logger, sleep } from '../interfaces/index.ts';
+import { messageOf, nsPerMs, withChildAbort } from '../lib/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
 import { type CallServer, RpcError, type RpcPool, type RpcServerAddress } from '../rpc/index.ts';
 import { isServerFault } from './retry-policy.ts';

@@ -3,15 +3,8 @@
  * its handler. As in Consul, connections that are invalid, too slow or over a limit are closed without a response.
  */
 import { X509Certificate } from 'node:crypto';
-import {
-  CertificateDeadlines,
-  type Clock,
-  type Logger,
-  rateLimitedLogger,
-  type Stream,
-  type TlsServer,
-} from '../interfaces/index.ts';
-import { ConnectionLimit, messageOf } from '../lib/index.ts';
+import type { Clock, Logger, Stream, TlsServer } from '../interfaces/index.ts';
+import { CertificateDeadlines, ConnectionLimit, messageOf, rateLimitedLogger } from '../lib/index.ts';
 import { PeekableStream } from './peekable-stream.ts';
 import { alpnProtocols, type Protocol, selectorMax, selectors } from './protocol-selector.ts';
 import { StreamLimit } from './stream-limit.ts';

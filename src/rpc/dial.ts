@@ -1,5 +1,5 @@
 /** Dials a server's RPC port: it connects, negotiates TLS if configured and sends the protocol selector byte. */
-import type { Endpoint, Stream, StreamNetwork, TlsClient } from '../interfaces/index.ts';
+import type { SocketAddress, Stream, StreamNetwork, TlsClient } from '../interfaces/index.ts';
 import { type Selector, selectors } from './protocol-selector.ts';
 
 /** The timeout for connecting. The TLS handshake gets the same time again. */
@@ -20,7 +20,7 @@ export interface RpcDialerOptions {
 }
 
 /** A server as gossip describes it. */
-export interface RpcServerAddress extends Endpoint {
+export interface RpcServerAddress extends SocketAddress {
   /** The node name, which identifies the server together with its address. */
   readonly name: string;
   readonly datacenter: string;

@@ -3,7 +3,8 @@
  * length prefix. The requests of one stream are handled sequentially.
  */
 import { decodeShape, MsgpackReader, MsgpackWriter, type Shape, shapes } from '../codec/index.ts';
-import { type Clock, runSliced } from '../interfaces/index.ts';
+import type { Clock } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import { RpcError, type RpcErrorKind, rpcErrorKinds } from './rpc-error.ts';
 
 const { str, struct, uint64 } = shapes;

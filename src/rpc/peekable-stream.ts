@@ -3,7 +3,7 @@
  * are buffered while there is no subscriber, so that nothing is lost in between. The handler then keeps using the
  * wrapper.
  */
-import type { Endpoint, Stream, StreamEvents } from '../interfaces/index.ts';
+import type { SocketAddress, Stream, StreamEvents } from '../interfaces/index.ts';
 
 export class PeekableStream implements Stream {
   readonly #inner: Stream;
@@ -39,11 +39,11 @@ export class PeekableStream implements Stream {
     });
   }
 
-  get local(): Endpoint {
+  get local(): SocketAddress {
     return this.#inner.local;
   }
 
-  get remote(): Endpoint {
+  get remote(): SocketAddress {
     return this.#inner.remote;
   }
 

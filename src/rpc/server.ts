@@ -3,16 +3,16 @@
  * each other.
  */
 import { decodeShape, MsgpackStreamSplitter, type Shape } from '../codec/index.ts';
+import type { Clock, SocketAddress, Logger, Stream } from '../interfaces/index.ts';
 import {
-  type Clock,
-  type Endpoint,
-  type Logger,
+  messageOf,
+  PeerMemoryBudget,
   rateLimitedLogger,
+  type Reservation,
+  SharedMemoryBudget,
   sliceMsMax,
   yieldToEventLoop,
-  type Stream,
-} from '../interfaces/index.ts';
-import { messageOf, PeerMemoryBudget, type Reservation, SharedMemoryBudget } from '../lib/index.ts';
+} from '../lib/index.ts';
 import { methodNotFound } from '../model/index.ts';
 import {
   encodeErrorReply,
@@ -53,7 +53,7 @@ const clientBytesMax = 256 * 1024 * 1024;
 
 interface RpcContext {
   /** The address of the client. */
-  readonly remote: Endpoint;
+  readonly remote: SocketAddress;
   /** Aborted when the stream closes and the response is no longer needed. */
   readonly signal: AbortSignal;
 }

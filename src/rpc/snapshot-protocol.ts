@@ -10,7 +10,7 @@ import {
   type ShapeOf,
   shapes,
 } from '../codec/index.ts';
-import type { Clock, Endpoint, Logger, Stream } from '../interfaces/index.ts';
+import type { Clock, SocketAddress, Logger, Stream } from '../interfaces/index.ts';
 import { messageOf } from '../lib/index.ts';
 import { RpcError } from './rpc-error.ts';
 import { AsyncStreamIo } from './async-stream-io.ts';
@@ -106,7 +106,7 @@ export async function requestSnapshot(
 export type SnapshotHandler = (
   request: SnapshotRequest,
   archive: AsyncIterable<Uint8Array>,
-  context: { readonly remote: Endpoint },
+  context: { readonly remote: SocketAddress },
 ) => Promise<{ readonly reply: ShapeInput<typeof snapshotReply>; readonly archive?: Archive }>;
 
 /** Serves one snapshot connection. It never throws. */

@@ -10,7 +10,7 @@
  * Existing libraries do not fit: `yamux-js` loses a frame that is split across two chunks, and `@libp2p/yamux` closes
  * streams that are idle for two minutes, as blocking queries are.
  */
-import type { Clock, Endpoint, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
+import type { Clock, SocketAddress, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
 import { ByteQueue, invariant } from '../lib/index.ts';
 
 const headerBytes = 12;
@@ -405,8 +405,8 @@ export class YamuxSession {
 /** One stream of a session. */
 class YamuxStream implements Stream {
   readonly id: number;
-  readonly local: Endpoint;
-  readonly remote: Endpoint;
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
   readonly #session: YamuxSession;
   #events: StreamEvents | undefined;
   #paused = false;

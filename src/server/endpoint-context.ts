@@ -7,7 +7,7 @@ import type { DistancesFrom } from './endpoints/sort-by-distance.ts';
 import type { LockDelays } from './lock-delays.ts';
 import type { CommandLog } from './log/command-log.ts';
 
-export interface Endpoint {
+export interface EndpointDependencies {
   readonly datacenter: string;
   readonly store: StateStore;
   readonly log: CommandLog;
@@ -26,12 +26,16 @@ export type Handler<M extends CallName> = (
 export type Handlers<M extends CallName = CallName> = { readonly [N in M]: Handler<N> };
 
 /** Builds the query metadata of a response. */
-export function queryMeta({ log }: Endpoint, index: number): QueryMeta {
+export function queryMeta({ log }: EndpointDependencies, index: number): QueryMeta {
   return { Index: index, LastContact: log.stateAgeNs, KnownLeader: log.leaderAddress !== '' };
 }
 
 /** Runs `work` and records its duration in the metric `sample`. */
-export async function timed<T>(endpoint: Endpoint, sample: readonly string[], work: () => Promise<T>): Promise<T> {
+export async function timed<T>(
+  endpoint: EndpointDependencies,
+  sample: readonly string[],
+  work: () => Promise<T>,
+): Promise<T> {
   const startMs = endpoint.clock.monotonicMs();
   try {
     return await work();

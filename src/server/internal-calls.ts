@@ -3,7 +3,7 @@
  * DNS APIs do not use them. `enforceAcls` does not wrap these handlers, so they check permissions themselves.
  */
 import { formatGoDuration } from '../codec/index.ts';
-import { runSliced } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import {
   aclDisabled,
   type ACLGrants,

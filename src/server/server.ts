@@ -26,7 +26,7 @@ import { LeaderTokens } from './acl/leader-tokens.ts';
 import { BlockingQueries, defaultQueryTimeMsDefault, maxQueryTimeMsDefault } from './blocking-queries.ts';
 import { ConnectCa } from './ca/connect-ca.ts';
 import { SecondaryCa } from './ca/secondary-ca.ts';
-import type { Endpoint } from './endpoint-context.ts';
+import type { EndpointDependencies } from './endpoint-context.ts';
 import { coordinatePeriodMsDefault, CoordinateUpdates, storedDistances } from './endpoints/coordinate.ts';
 import { noDistances } from './endpoints/sort-by-distance.ts';
 import { Forwarding } from './forwarding.ts';
@@ -363,7 +363,7 @@ export function createServer(options: ServerOptions): Server {
   };
 }
 
-function createEndpoint(options: ServerOptions): Endpoint {
+function createEndpoint(options: ServerOptions): EndpointDependencies {
   const { datacenter, store, log, clock, random, metrics } = options;
   const queries = new BlockingQueries({
     store,

@@ -3,7 +3,8 @@
  * state, so it is built synchronously. The store's views (cached lists of rows) are therefore built beforehand, in time
  * slices. All waiting requests share that work. The synchronous step then processes only the latest changes.
  */
-import { type Clock, runSliced } from '../interfaces/index.ts';
+import type { Clock } from '../interfaces/index.ts';
+import { runSliced } from '../lib/index.ts';
 import type { LongRead, StateStore } from '../state/index.ts';
 
 /** Identifies a view (a cached list of store rows) that a response needs and that may be large. */

@@ -8,8 +8,7 @@
  * Three results are rebuilt for each request: the entries under a KV prefix, the dump of one node, and the services of
  * selected nodes (see catalog.ts and kv.ts).
  */
-import { runSync } from '../interfaces/index.ts';
-import { type ByteString, invariant } from '../lib/index.ts';
+import { type ByteString, invariant, runSync } from '../lib/index.ts';
 import {
   type ByName,
   type CheckServiceNode,

@@ -1,14 +1,7 @@
 /** Reads the catalog as DNS does, and follows its changes. */
 import type { DnsOptions } from '../dns/index.ts';
-import {
-  Backoff,
-  type Clock,
-  followQuery,
-  type Logger,
-  type ProblemReporter,
-  type Random,
-} from '../interfaces/index.ts';
-import { messageOf } from '../lib/index.ts';
+import type { Clock, Logger, ProblemReporter, Random } from '../interfaces/index.ts';
+import { Backoff, followQuery, messageOf } from '../lib/index.ts';
 import type { CallReply, CallRequest, NamedCaller } from '../model/index.ts';
 import { reportLimit } from './limits.ts';
 

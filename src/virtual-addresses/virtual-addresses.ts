@@ -5,7 +5,8 @@
 import { setMaxListeners } from 'node:events';
 import type { ShortNames, VirtualName, VirtualZone } from '../dns/index.ts';
 import type { ContainerNetworks } from '../environment/index.ts';
-import { type ClusterPortTable, type Metrics, sleep, waitAtMost } from '../interfaces/index.ts';
+import { type ClusterPortTable, type Metrics, sleep } from '../interfaces/index.ts';
+import { waitAtMost } from '../lib/index.ts';
 import type { InterfaceAddress, VirtualAddress } from '../model/index.ts';
 import { CatalogReader, type CatalogReaderOptions } from './catalog-reader.ts';
 import { DeadHosts, type DeadHostsOptions } from './failures/dead-hosts.ts';

@@ -14,7 +14,7 @@ import { openPacket, type Security } from '../../src/gossip/memberlist/wire/pack
 import { encodeMessage as encodeSerf, messageType as serfType, userEvent } from '../../src/gossip/serf/messages.ts';
 import type {
   DatagramNetwork,
-  Endpoint,
+  SocketAddress,
   Logger,
   Stream,
   StreamEvents,
@@ -45,10 +45,10 @@ const longRun = 1_000_000;
 const rounds = 10;
 const key = new Uint8Array(16).fill(5);
 const noBytes = new Uint8Array();
-const memberEndpoint: Endpoint = { address: '10.0.0.1', port: 7946 };
+const memberEndpoint: SocketAddress = { address: '10.0.0.1', port: 7946 };
 /** The number of different source addresses from which the mutated packets come. */
 const senders = 16;
-const honest: Endpoint = { address: '10.0.9.9', port: 7946 };
+const honest: SocketAddress = { address: '10.0.9.9', port: 7946 };
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
@@ -94,7 +94,7 @@ function threadMs(): number {
 
 /** A fake network with one member, into which the test injects packets and streams. */
 class FakeNetwork {
-  onPacket: (packet: Uint8Array, from: Endpoint) => void = () => {};
+  onPacket: (packet: Uint8Array, from: SocketAddress) => void = () => {};
   onStream: (stream: Stream) => void = () => {};
   /** Receives the packets that the member sends to the well-behaved peer. */
   onResponse: (packet: Uint8Array) => void = () => {};
@@ -119,7 +119,7 @@ class FakeNetwork {
   };
 
   /** Simulates a peer that connects, sends these chunks and half-closes. */
-  connect(pieces: readonly Uint8Array[], remote: Endpoint): void {
+  connect(pieces: readonly Uint8Array[], remote: SocketAddress): void {
     let events: StreamEvents | undefined;
     let isClosed = false;
     const close = (): void => {

@@ -244,9 +244,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   if (isSoak)
-    test(`only the called service answers during random events (seed ${runSeed})`, { timeout: soakMs + timeout }, async () => {
-      const totals = await applyRandomEvents(deployment, { seed: runSeed, durationMs: soakMs });
-      console.log(`${totals.responses} responses were checked during ${totals.events} events`);
-      expect(totals.responses).toBeGreaterThan(0);
-    });
+    test(
+      `only the called service answers during random events (seed ${runSeed})`,
+      { timeout: soakMs + timeout },
+      async () => {
+        const totals = await applyRandomEvents(deployment, { seed: runSeed, durationMs: soakMs });
+        console.log(`${totals.responses} responses were checked during ${totals.events} events`);
+        expect(totals.responses).toBeGreaterThan(0);
+      },
+    );
 });

@@ -3,13 +3,13 @@
  * chooses. A paused end accepts nothing, so the other end's queue fills. The stream closes when both directions have
  * ended.
  */
-import type { Endpoint, Stream, StreamEvents } from '../../src/interfaces/index.ts';
+import type { SocketAddress, Stream, StreamEvents } from '../../src/interfaces/index.ts';
 
 const queueMax = 1024 * 1024;
 
 export class MemoryStream implements Stream {
-  readonly local: Endpoint;
-  readonly remote: Endpoint;
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
   peer!: MemoryStream;
   #events: StreamEvents | undefined;
   #queue: Uint8Array[] = [];
@@ -22,7 +22,7 @@ export class MemoryStream implements Stream {
   #closeError: Error | null = null;
   #closeDelivered = false;
 
-  constructor(local: Endpoint, remote: Endpoint) {
+  constructor(local: SocketAddress, remote: SocketAddress) {
     this.local = local;
     this.remote = remote;
   }
@@ -115,8 +115,8 @@ export interface StreamPair {
 }
 
 export function streamPair(): StreamPair {
-  const left: Endpoint = { address: '127.0.0.1', port: 1000 };
-  const right: Endpoint = { address: '127.0.0.2', port: 8300 };
+  const left: SocketAddress = { address: '127.0.0.1', port: 1000 };
+  const right: SocketAddress = { address: '127.0.0.2', port: 8300 };
   const a = new MemoryStream(left, right);
   const b = new MemoryStream(right, left);
   a.peer = b;

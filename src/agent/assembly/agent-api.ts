@@ -1,8 +1,7 @@
 /** Gives the HTTP API access to the agent's components, for the endpoints that work without a server. */
 import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
 import { type AgentApi, AgentRequestError } from '../../http/index.ts';
-import { runSliced } from '../../interfaces/index.ts';
-import { messageOf, multiErrorText } from '../../lib/index.ts';
+import { messageOf, multiErrorText, runSliced } from '../../lib/index.ts';
 import { describeAgent } from '../agent-self.ts';
 import { taggedAddresses } from '../component-options.ts';
 import { ContainerLogReader } from '../local/container-logs.ts';

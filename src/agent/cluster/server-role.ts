@@ -5,22 +5,21 @@
 import { goNetError } from '../../api-client/index.ts';
 import { type Config, ConfigError } from '../../config/index.ts';
 import { ConfigEntryError, decodeConfigEntry } from '../../http/index.ts';
-import {
-  type Clock,
-  type Disk,
-  type FileStore,
-  type HttpClient,
-  type Logger,
-  type Metrics,
-  type ProblemReporter,
-  type Random,
-  runSliced,
-  type StreamListener,
-  type StreamNetwork,
-  type TlsClient,
-  type TlsServer,
+import type {
+  Clock,
+  Disk,
+  FileStore,
+  HttpClient,
+  Logger,
+  Metrics,
+  ProblemReporter,
+  Random,
+  StreamListener,
+  StreamNetwork,
+  TlsClient,
+  TlsServer,
 } from '../../interfaces/index.ts';
-import { hostPort, nsPerMs, splitServerAddress } from '../../lib/index.ts';
+import { hostPort, nsPerMs, runSliced, splitServerAddress } from '../../lib/index.ts';
 import {
   autopilotDefaults,
   type ConfigEntryBody,

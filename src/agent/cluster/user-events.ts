@@ -13,7 +13,8 @@ import {
 } from '../../codec/index.ts';
 import { FilterBudget, type UserEventMessage } from '../../gossip/index.ts';
 import type { EventApi } from '../../http/index.ts';
-import { type Clock, type Logger, type Random, rateLimitedLogger } from '../../interfaces/index.ts';
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import { rateLimitedLogger } from '../../lib/index.ts';
 import {
   CallError,
   type NamedCaller,

@@ -1,7 +1,7 @@
 /** Sends this host's report to the leader when the report has changed, and when the servers have changed. */
 import { createHash } from 'node:crypto';
-import { Backoff, type Clock, type Logger, type Random, type Timer } from '../../interfaces/index.ts';
-import { portolanVersion } from '../../lib/index.ts';
+import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
+import { Backoff, portolanVersion } from '../../lib/index.ts';
 import { failedWith, isAclDenial, methodNotFound, type NamedCaller } from '../../model/index.ts';
 import type { PackedReport } from './build-report.ts';
 

@@ -1,7 +1,7 @@
 /** Provides the data for alias checks, from the local state or from blocking catalog queries for another node. */
 import type { AliasedCheck, AliasResult, AliasSource, AliasView } from '../../checks/index.ts';
-import { type Clock, followQuery } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { followQuery, messageOf } from '../../lib/index.ts';
 import { type HealthCheck, isAclDenial, type NamedCaller } from '../../model/index.ts';
 import type { LocalState } from './local-state.ts';
 

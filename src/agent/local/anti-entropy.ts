@@ -6,16 +6,8 @@
  */
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../codec/index.ts';
-import {
-  backoffMs,
-  type Clock,
-  type Logger,
-  pacer,
-  type ProblemReporter,
-  type Random,
-  type Timer,
-  forEachSliced,
-} from '../../interfaces/index.ts';
+import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../interfaces/index.ts';
+import { backoffMs, forEachSliced, pacer } from '../../lib/index.ts';
 import {
   CallError,
   consulServiceId,

@@ -1,6 +1,7 @@
 /** Reads the logs of local containers for the HTTP API. It refuses the containers that the registrator ignores. */
 import { AgentRequestError, type ContainerLogsApi } from '../../http/index.ts';
-import { type Clock, type ContainerLogs, type DockerEngine, EngineError, withTimeout } from '../../interfaces/index.ts';
+import { type Clock, type ContainerLogs, type DockerEngine, EngineError } from '../../interfaces/index.ts';
+import { withTimeout } from '../../lib/index.ts';
 import type { Registrator } from '../../registrator/index.ts';
 
 /** The timeout for reading a container's logs, in ms. A logging driver can be slow, and Docker sets no timeout. */

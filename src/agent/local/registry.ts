@@ -6,8 +6,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { CheckTypeError, type Checks } from '../../checks/index.ts';
 import { AgentRequestError } from '../../http/index.ts';
-import { type Clock, runSliced, type Logger, pacer, type Timer, forEachSliced } from '../../interfaces/index.ts';
-import { isDrainReason, ShardedSet } from '../../lib/index.ts';
+import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
+import { forEachSliced, isDrainReason, pacer, runSliced, ShardedSet } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,

@@ -10,7 +10,8 @@
  * makes the leader wait, and removes the tag after its first sync.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type Clock, type FileStore, type Logger, waitAtMost } from '../../interfaces/index.ts';
+import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
+import { waitAtMost } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   emptyCheckDefinition,

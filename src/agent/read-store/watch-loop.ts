@@ -3,8 +3,8 @@
  * first fetched without an index. The cluster may have been rebuilt or restored with lower indexes, and a query with
  * the old index would then block although the result has changed.
  */
-import { Backoff, sleep } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import { sleep } from '../../interfaces/index.ts';
+import { Backoff, nsPerMs } from '../../lib/index.ts';
 import { isAclDenial, type QueryMeta } from '../../model/index.ts';
 import { isServerFault, type OpenQuery } from '../../router/index.ts';
 import type { ReadTable } from './read-table.ts';

@@ -6,17 +6,15 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
 import {
-  Backoff,
   type Clock,
-  type Endpoint,
+  type SocketAddress,
   type LogFields,
   type Logger,
   type ProblemReporter,
   type Random,
   sleep,
-  withTimeout,
 } from '../../interfaces/index.ts';
-import { hostPort, isIssuedInFuture, messageOf, parseIp } from '../../lib/index.ts';
+import { Backoff, hostPort, isIssuedInFuture, messageOf, parseIp, withTimeout } from '../../lib/index.ts';
 import {
   type AutoEncryptReply,
   type CARoot,
@@ -102,7 +100,7 @@ export class AutoEncrypt {
   #manualRoots: readonly string[] = [];
   #validity = { fromMs: 0, toMs: 0 };
   /** The servers to which the agent has opened a connection since the last request or check, by address. */
-  readonly #contacted = new Map<string, Endpoint>();
+  readonly #contacted = new Map<string, SocketAddress>();
   #onIssued: () => void = () => undefined;
   /** Resolves when the agent has its first certificate. */
   readonly issued = new Promise<void>((resolve) => (this.#onIssued = resolve));
@@ -131,7 +129,7 @@ export class AutoEncrypt {
    * server is also asked for the next certificate.
    * @throws Error if the agent has no certificate yet.
    */
-  async beforeConnecting({ address, port }: Endpoint): Promise<void> {
+  async beforeConnecting({ address, port }: SocketAddress): Promise<void> {
     this.#contacted.set(hostPort(address, port), { address, port });
     if (this.#identity !== undefined) return;
     const error = (): Error => new Error('this agent has not received its TLS certificate from the servers yet');

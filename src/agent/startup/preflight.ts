@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { type Config, ConfigError, logLevelProblem } from '../../config/index.ts';
 import { Keyring, KeyringError } from '../../gossip/index.ts';
-import { runSync } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { validateRegistratorOptions } from '../../registrator/index.ts';
 import { bootstrapEntries } from '../cluster/server-role.ts';
 import { registratorOptionsOf } from '../component-options.ts';

@@ -4,7 +4,8 @@
  *
  * If the daemon is unreachable or hung, the container's health is unknown, so the run is inconclusive.
  */
-import { type Clock, type DockerEngine, EngineError, withTimeout } from '../../interfaces/index.ts';
+import { type Clock, type DockerEngine, EngineError } from '../../interfaces/index.ts';
+import { withTimeout } from '../../lib/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
 import { type CheckResult, type CheckRunner, statusOfExitCode } from '../runner.ts';
 

@@ -6,8 +6,8 @@ import type { LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import { type Clock, withTimeout } from '../../interfaces/index.ts';
-import { hostPort, messageOf, splitHostPort } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { hostPort, messageOf, splitHostPort, withTimeout } from '../../lib/index.ts';
 import type { CheckRunner } from '../runner.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 

@@ -4,7 +4,7 @@
  * - In a file, text after the first value is an error.
  * - The encoder escapes HTML characters, writes bytes as base64 and keeps all digits of 64-bit integers.
  */
-import { runSync } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { describeLookalike } from '../text/lookalike-characters.ts';
 import { mergeValue, type SourcePositions } from '../text/source-positions.ts';
 

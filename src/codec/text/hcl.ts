@@ -9,7 +9,7 @@
  * No existing library is suitable. `js-hcl-parser` is the Go parser compiled to 2 MB of JavaScript. The other libraries
  * parse version 2, which rejects valid version 1 files.
  */
-import { runSync } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { type JsonFileOptions, parseJsonFileSliced } from '../go/json.ts';
 import { describeLookalike } from './lookalike-characters.ts';
 import { mergeValue, type SourcePositions } from './source-positions.ts';

@@ -3,7 +3,7 @@
  * merge keys (`<<: *name`). Unquoted templates and typographic quotes are reported as errors instead of being misread.
  */
 import { isAlias, isCollection, isMap, isScalar, isSeq, type Node, Scalar, type YAMLMap } from 'yaml';
-import { runSync } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { describeLookalike, findLookalike, hasTypographicQuotes } from './lookalike-characters.ts';
 import type { SourcePosition, SourcePositions } from './source-positions.ts';
 import { parseYamlDocumentsSliced, type YamlDocument } from './yaml-documents.ts';

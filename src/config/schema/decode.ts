@@ -5,8 +5,7 @@
  * position and a suggested fix.
  */
 import type { SourcePositions } from '../../codec/index.ts';
-import { runSync } from '../../interfaces/index.ts';
-import { multiErrorText } from '../../lib/index.ts';
+import { multiErrorText, runSync } from '../../lib/index.ts';
 import type { SourceLocations, SettingsFile } from '../sources/source-locations.ts';
 import { likelyKey, suggestFix } from '../sources/typo-hints.ts';
 import { ConfigError, mergeValues, type Raw, type Schema, type Spec } from './types-and-merging.ts';

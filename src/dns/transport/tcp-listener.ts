@@ -3,8 +3,7 @@
  * handled in order. The socket is not read while a query is handled, which applies backpressure to the sender.
  */
 import { createServer, type Socket } from 'node:net';
-import { pacer } from '../../interfaces/index.ts';
-import { ConnectionLimit } from '../../lib/index.ts';
+import { ConnectionLimit, pacer } from '../../lib/index.ts';
 import type { Listener, ListenerDependencies } from './udp-listener.ts';
 
 /** The idle timeout before the first query of a connection. */

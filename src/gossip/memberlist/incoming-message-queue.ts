@@ -3,7 +3,8 @@
  * Alive messages have priority because they keep a suspected member from being declared dead. A full queue drops new
  * messages. Each sender may fill only a share of each queue, so a flooding sender loses only its own messages.
  */
-import { type Clock, sliceMsMax, type Timer } from '../../interfaces/index.ts';
+import type { Clock, Timer } from '../../interfaces/index.ts';
+import { sliceMsMax } from '../../lib/index.ts';
 
 /** The number of messages that are taken from the queues together. */
 const batchSize = 256;

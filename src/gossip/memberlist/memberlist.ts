@@ -2,7 +2,7 @@
  * Assembles a memberlist node from its components. It decodes incoming packets and streams and dispatches them. Tickers
  * drive probing, gossip and push/pull.
  */
-import type { DatagramSocket, Endpoint, Stream, StreamListener } from '../../interfaces/index.ts';
+import type { DatagramSocket, SocketAddress, Stream, StreamListener } from '../../interfaces/index.ts';
 import { formatIpBytes, parseIpBytesAsWritten } from '../../lib/index.ts';
 import { AckTable } from './ack-table.ts';
 import { LocalHealthScore } from './local-health-score.ts';
@@ -151,7 +151,7 @@ class MemberlistNode implements Memberlist {
     return this.#options.name;
   }
 
-  get local(): Endpoint {
+  get local(): SocketAddress {
     if (this.#socket === undefined) throw new Error('memberlist: not started');
     return this.#socket.local;
   }
@@ -219,7 +219,7 @@ class MemberlistNode implements Memberlist {
     let joined = 0;
     const errors: string[] = [];
     for (const text of addresses) {
-      let targets: readonly Endpoint[];
+      let targets: readonly SocketAddress[];
       try {
         targets = await this.#resolve(text);
       } catch (error) {
@@ -274,11 +274,11 @@ class MemberlistNode implements Memberlist {
     await this.#listener?.close();
   }
 
-  sendBestEffort(to: Endpoint, message: Uint8Array): void {
+  sendBestEffort(to: SocketAddress, message: Uint8Array): void {
     this.#send(to, [userMessage(message)], false);
   }
 
-  async sendReliable(to: Endpoint, message: Uint8Array): Promise<void> {
+  async sendReliable(to: SocketAddress, message: Uint8Array): Promise<void> {
     await this.#streams.send(to, encodeStreamUser(message));
   }
 
@@ -333,7 +333,7 @@ class MemberlistNode implements Memberlist {
     });
   }
 
-  #onPacket(packet: Uint8Array, from: Endpoint): void {
+  #onPacket(packet: Uint8Array, from: SocketAddress): void {
     if (this.#isShutDown) return;
     const { logger, metrics } = this.#options;
     metrics.count(['memberlist', 'udp', 'received'], packet.length);
@@ -359,7 +359,7 @@ class MemberlistNode implements Memberlist {
     }
   }
 
-  #onMessage(type: number, body: Uint8Array, from: Endpoint): void {
+  #onMessage(type: number, body: Uint8Array, from: SocketAddress): void {
     switch (type) {
       case messageType.ping:
         this.#prober.servePing(decodeBody(ping, body), from);
@@ -405,11 +405,11 @@ class MemberlistNode implements Memberlist {
   }
 
   /** Sends one message and fills the rest of the packet with queued gossip. */
-  #sendDirect(to: Endpoint, message: Uint8Array): void {
+  #sendDirect(to: SocketAddress, message: Uint8Array): void {
     this.#send(to, [message, ...this.#takeBroadcasts(message.length + compoundPartBytes)], false);
   }
 
-  #send(to: Endpoint, messages: readonly Uint8Array[], crc: boolean): void {
+  #send(to: SocketAddress, messages: readonly Uint8Array[], crc: boolean): void {
     if (this.#socket === undefined || this.#isShutDown) return;
     const { profile, random, metrics } = this.#options;
     for (const packet of sealPackets(messages, this.#security, { compress: profile.compress, crc, random })) {
@@ -449,7 +449,7 @@ class MemberlistNode implements Memberlist {
 
   #serveStream(
     request: StreamMessage,
-    remote: Endpoint,
+    remote: SocketAddress,
   ): { readonly reply: Uint8Array | null; readonly afterReply?: () => void } {
     switch (request.type) {
       case 'pushPull':
@@ -478,7 +478,7 @@ class MemberlistNode implements Memberlist {
     }
   }
 
-  async #streamPing(to: Endpoint, request: Ping, timeoutMs: number): Promise<boolean> {
+  async #streamPing(to: SocketAddress, request: Ping, timeoutMs: number): Promise<boolean> {
     try {
       const reply = await this.#streams.exchange(to, encodeMessage(messageType.ping, ping, request), timeoutMs);
       return reply.type === 'ack' && reply.ack.SeqNo === request.SeqNo;
@@ -498,7 +498,7 @@ class MemberlistNode implements Memberlist {
     });
   }
 
-  async #exchangeState(to: Endpoint, isJoin: boolean): Promise<void> {
+  async #exchangeState(to: SocketAddress, isJoin: boolean): Promise<void> {
     const reply = await this.#streams.exchange(to, this.#pushPull.localState(isJoin));
     if (this.#isShutDown) throw new Error('memberlist: shut down');
     if (reply.type !== 'pushPull') throw new Error(`received invalid msgType (${reply.type})`);
@@ -506,7 +506,7 @@ class MemberlistNode implements Memberlist {
     await this.#pushPull.merge({ ...reply, join: isJoin });
   }
 
-  async #resolve(text: string): Promise<readonly Endpoint[]> {
+  async #resolve(text: string): Promise<readonly SocketAddress[]> {
     const { host, port } = parseJoinAddress(text, this.local.port);
     if (parseIpBytesAsWritten(host) !== undefined) return [{ address: host, port }];
     if (this.#options.resolve === undefined)

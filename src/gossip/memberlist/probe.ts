@@ -3,7 +3,7 @@
  * members and over TCP. Members are probed in shuffled rounds, so each one is probed within a bounded time and
  * different nodes do not probe in the same order.
  */
-import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
+import type { Clock, SocketAddress, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import { formatIpBytes } from '../../lib/index.ts';
 import type { AckTable } from './ack-table.ts';
 import { type LocalHealthScore, failedProbeDelta } from './local-health-score.ts';
@@ -38,15 +38,15 @@ export interface ProberDeps {
   readonly awareness: LocalHealthScore;
   readonly delegate: Partial<MemberlistDelegate>;
   /** Sends a message and fills the rest of the packet with queued gossip. */
-  readonly sendDirect: (to: Endpoint, message: Uint8Array) => void;
+  readonly sendDirect: (to: SocketAddress, message: Uint8Array) => void;
   /** Sends only these messages, without adding queued gossip to the packet. */
   readonly sendWithoutGossip: (
-    to: Endpoint,
+    to: SocketAddress,
     messages: readonly Uint8Array[],
     options: { readonly crc: boolean },
   ) => void;
   /** Pings over TCP and resolves to whether the ack arrived in time. */
-  readonly streamPing: (to: Endpoint, request: Ping, timeoutMs: number) => Promise<boolean>;
+  readonly streamPing: (to: SocketAddress, request: Ping, timeoutMs: number) => Promise<boolean>;
   /** Called when the direct, indirect and TCP pings have all failed. */
   readonly onFailed: (record: MemberRecord) => void;
   readonly clock: Clock;
@@ -103,7 +103,7 @@ export class Prober {
   #probe(record: MemberRecord): void {
     const { acks, awareness, clock, delegate, logger, metrics, profile } = this.#deps;
     const target = record.member;
-    const endpoint: Endpoint = { address: target.address, port: target.port };
+    const endpoint: SocketAddress = { address: target.address, port: target.port };
     const sequence = acks.nextSequence();
     this.#sequence = sequence;
     const sentMs = clock.monotonicMs();
@@ -206,7 +206,7 @@ export class Prober {
   }
 
   /** Responds to a ping. @param from The source address of the packet. */
-  servePing(request: Ping, from: Endpoint): void {
+  servePing(request: Ping, from: SocketAddress): void {
     const { logger, self, delegate, sendDirect } = this.#deps;
     if (request.Node !== '' && request.Node !== self().name) {
       logger.warn('got a ping for another node', { node: request.Node, from: from.address });
@@ -221,7 +221,7 @@ export class Prober {
   }
 
   /** Pings a target on behalf of another member and relays the result. */
-  serveIndirectPing(request: IndirectPing, from: Endpoint, target: Endpoint): void {
+  serveIndirectPing(request: IndirectPing, from: SocketAddress, target: SocketAddress): void {
     const { acks, clock, profile, sendDirect } = this.#deps;
     if (this.#relays >= relaysMax) return;
     this.#relays++;
@@ -260,8 +260,8 @@ export class Prober {
 /** Returns the reply address given in the request, or the packet's source address if there is none. */
 function replyTo(
   request: { readonly SourceAddr: Uint8Array | null; readonly SourcePort: number },
-  from: Endpoint,
-): Endpoint {
+  from: SocketAddress,
+): SocketAddress {
   const { SourceAddr, SourcePort } = request;
   if (SourceAddr === null || !isAddress(SourceAddr) || SourcePort === 0) return from;
   return { address: formatIpBytes(SourceAddr), port: SourcePort };

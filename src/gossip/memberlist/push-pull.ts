@@ -2,8 +2,8 @@
  * Implements push/pull, in which two members exchange their full state. It repairs lost gossip and is also how a node
  * joins. The receiver replies before it merges, so the initiator is not informed if the merge is rejected.
  */
-import { type Clock, forEachSliced, type Logger, type Metrics, runSliced } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
+import { forEachSliced, messageOf, runSliced } from '../../lib/index.ts';
 import { encodedMember } from './member-table.ts';
 import type { StateTransitions } from './state-transitions.ts';
 import type { MemberlistDelegate } from './types.ts';

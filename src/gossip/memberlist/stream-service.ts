@@ -2,7 +2,7 @@
  * Handles memberlist's TCP streams. Each stream carries one request and at most one reply. Every exchange ends at the
  * stream timeout regardless of the peer's behaviour, and incoming streams are limited in number and in memory.
  */
-import type { Clock, Endpoint, Logger, Random, Stream, StreamNetwork } from '../../interfaces/index.ts';
+import type { Clock, SocketAddress, Logger, Random, Stream, StreamNetwork } from '../../interfaces/index.ts';
 import { ConnectionLimit, messageOf, SharedMemoryBudget } from '../../lib/index.ts';
 import type { Security } from './wire/packet.ts';
 import { encodeStreamError, sealStream, type StreamMessage, StreamMessageReader } from './wire/stream-message.ts';
@@ -26,7 +26,7 @@ export interface StreamServiceDeps {
   /** Handles a request. A null `reply` sends nothing. `afterReply` runs after the reply has been written. */
   readonly serve: (
     request: StreamMessage,
-    remote: Endpoint,
+    remote: SocketAddress,
   ) => { readonly reply: Uint8Array | null; readonly afterReply?: () => void };
   readonly streams: StreamNetwork;
   readonly clock: Clock;
@@ -119,7 +119,11 @@ export class StreamService {
    * Sends a request and waits for the reply.
    * @throws Error on timeout or if the reply is an error message.
    */
-  async exchange(to: Endpoint, request: Uint8Array, timeoutMs: number = this.#deps.timeoutMs): Promise<StreamMessage> {
+  async exchange(
+    to: SocketAddress,
+    request: Uint8Array,
+    timeoutMs: number = this.#deps.timeoutMs,
+  ): Promise<StreamMessage> {
     const reply = await this.#request(to, request, timeoutMs, true);
     if (reply === undefined) throw new Error('the peer closed the stream without a response');
     if (reply.type === 'error') throw new Error(`remote error: ${reply.text}`);
@@ -127,12 +131,12 @@ export class StreamService {
   }
 
   /** Sends a message that expects no reply. @throws Error if it cannot be delivered. */
-  async send(to: Endpoint, message: Uint8Array): Promise<void> {
+  async send(to: SocketAddress, message: Uint8Array): Promise<void> {
     await this.#request(to, message, this.#deps.timeoutMs, false);
   }
 
   async #request(
-    to: Endpoint,
+    to: SocketAddress,
     request: Uint8Array,
     timeoutMs: number,
     expectsReply: boolean,

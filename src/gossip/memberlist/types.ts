@@ -5,7 +5,7 @@
 import type {
   Clock,
   DatagramNetwork,
-  Endpoint,
+  SocketAddress,
   Logger,
   Metrics,
   Random,
@@ -91,9 +91,9 @@ export interface MemberlistOptions {
   /** The node name. It must be unique in the pool and not empty. */
   readonly name: string;
   /** The UDP and TCP listen address. Port 0 selects a free port. */
-  readonly bind: Endpoint;
+  readonly bind: SocketAddress;
   /** The address advertised to peers. It defaults to the bind address and is required if that is a wildcard. */
-  readonly advertise?: Endpoint;
+  readonly advertise?: SocketAddress;
   /** The timing settings, usually based on `lanProfile` or `wanProfile`. */
   readonly profile: MemberlistProfile;
   /**
@@ -140,7 +140,7 @@ export interface JoinResult {
 export interface Memberlist {
   readonly name: string;
   /** The bound UDP and TCP address. It is valid after `start`. */
-  readonly local: Endpoint;
+  readonly local: SocketAddress;
   /** The local member; valid after `start`. */
   readonly localMember: MemberlistMember;
   /** Keys in use; undefined without encryption. Changes take effect at once. */
@@ -181,7 +181,7 @@ export interface Memberlist {
    */
   updateNode(timeoutMs: number): Promise<void>;
   /** Sends a user message over UDP. It may be lost. */
-  sendBestEffort(to: Endpoint, message: Uint8Array): void;
+  sendBestEffort(to: SocketAddress, message: Uint8Array): void;
   /** Sends a user message over TCP. @throws Error if the peer is unreachable. */
-  sendReliable(to: Endpoint, message: Uint8Array): Promise<void>;
+  sendReliable(to: SocketAddress, message: Uint8Array): Promise<void>;
 }

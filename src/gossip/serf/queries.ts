@@ -12,7 +12,7 @@ import {
   GoRegexpError,
   MsgpackError,
 } from '../../codec/index.ts';
-import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
+import type { Clock, SocketAddress, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import { formatIpBytes, nsPerMs } from '../../lib/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
@@ -400,7 +400,7 @@ function encodeFilters({ nodes = [], tags = {} }: QueryParameters): readonly Uin
 }
 
 /** Returns null if the address or port is invalid. */
-function toEndpoint(bytes: Uint8Array | null, port: number): Endpoint | null {
+function toEndpoint(bytes: Uint8Array | null, port: number): SocketAddress | null {
   if (bytes === null || !isAddress(bytes) || port === 0) return null;
   return { address: formatIpBytes(bytes), port };
 }

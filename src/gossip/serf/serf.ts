@@ -7,18 +7,15 @@ import {
   type AppendFile,
   type Clock,
   type DatagramNetwork,
-  type Endpoint,
+  type SocketAddress,
   type Logger,
-  mapSliced,
   type Metrics,
   type Random,
-  rateLimitedLogger,
-  runSliced,
   sleep,
   type StreamNetwork,
   type Timer,
 } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+import { hostPort, mapSliced, rateLimitedLogger, runSliced } from '../../lib/index.ts';
 import { type Coordinate, type Member, memberStatus } from '../../model/index.ts';
 import {
   createMemberlist,
@@ -60,9 +57,9 @@ export interface SerfOptions {
   readonly nodeName: string;
   readonly tags: Tags;
   /** The UDP and TCP listen address. Port 0 selects a free port. */
-  readonly bind: Endpoint;
+  readonly bind: SocketAddress;
   /** The address advertised to peers. It is required if the bind address is a wildcard. */
-  readonly advertise?: Endpoint;
+  readonly advertise?: SocketAddress;
   /** The timing settings of memberlist. */
   readonly profile: MemberlistProfile;
   /** The limits and timeouts of the pool. The default is {@link serfSettings}. */
@@ -111,7 +108,7 @@ type SerfState = 'alive' | 'leaving' | 'left' | 'shutdown';
 export interface Serf {
   readonly state: SerfState;
   /** The bound address. It is valid after `start`. */
-  readonly local: Endpoint;
+  readonly local: SocketAddress;
   readonly localMember: Member;
   readonly keys: KeyRotation;
   /** The local network coordinate, or null if coordinates are disabled. */
@@ -292,7 +289,7 @@ class SerfNode implements Serf {
     return this.#state;
   }
 
-  get local(): Endpoint {
+  get local(): SocketAddress {
     return this.#memberlist.local;
   }
 

@@ -1,6 +1,6 @@
 /** `/v1/acl/`: tokens, policies, roles, auth methods and binding rules. */
 import { GoJsonError, parseGoJson } from '../../codec/index.ts';
-import { filterSliced, runSliced } from '../../interfaces/index.ts';
+import { filterSliced, runSliced } from '../../lib/index.ts';
 import {
   type ACLAuthorizationRequest,
   aclDisabled,

@@ -1,7 +1,8 @@
 /** `/v1/agent/`: the agent's local services, checks, state and lifecycle. Reads are served from local state. */
 import { createHash } from 'node:crypto';
 import { compileFilter, encodeGoJson, FilterError } from '../../codec/index.ts';
-import { filterSliced, type LogLevel, runSliced, sleep } from '../../interfaces/index.ts';
+import { type LogLevel, sleep } from '../../interfaces/index.ts';
+import { filterSliced, runSliced } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,

@@ -1,5 +1,5 @@
 /** `/v1/catalog/`: reads the catalog, and registers and deregisters entries directly. */
-import { filterSliced, runSliced, mapSliced } from '../../interfaces/index.ts';
+import { filterSliced, mapSliced, runSliced } from '../../lib/index.ts';
 import {
   type ByName,
   checkServiceNodeFilterFields,

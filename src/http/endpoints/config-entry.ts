@@ -1,6 +1,6 @@
 /** `/v1/config`: config entries, which apply to the whole datacenter. */
 import { GoJsonError, isValidFilter, parseGoJson } from '../../codec/index.ts';
-import { filterSliced, runSliced } from '../../interfaces/index.ts';
+import { filterSliced, runSliced } from '../../lib/index.ts';
 import {
   CallError,
   type ConfigEntryBody,

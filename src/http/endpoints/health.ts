@@ -1,6 +1,6 @@
 /** `/v1/health/`: checks, and instances with their checks. */
-import { type Clock, runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { filterSliced, mapSliced, nsPerMs, runSliced } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

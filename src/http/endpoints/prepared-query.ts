@@ -1,7 +1,6 @@
 /** `/v1/query`: stores, executes and explains prepared queries. */
 import { isIP } from 'node:net';
-import { runSliced, mapSliced } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { mapSliced, messageOf, runSliced } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   failedWith,

@@ -1,5 +1,5 @@
 /** Implements `service-intentions` config entries with the intention RPCs that servers of every version support. */
-import { runSliced } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import {
   intentionChanges,
   defaultNamespace,

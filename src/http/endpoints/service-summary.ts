@@ -1,6 +1,6 @@
 /** Summarizes each service for the UI's list, with its instance count and health. */
-import { type Clock, runSliced, filterSliced, forEachSliced } from '../../interfaces/index.ts';
-import { sortSliced, ShardedMap } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { filterSliced, forEachSliced, runSliced, ShardedMap, sortSliced } from '../../lib/index.ts';
 import type { GatewayService, ServiceInfo } from '../../model/index.ts';
 
 /** The service metadata key that names the tool that registered the service. */

@@ -4,8 +4,7 @@
  * from the readable records. The response also lists this host's containers. That saves the UI a second blocking query,
  * which would occupy one of the few connections that a browser opens per host.
  */
-import { runSliced } from '../../interfaces/index.ts';
-import { ShardedMap } from '../../lib/index.ts';
+import { runSliced, ShardedMap } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   failedWith,

@@ -1,5 +1,5 @@
 /** `/v1/operator/usage`: counts the services, instances and nodes of a datacenter, as newer Consul versions do. */
-import { runSliced } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import type { NodeInfo, QueryMeta } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

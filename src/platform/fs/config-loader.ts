@@ -13,7 +13,7 @@ import {
   type LoadedConfig,
   loadConfigSliced,
 } from '../../config/index.ts';
-import { runSync } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
 import { interfacesOnRoutes } from '../net/no-carrier-interfaces.ts';
 import { findDefaultInterface, listInterfaces } from '../net/interfaces.ts';

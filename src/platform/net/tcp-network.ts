@@ -1,7 +1,7 @@
 /** Implements {@link StreamNetwork} over TCP, with half-close and backpressure in both directions. */
 import { lookup } from 'node:dns/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from '../../interfaces/index.ts';
+import type { SocketAddress, Stream, StreamEvents, StreamListener, StreamNetwork } from '../../interfaces/index.ts';
 import { hostPort, unmappedAddress } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
@@ -10,7 +10,7 @@ const backlog = 1_024;
 
 export class TcpNetwork implements StreamNetwork {
   connect(
-    to: Endpoint,
+    to: SocketAddress,
     options: { readonly timeoutMs: number; readonly from?: string; readonly signal?: AbortSignal },
   ): Promise<Stream> {
     const { timeoutMs, from, signal } = options;
@@ -54,7 +54,7 @@ export class TcpNetwork implements StreamNetwork {
     });
   }
 
-  listen(at: Endpoint, onStream: (stream: Stream) => void): Promise<StreamListener> {
+  listen(at: SocketAddress, onStream: (stream: Stream) => void): Promise<StreamListener> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (socket) =>
       onStream(new TcpStream(socket)),
     );
@@ -89,8 +89,8 @@ function closeServer(server: Server): Promise<void> {
 
 /** Wraps a TCP or TLS socket. */
 export class TcpStream implements Stream {
-  readonly local: Endpoint;
-  readonly remote: Endpoint;
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
   readonly #socket: Socket;
   #events: StreamEvents | undefined;
   #isPaused = false;

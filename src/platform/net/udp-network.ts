@@ -4,7 +4,7 @@
  */
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
-import type { DatagramNetwork, DatagramSocket, Endpoint } from '../../interfaces/index.ts';
+import type { DatagramNetwork, DatagramSocket, SocketAddress } from '../../interfaces/index.ts';
 import { hostPort, portMax, unmappedAddress } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
@@ -14,7 +14,7 @@ const receiveBufferBytes = 2 * 1024 * 1024;
 const mappedPrefix = '::ffff:';
 
 export class UdpNetwork implements DatagramNetwork {
-  bind(at: Endpoint, onPacket: (packet: Uint8Array, from: Endpoint) => void): Promise<DatagramSocket> {
+  bind(at: SocketAddress, onPacket: (packet: Uint8Array, from: SocketAddress) => void): Promise<DatagramSocket> {
     const isV6 = isIPv6(at.address);
     const socket = createSocket({
       type: isV6 ? 'udp6' : 'udp4',

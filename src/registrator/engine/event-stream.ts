@@ -3,14 +3,8 @@
  * backoff whenever the stream ends. The caller lists the containers each time the subscription opens, and uses an event
  * only to learn which container to inspect.
  */
-import {
-  Backoff,
-  type Clock,
-  type DockerEngine,
-  type EngineEvent,
-  type Random,
-  sleep,
-} from '../../interfaces/index.ts';
+import { type Clock, type DockerEngine, type EngineEvent, type Random, sleep } from '../../interfaces/index.ts';
+import { Backoff } from '../../lib/index.ts';
 
 /** The initial and maximum reconnect delays, in ms. */
 const reconnectFirstMs = 100;

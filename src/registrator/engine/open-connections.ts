@@ -2,8 +2,8 @@
  * Counts the open TCP connections to a container's services, for `portolan drain`. Only the container's own network
  * namespace lists them, and the agent cannot enter it, so the container prints the kernel's socket tables.
  */
-import { type Clock, type DockerEngine, runSliced } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import type { Clock, DockerEngine } from '../../interfaces/index.ts';
+import { messageOf, runSliced } from '../../lib/index.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
 
 export type OpenConnections = { readonly count: number } | { readonly error: string };

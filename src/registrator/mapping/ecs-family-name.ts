@@ -2,7 +2,8 @@
  * Derives a service name from the family of an ECS task definition. The name depends only on the configuration of the
  * task's containers and not on their state, so it stays the same while they restart or stop.
  */
-import { type ContainerInspect, runSync } from '../../interfaces/index.ts';
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { type ContainerFacts, ecsLabels, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
 import { type EffectiveVariables, readVariablesSliced } from '../labels/parse.ts';
 import { portsMax } from '../per-container-limits.ts';

@@ -3,7 +3,7 @@
  * network. Every service records why each of its values was chosen, and every skipped port lists the settings that
  * would register it.
  */
-import { runSync } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import {
   type ContainerFacts,
   containerName,

@@ -1,7 +1,8 @@
 /** Runs one reconciliation step for one container: it inspects the container, maps it and applies the result. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
-import { type Clock, type ContainerInspect, runSliced } from '../../interfaces/index.ts';
+import type { Clock, ContainerInspect } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
 import { type ContainerFacts, containerName } from '../engine/container-facts.ts';

@@ -3,7 +3,8 @@
  * updates its services.
  */
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
-import { Backoff, type ContainerInspect, type Random, type Timer } from '../../interfaces/index.ts';
+import type { ContainerInspect, Random, Timer } from '../../interfaces/index.ts';
+import { Backoff } from '../../lib/index.ts';
 import { type ContainerFacts, isRunning, shortId } from '../engine/container-facts.ts';
 import type { OpenConnections } from '../engine/open-connections.ts';
 import type { ContainerExplanation } from '../explain.ts';

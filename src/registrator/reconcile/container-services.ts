@@ -1,5 +1,6 @@
 /** Applies a container's mapping to the backend. It decides which container may write each service ID. */
-import { type Clock, type Logger, pacer } from '../../interfaces/index.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { pacer } from '../../lib/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { shortId } from '../engine/container-facts.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';

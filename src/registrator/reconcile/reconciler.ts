@@ -9,8 +9,8 @@
  */
 import { once, setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { Backoff, type Clock, EngineError, type EngineEvent, type Logger, type Timer } from '../../interfaces/index.ts';
-import { ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
+import { type Clock, EngineError, type EngineEvent, type Logger, type Timer } from '../../interfaces/index.ts';
+import { Backoff, ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';

@@ -1,4 +1,5 @@
-import { type Clock, withTimeout } from '../../interfaces/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { withTimeout } from '../../lib/index.ts';
 
 /** Runs a request with {@link withTimeout}. The timeout error names the request as `what`. */
 export function withRequestTimeout<T>(

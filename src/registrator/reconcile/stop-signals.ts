@@ -3,7 +3,8 @@
  * `docker kill`, and the event does not include the timeout. Only the signal therefore distinguishes a stop from a
  * reload.
  */
-import { type ContainerInspect, runSync } from '../../interfaces/index.ts';
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { readVariablesSliced } from '../labels/parse.ts';
 import { ContainerNotes } from '../mapping/container-notes.ts';
 import type { RegistratorOptions } from '../options.ts';

@@ -1,12 +1,12 @@
 /** The dependencies of the ACL endpoints. */
 import type { FileStore, HttpClient, Logger, Random } from '../../interfaces/index.ts';
 import { aclDisabled, type ACLReplicationStatus, CallError, type ServerIdentity } from '../../model/index.ts';
-import type { Endpoint } from '../endpoint-context.ts';
+import type { EndpointDependencies } from '../endpoint-context.ts';
 import type { LanServers } from '../lan-servers.ts';
 import type { Primary } from '../primary/routing.ts';
 import type { AclResolver } from './resolver.ts';
 
-export interface AclEndpoint extends Endpoint {
+export interface AclEndpoint extends EndpointDependencies {
   readonly resolver: AclResolver;
   readonly random: Random;
   readonly lan: LanServers;

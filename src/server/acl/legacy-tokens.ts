@@ -2,7 +2,7 @@
  * Handles `ACL.Apply`, `ACL.Get` and `ACL.List` for legacy tokens, which embed their rules instead of linking to
  * policies. The leader assigns an accessor ID immediately, so that the current API can also address these tokens.
  */
-import { runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
+import { filterSliced, mapSliced, runSliced } from '../../lib/index.ts';
 import {
   type ACLToken,
   anonymousTokenSecret,

@@ -1,5 +1,5 @@
 /** Handles `ACL.Policy*` and `ACL.Role*`. */
-import { runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
+import { filterSliced, mapSliced, runSliced } from '../../lib/index.ts';
 import { type ACLPolicy, type ACLRole, CallError, globalManagementPolicyId } from '../../model/index.ts';
 import { aclPolicyHash, aclRoleHash, isUuid } from '../../state/index.ts';
 import { type Handlers, queryMeta } from '../endpoint-context.ts';

@@ -1,7 +1,6 @@
 /** Handles `ACL.Token*` and the ACL bootstrap. */
 import { formatGoDuration } from '../../codec/index.ts';
-import { runSliced } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import { nsPerMs, runSliced } from '../../lib/index.ts';
 import {
   type ACLToken,
   type ACLTokenListRequest,

@@ -20,7 +20,7 @@ import {
   spiffeUri,
 } from '../../model/index.ts';
 import type { CommandResult } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 import {
   hasDifferentRoot,
   type CaSettings,
@@ -99,7 +99,7 @@ interface SignedCertificate {
 }
 
 export class ConnectCa {
-  readonly #endpoint: Endpoint;
+  readonly #endpoint: EndpointDependencies;
   readonly #options: ConnectCaOptions;
   readonly #isPrimary: boolean;
   /** The root creation in flight, which concurrent callers share. */
@@ -108,7 +108,7 @@ export class ConnectCa {
   /** The earliest time at which the rate limit allows the next signature, in monotonic ms. */
   #nextSigningMs = 0;
 
-  constructor(endpoint: Endpoint, options: ConnectCaOptions) {
+  constructor(endpoint: EndpointDependencies, options: ConnectCaOptions) {
     this.#endpoint = endpoint;
     this.#options = options;
     this.#isPrimary = options.primary === endpoint.datacenter;
@@ -184,7 +184,7 @@ export class ConnectCa {
   }
 
   /** The CA tables of the store. They are looked up on every use, because a snapshot restore replaces them. */
-  get #state(): Endpoint['store']['connectCa'] {
+  get #state(): EndpointDependencies['store']['connectCa'] {
     return this.#endpoint.store.connectCa;
   }
 

@@ -8,7 +8,7 @@ import { makeCertificateRequest, signingKeyId } from '../../codec/index.ts';
 import type { Logger, Random } from '../../interfaces/index.ts';
 import { isIssuedInFuture } from '../../lib/index.ts';
 import { CallError, type CAProviderState, type CARoot, type CARoots, type RaftIndex } from '../../model/index.ts';
-import type { Endpoint } from '../endpoint-context.ts';
+import type { EndpointDependencies } from '../endpoint-context.ts';
 import type { Primary } from '../primary/routing.ts';
 import type { Replicator } from '../replication/replicator-runner.ts';
 import { isPrunableRoot } from './ca-config.ts';
@@ -26,13 +26,13 @@ type Root = Omit<CARoot, keyof RaftIndex>;
 
 export class SecondaryCa implements Replicator {
   readonly name = 'CA roots';
-  readonly #endpoint: Endpoint;
+  readonly #endpoint: EndpointDependencies;
   readonly #primary: Primary;
   readonly #random: Random;
   readonly #logger: Logger;
 
   constructor(
-    endpoint: Endpoint,
+    endpoint: EndpointDependencies,
     { primary, random, logger }: { readonly primary: Primary; readonly random: Random; readonly logger: Logger },
   ) {
     this.#endpoint = endpoint;

@@ -2,8 +2,8 @@
  * Builds catalog-wide lists in time slices from a point-in-time view of the records. Each row is cached by its source
  * record, so a change recomputes only the affected rows and a repeated request is served from the cache.
  */
-import { type Clock, runSliced } from '../../interfaces/index.ts';
-import { frozenList, hashName, ShardedMap, ShardedWeakMap } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { frozenList, hashName, runSliced, ShardedMap, ShardedWeakMap } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type NodeInfo,

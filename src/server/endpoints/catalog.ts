@@ -1,6 +1,5 @@
 /** Handles `Catalog.*`: registration, deregistration and catalog reads. */
-import { runSliced } from '../../interfaces/index.ts';
-import { sortSliced } from '../../lib/index.ts';
+import { runSliced, sortSliced } from '../../lib/index.ts';
 import {
   type ByName,
   CallError,
@@ -14,7 +13,7 @@ import {
   serviceNodeFilterFields,
 } from '../../model/index.ts';
 import { type IndexedResult, meshNodes } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { deregister } from './node-removal.ts';
 import { changesNode, validatedRegister } from './register-validation.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
@@ -36,11 +35,11 @@ type CatalogCall =
   | 'Catalog.NodeServices'
   | 'Catalog.NodeServiceList';
 
-export function catalogHandlers(endpoint: Endpoint): Handlers<CatalogCall> {
+export function catalogHandlers(endpoint: EndpointDependencies): Handlers<CatalogCall> {
   return { ...writeHandlers(endpoint), ...listHandlers(endpoint), ...nodeHandlers(endpoint) };
 }
 
-function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catalog.Deregister'> {
+function writeHandlers(endpoint: EndpointDependencies): Handlers<'Catalog.Register' | 'Catalog.Deregister'> {
   const { store, log } = endpoint;
   return {
     'Catalog.Register': async (request) => {
@@ -57,7 +56,7 @@ function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catal
 }
 
 function listHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
 ): Handlers<'Catalog.ListDatacenters' | 'Catalog.ListNodes' | 'Catalog.ListServices' | 'Catalog.ServiceNodes'> {
   const { store, queries, metrics, datacenter, clock } = endpoint;
   return {
@@ -148,7 +147,7 @@ function listHandlers(
   };
 }
 
-function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Catalog.NodeServiceList'> {
+function nodeHandlers(endpoint: EndpointDependencies): Handlers<'Catalog.NodeServices' | 'Catalog.NodeServiceList'> {
   const { store, queries, clock } = endpoint;
 
   /**

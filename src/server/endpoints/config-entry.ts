@@ -14,7 +14,7 @@ import {
   type ServiceConfigResponse,
 } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 
 /** The only valid name of a `proxy-defaults` entry. */
 const proxyDefaultsName = 'global';
@@ -29,7 +29,7 @@ type Calls =
   | 'ConfigEntry.ListAll'
   | 'ConfigEntry.ResolveServiceConfig';
 
-export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
+export function configEntryHandlers(endpoint: EndpointDependencies): Handlers<Calls> {
   const { store, queries, log } = endpoint;
   // Writes run one at a time, because two entries can each pass the check and together exceed the limit on targets.
   const writes = new ConcurrencyLimiter(1);

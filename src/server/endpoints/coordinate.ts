@@ -5,7 +5,7 @@
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 import { CallError, coordinateDistance, type NodeCoordinate, unmeasuredCoordinate } from '../../model/index.ts';
 import { hasExpectedDimensions, isFiniteCoordinate, joinKey, type StateStore } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { DistancesFrom } from './sort-by-distance.ts';
 
@@ -80,7 +80,7 @@ export function storedDistances(store: StateStore): DistancesFrom {
 }
 
 export function coordinateHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   {
     updates,
     nodeName,

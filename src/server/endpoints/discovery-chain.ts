@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { CallError, type DiscoveryChainRequest } from '../../model/index.ts';
 import { type ChainRequest, type CompiledChain, compileDiscoveryChain } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 
 /** The number of hex digits in a CustomizationHash. */
 const hashDigits = 8;
@@ -16,7 +16,7 @@ const chainCharactersMax = 32 * 1024 * 1024;
 
 /** @param trustDomain returns the CA's trust domain, or undefined if Connect is disabled. */
 export function discoveryChainHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   trustDomain: () => string | undefined,
 ): Handlers<'DiscoveryChain.Get'> {
   const { store, queries, datacenter } = endpoint;

@@ -5,7 +5,7 @@
 import type { Clock, Logger } from '../../interfaces/index.ts';
 import { CallError, type CheckServiceNode } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary/routing.ts';
 
@@ -22,7 +22,7 @@ type Calls =
   | 'FederationState.List'
   | 'FederationState.ListMeshGateways';
 
-export function federationStateHandlers(endpoint: Endpoint): Handlers<Calls> {
+export function federationStateHandlers(endpoint: EndpointDependencies): Handlers<Calls> {
   const { store, queries, log } = endpoint;
   return {
     'FederationState.Apply': async (request) => {

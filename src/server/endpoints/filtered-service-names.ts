@@ -2,8 +2,8 @@
  * Lists service names with their tags for requests that restrict the instances by a filter expression or node metadata.
  */
 import { isValidFilter } from '../../codec/index.ts';
-import { type Clock, runSliced } from '../../interfaces/index.ts';
-import { sortSliced } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { runSliced, sortSliced } from '../../lib/index.ts';
 import {
   type CallReply,
   type CheckServiceNode,

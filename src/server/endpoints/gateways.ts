@@ -1,5 +1,5 @@
 /** Handles the RPC methods for gateways and service overviews, which mostly serve the UI. */
-import { forEachSliced } from '../../interfaces/index.ts';
+import { forEachSliced } from '../../lib/index.ts';
 import {
   CallError,
   type CheckServiceNode,
@@ -9,12 +9,12 @@ import {
   type ServiceInfo,
 } from '../../model/index.ts';
 import { gatewayServices, requireGatewayWithinLimit, type SummarySources, summarySources } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 import { instancesOf, summaryOf } from './catalog-summary.ts';
 import { filterOf } from './result-filter.ts';
 
 export function gatewayHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
 ): Handlers<'Catalog.GatewayServices' | 'Internal.ServiceDump' | 'Internal.GatewayServiceDump' | 'Internal.Summary'> {
   const { store, queries, clock } = endpoint;
 

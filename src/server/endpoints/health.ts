@@ -1,5 +1,5 @@
 /** Handles `Health.*`, which returns checks and service instances with their checks. */
-import { runSliced, filterSliced } from '../../interfaces/index.ts';
+import { filterSliced, runSliced } from '../../lib/index.ts';
 import {
   CallError,
   type CheckServiceNode,
@@ -12,7 +12,7 @@ import {
   type QueryMeta,
 } from '../../model/index.ts';
 import { type IndexedResult, ingressHealth, meshHealth } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 import type { RequiredView } from '../sliced-reads.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
 import { sortNear } from './sort-by-distance.ts';
@@ -21,7 +21,7 @@ const queryCounter: readonly string[] = ['health', 'service', 'query'];
 const tagsCounter: readonly string[] = ['health', 'service', 'query-tags'];
 
 export function healthHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
 ): Handlers<'Health.ChecksInState' | 'Health.NodeChecks' | 'Health.ServiceChecks' | 'Health.ServiceNodes'> {
   const { store, queries, metrics, clock } = endpoint;
 

@@ -18,7 +18,7 @@ import {
   type StoredHostReport,
 } from '../../model/index.ts';
 import { hostReport } from '../../model/wire/index.ts';
-import type { Endpoint, Handlers } from '../endpoint-context.ts';
+import type { EndpointDependencies, Handlers } from '../endpoint-context.ts';
 import type { Consensus } from '../log/command-log.ts';
 
 /** The maximum encoded size of all reports, in bytes. It is enough for about 700 hosts with 100 containers each. */
@@ -44,14 +44,14 @@ interface Entry {
 }
 
 class HostReportStore {
-  readonly #endpoint: Endpoint;
+  readonly #endpoint: EndpointDependencies;
   readonly #members: () => readonly Member[];
   /** The reports by lower-case node name, because the catalog ignores case too. */
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
   #prunedMs = -Infinity;
 
-  constructor(endpoint: Endpoint, { consensus, members }: HostReportDeps) {
+  constructor(endpoint: EndpointDependencies, { consensus, members }: HostReportDeps) {
     this.#endpoint = endpoint;
     this.#members = members;
     consensus.onLeadership(() => {
@@ -150,7 +150,7 @@ function select(report: HostReport, { Name, OnlyProblems }: HostReportsRequest):
 }
 
 export function hostReportHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   deps: HostReportDeps,
 ): Handlers<'Internal.ReportHost' | 'Internal.HostReports'> {
   const reports = new HostReportStore(endpoint, deps);

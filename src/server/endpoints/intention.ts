@@ -12,14 +12,14 @@ import {
   intentionProblems,
   type IntentionRequest,
 } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { filterOf, select } from './result-filter.ts';
 
 const applySample: readonly string[] = ['consul', 'intention', 'apply'];
 
 /** @param options.allowsByDefault whether a connection that matches no intention is allowed. */
 export function intentionHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   { random, allowsByDefault }: { readonly random: Random; readonly allowsByDefault: boolean },
 ): Handlers<'Intention.Apply' | 'Intention.Get' | 'Intention.List' | 'Intention.Match' | 'Intention.Check'> {
   const { store, queries, log, clock } = endpoint;

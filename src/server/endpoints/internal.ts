@@ -1,9 +1,9 @@
 /** Handles the `Internal.*` methods that return nodes with their services and checks for the UI. */
 import { nodeInfoFilterFields } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 import { filterOf, hasPairs, metaPairs, select } from './result-filter.ts';
 
-export function internalHandlers(endpoint: Endpoint): Handlers<'Internal.NodeInfo' | 'Internal.NodeDump'> {
+export function internalHandlers(endpoint: EndpointDependencies): Handlers<'Internal.NodeInfo' | 'Internal.NodeDump'> {
   const { store, queries, clock } = endpoint;
   return {
     'Internal.NodeInfo': (request, signal) =>

@@ -5,7 +5,7 @@
  */
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { CallError, type KeyringRequest, type KeyringResponse } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 
 /**
  * Runs the operation on this server's WAN pool and then its LAN pool. A forwarded or local-only request skips the WAN
@@ -20,7 +20,7 @@ export type KeyringOperation = (request: KeyringRequest) => Promise<readonly Key
 type ForwardKeyringRequest = (request: KeyringRequest) => Promise<{ readonly Responses: readonly KeyringResponse[] }>;
 
 export function keyringHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   deps: {
     readonly operate: KeyringOperation;
     /** Returns the names of the other datacenters. */

@@ -1,13 +1,14 @@
 /** Handles `KVS.*`, the key/value store. */
-import { runSliced } from '../../interfaces/index.ts';
-import type { ByteString } from '../../lib/index.ts';
+import { type ByteString, runSliced } from '../../lib/index.ts';
 import { CallError, type DirEntry, kvOps, type QueryOptions } from '../../model/index.ts';
 import { listKeyNames } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 
 const applySample: readonly string[] = ['kvs', 'apply'];
 
-export function kvsHandlers(endpoint: Endpoint): Handlers<'KVS.Apply' | 'KVS.Get' | 'KVS.List' | 'KVS.ListKeys'> {
+export function kvsHandlers(
+  endpoint: EndpointDependencies,
+): Handlers<'KVS.Apply' | 'KVS.Get' | 'KVS.List' | 'KVS.ListKeys'> {
   const { store, queries, log, lockDelays, clock } = endpoint;
   const list = (options: QueryOptions, prefix: ByteString, signal: AbortSignal | undefined) =>
     queries.run(

@@ -3,7 +3,7 @@
  */
 import { CallError, type RaftServer } from '../../model/index.ts';
 import { suffrage } from '../../raft/index.ts';
-import type { Endpoint, Handlers } from '../endpoint-context.ts';
+import type { EndpointDependencies, Handlers } from '../endpoint-context.ts';
 import type { LanServers } from '../lan-servers.ts';
 import type { Autopilot } from '../leader/autopilot.ts';
 import type { Consensus } from '../log/command-log.ts';
@@ -23,7 +23,7 @@ const unknownNode = '(unknown)';
 const raftProtocolVersion = '3';
 
 export function operatorHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   {
     lan,
     autopilot,

@@ -3,7 +3,8 @@
  * are validated by the state store, which has the necessary data.
  */
 import { GoDurationError, parseGoDuration } from '../../codec/index.ts';
-import { runSliced, type Random, filterSliced, shuffled } from '../../interfaces/index.ts';
+import { type Random, shuffled } from '../../interfaces/index.ts';
+import { filterSliced, runSliced } from '../../lib/index.ts';
 import {
   CallError,
   hiddenQueryToken,
@@ -17,7 +18,7 @@ import {
   type ServiceQuery,
 } from '../../model/index.ts';
 import { meshHealth, requireQuerySession, templateSizeProblem } from '../../state/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { failOver, type OtherDatacenters } from './query-failover.ts';
 import { hasPairs, metaPairs } from './result-filter.ts';
 import { sortNear } from './sort-by-distance.ts';
@@ -41,7 +42,7 @@ type PreparedQueryMethod =
   | 'PreparedQuery.ExecuteRemote';
 
 export function preparedQueryHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   { random, others }: { readonly random: Random; readonly others: OtherDatacenters },
 ): Handlers<PreparedQueryMethod> {
   const { store, queries, log, datacenter } = endpoint;

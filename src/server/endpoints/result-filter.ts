@@ -5,7 +5,8 @@
  * This keeps other caches valid, because they use that array as their key.
  */
 import { compileFilter, type Filter, FilterError } from '../../codec/index.ts';
-import { type Clock, runSliced, filterSliced } from '../../interfaces/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { filterSliced, runSliced } from '../../lib/index.ts';
 import { CallError, type FilterFields, type Node } from '../../model/index.ts';
 
 /** The maximum number of cached results per input list. The cache is cleared when it is full. */

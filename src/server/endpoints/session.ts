@@ -3,7 +3,7 @@ import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/
 import type { Random } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
 import { CallError, sessionBehaviors, type SessionRequest, type SessionSpecificRequest } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import type { SessionTimers } from '../leader/session-timers.ts';
 
 /** The minimum session TTL, in ms (`session_ttl_min`). */
@@ -14,7 +14,7 @@ const applySample: readonly string[] = ['session', 'apply'];
 const renewSample: readonly string[] = ['session', 'renew'];
 
 export function sessionHandlers(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   duties: { readonly timers: SessionTimers; readonly random: Random; readonly ttlMinMs: number },
 ): Handlers<'Session.Apply' | 'Session.Get' | 'Session.List' | 'Session.NodeSessions' | 'Session.Renew'> {
   const { store, queries, log } = endpoint;

@@ -1,6 +1,6 @@
 /** Sorts results by network distance. If there are no coordinates, the input array is returned unchanged. */
-import { type Clock, runSliced } from '../../interfaces/index.ts';
-import { sortSliced } from '../../lib/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { runSliced, sortSliced } from '../../lib/index.ts';
 import type { QuerySource } from '../../model/index.ts';
 
 /**

@@ -1,7 +1,9 @@
 /** Handles `Status.*`, which reports the leader and the peers. Any server responds, and no method blocks. */
-import type { Endpoint, Handlers } from '../endpoint-context.ts';
+import type { EndpointDependencies, Handlers } from '../endpoint-context.ts';
 
-export function statusHandlers({ log }: Endpoint): Handlers<'Status.Ping' | 'Status.Leader' | 'Status.Peers'> {
+export function statusHandlers({
+  log,
+}: EndpointDependencies): Handlers<'Status.Ping' | 'Status.Leader' | 'Status.Peers'> {
   return {
     'Status.Ping': () => Promise.resolve(null),
     'Status.Leader': () => Promise.resolve(log.leaderAddress),

@@ -1,14 +1,14 @@
 /** Handles `Txn.*`, which applies several operations atomically. */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import { CallError, isTxnRead, type TxnError, type TxnOp } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { requireNode, requireService } from './register-validation.ts';
 import { repeatedReadError } from './txn-read-limit.ts';
 
 const applySample: readonly string[] = ['txn', 'apply'];
 const readSample: readonly string[] = ['txn', 'read'];
 
-export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Read'> {
+export function txnHandlers(endpoint: EndpointDependencies): Handlers<'Txn.Apply' | 'Txn.Read'> {
   const { store, log } = endpoint;
   return {
     'Txn.Apply': async (request) =>
@@ -34,7 +34,7 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
 
 /** Returns the normalized operations and their validation errors. */
 function validateOps(
-  endpoint: Endpoint,
+  endpoint: EndpointDependencies,
   given: readonly TxnOp[],
 ): { readonly ops: readonly TxnOp[]; readonly errors: readonly TxnError[] } {
   const errors: TxnError[] = [];
@@ -51,7 +51,7 @@ function validateOps(
   return { ops, errors: overLimit === undefined ? errors : [overLimit] };
 }
 
-function validateOp({ lockDelays }: Endpoint, op: TxnOp): TxnOp {
+function validateOp({ lockDelays }: EndpointDependencies, op: TxnOp): TxnOp {
   if (op.KV) {
     const { Verb, DirEnt } = op.KV;
     if (DirEnt.Key === '' && Verb !== 'delete-tree') throw new CallError('Must provide key');

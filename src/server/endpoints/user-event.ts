@@ -1,12 +1,15 @@
 /** Handles `Internal.EventFire`, with which a server broadcasts an agent's user event to all members. */
 import { multiErrorText } from '../../lib/index.ts';
 import { CallError, userEventBytesMax, userEventPrefix } from '../../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
+import { type EndpointDependencies, type Handlers, queryMeta } from '../endpoint-context.ts';
 
 /** Sends an event to every member of the datacenter, including this server. */
 export type BroadcastEvent = (name: string, payload: Uint8Array) => void;
 
-export function userEventHandlers(endpoint: Endpoint, broadcast: BroadcastEvent): Handlers<'Internal.EventFire'> {
+export function userEventHandlers(
+  endpoint: EndpointDependencies,
+  broadcast: BroadcastEvent,
+): Handlers<'Internal.EventFire'> {
   return {
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Internal.EventFire': async (request) => {

@@ -3,7 +3,8 @@
  * they become the initial Raft configuration. This happens only once.
  */
 import type { ConsulServer } from '../../gossip/index.ts';
-import { backoffMs, type Clock, type Logger, sleep } from '../../interfaces/index.ts';
+import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
+import { backoffMs } from '../../lib/index.ts';
 import { suffrage } from '../../raft/index.ts';
 import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';

@@ -3,7 +3,8 @@
  * agent can forge gossip, so a server is added only if it is verified to run, and removed only if it is verified not to.
  */
 import { type ConsulServer, clientRole, restoringTag } from '../../gossip/index.ts';
-import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../interfaces/index.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { filterSliced, pacer, runSliced } from '../../lib/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
 import { type Server as RaftServer, votersOf } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';

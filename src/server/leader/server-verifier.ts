@@ -6,8 +6,8 @@
  * that some server runs there, and gossip decides which one.
  */
 import type { ConsulServer } from '../../gossip/index.ts';
-import { type Clock, type Logger, rateLimitedLogger, type Timer } from '../../interfaces/index.ts';
-import { messageOf, splitServerAddress } from '../../lib/index.ts';
+import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
+import { messageOf, rateLimitedLogger, splitServerAddress } from '../../lib/index.ts';
 import { failedWith, noClusterLeader, type ServerIdentity } from '../../model/index.ts';
 import { type CallServer, RpcError, type RpcServerAddress } from '../../rpc/index.ts';
 import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';

@@ -4,7 +4,8 @@
  * timers.
  */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
-import { backoffMs, type Clock, type Logger, type Metrics, type Timer } from '../../interfaces/index.ts';
+import type { Clock, Logger, Metrics, Timer } from '../../interfaces/index.ts';
+import { backoffMs } from '../../lib/index.ts';
 import type { Session } from '../../model/index.ts';
 import type { SessionChange, StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';

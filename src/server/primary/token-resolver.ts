@@ -2,7 +2,8 @@
  * Resolves tokens through the primary datacenter's servers and caches the results. `acl.down_policy` selects the
  * behaviour when the primary is unreachable.
  */
-import { type Clock, type Logger, withTimeout } from '../../interfaces/index.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { withTimeout } from '../../lib/index.ts';
 import { aclDisabled, CallError, failedWith } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from '../acl/index.ts';

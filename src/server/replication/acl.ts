@@ -1,6 +1,7 @@
 /** Replicates the primary's ACL policies, roles and global tokens. */
 import { type ShapeOf, shapes } from '../../codec/index.ts';
-import { type Clock, runSliced } from '../../interfaces/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import {
   type ACLHash,
   type ACLPolicy,

@@ -1,5 +1,6 @@
 /** Replicates the primary's config entries, intentions and federation states. */
-import { type Clock, runSliced } from '../../interfaces/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import { CallError, type ConfigEntry, type FederationState, type Intention, type TxnOp } from '../../model/index.ts';
 import { sameRecord, type StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';

@@ -3,7 +3,8 @@
  * this, because they wait in blocking queries for minutes. Until such a query's connection times out, dropped packets
  * look the same as unchanged data.
  */
-import { type Clock, sleep, withTimeout } from '../../interfaces/index.ts';
+import { type Clock, sleep } from '../../interfaces/index.ts';
+import { withTimeout } from '../../lib/index.ts';
 
 /** Both the delay between probes and the timeout of a probe, in ms. An outage is detected within twice this time. */
 const probeIntervalMs = 2_000;

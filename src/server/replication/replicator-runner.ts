@@ -5,7 +5,6 @@
  * logged only when it starts and ends.
  */
 import {
-  backoffMs,
   type Clock,
   type Logger,
   type ProblemReporter,
@@ -13,6 +12,7 @@ import {
   sleep,
   type Timer,
 } from '../../interfaces/index.ts';
+import { backoffMs } from '../../lib/index.ts';
 import type { ReplicationState } from '../../model/index.ts';
 import { RateLimit } from '../../rpc/index.ts';
 import { isNoRouteError } from '../remote-datacenters.ts';

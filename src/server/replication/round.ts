@@ -3,7 +3,8 @@
  * difference in commands of bounded size. The writes depend only on the two lists, so an interrupted round can simply
  * be repeated.
  */
-import { type Clock, runSliced, sleep } from '../../interfaces/index.ts';
+import { type Clock, sleep } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import type { DCRequest } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { Primary } from '../primary/routing.ts';

@@ -2,7 +2,8 @@
  * Checks that the replication token can read all records of a kind. The primary omits unreadable records from its
  * lists, and they would otherwise be mistaken for deleted records.
  */
-import { type Clock, runSliced } from '../../interfaces/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { runSliced } from '../../lib/index.ts';
 import {
   aclDisabled,
   aclNotFound,

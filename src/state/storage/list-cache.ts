@@ -3,8 +3,7 @@
  * After a change, a short list is rebuilt, while a long list reuses its unchanged rows. Long lists can be built in
  * steps, so that they do not block the event loop.
  */
-import { runSync } from '../../interfaces/index.ts';
-import { frozenList, sortSliced } from '../../lib/index.ts';
+import { frozenList, runSync, sortSliced } from '../../lib/index.ts';
 import type { Ordered } from './ordered-map.ts';
 
 /** The shared empty result. */

@@ -9,8 +9,7 @@
  * Names are case-insensitive. Lists are ordered by node name, then by service or check ID. This file only stores rows.
  * catalog-writes.ts updates the Raft indexes that blocking queries use.
  */
-import { runSync } from '../../interfaces/index.ts';
-import { invariant } from '../../lib/index.ts';
+import { invariant, runSync } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   connectProxyKind,

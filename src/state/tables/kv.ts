@@ -8,8 +8,7 @@
  * tree. The end of a session is only recorded, and each of its keys is updated when it is next used or when
  * {@link KvTable.deferredWork} reaches it.
  */
-import { runSync } from '../../interfaces/index.ts';
-import type { ByteString } from '../../lib/index.ts';
+import { type ByteString, runSync } from '../../lib/index.ts';
 import type { DirEntry, Session } from '../../model/index.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { type RowMapping, ListCache, longListMin } from '../storage/list-cache.ts';

@@ -2,7 +2,7 @@
  * Tells a host that has lost power from one whose agent alone has failed. The kernel resets open connections to a dead
  * host, which would otherwise stay silent for about 15 minutes.
  */
-import { type Clock, type Endpoint, type Logger, sleep, type StreamNetwork } from '../../interfaces/index.ts';
+import { type Clock, type SocketAddress, type Logger, sleep, type StreamNetwork } from '../../interfaces/index.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 
 /** The duration of a round of probes, in ms. The kernel sends each SYN up to three times meanwhile. */
@@ -53,7 +53,7 @@ export class DeadHosts<Name> {
   }
 
   /** Replaces the targets of a name that are on failed nodes. A healthy instance revives its address at once. */
-  report(name: Name, failed: readonly Endpoint[], alive: readonly string[]): void {
+  report(name: Name, failed: readonly SocketAddress[], alive: readonly string[]): void {
     for (const { reports } of this.#suspects.values()) reports.delete(name);
     for (const { address, port } of failed) {
       const suspect = this.#suspects.get(address) ?? {
@@ -107,7 +107,7 @@ export class DeadHosts<Name> {
   }
 
   /** Resolves if the host accepts or refuses the connection. */
-  async #connect(to: Endpoint): Promise<void> {
+  async #connect(to: SocketAddress): Promise<void> {
     try {
       (await this.#options.streams.connect(to, { timeoutMs: probeTimeoutMs, signal: this.#signal })).destroy();
     } catch (error) {

@@ -1,13 +1,7 @@
 /** Makes this host's containers reachable: for its own callers, and through cluster ports for other hosts. */
 import { isDeepStrictEqual } from 'node:util';
-import {
-  type ContainerPort,
-  type ContainerPortSource,
-  type Endpoint,
-  type FileStore,
-  type Logger,
-  waitAtMost,
-} from '../../interfaces/index.ts';
+import type { ContainerPort, ContainerPortSource, SocketAddress, FileStore, Logger } from '../../interfaces/index.ts';
+import { waitAtMost } from '../../lib/index.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { reportLimit } from '../limits.ts';
 import { clusterPortElements, localTargetElements, memberElements } from '../table/elements.ts';
@@ -115,7 +109,7 @@ export class LocalContainers {
   }
 
   /** Returns the hardware address that must answer at a target, if that is a container port. */
-  ownerOf(target: Endpoint): string | undefined {
+  ownerOf(target: SocketAddress): string | undefined {
     return this.#byEndpoint.get(endpointText(target))?.hardwareAddress;
   }
 

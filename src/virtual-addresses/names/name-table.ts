@@ -1,7 +1,7 @@
 /** Gives a name a stable address at its first lookup, and updates the names that a change affects. */
 import type { DnsOptions, VirtualName } from '../../dns/index.ts';
-import { type ProblemReporter, waitAtMost } from '../../interfaces/index.ts';
-import { type Cidr, inNetwork } from '../../lib/index.ts';
+import type { ProblemReporter } from '../../interfaces/index.ts';
+import { type Cidr, inNetwork, waitAtMost } from '../../lib/index.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText } from '../ipv4.ts';
 import { reportLimit } from '../limits.ts';

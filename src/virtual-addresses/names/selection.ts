@@ -1,5 +1,5 @@
 /** Selects the targets of each dialed port from a name's candidates, and orders them for retries. */
-import type { Endpoint } from '../../interfaces/index.ts';
+import type { SocketAddress } from '../../interfaces/index.ts';
 import { crc32 } from '../../lib/index.ts';
 import type { VirtualInstance } from '../../model/index.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
@@ -17,7 +17,7 @@ export interface Selection {
   readonly instances: readonly VirtualInstance[];
 }
 
-type Usable = Candidate & { readonly target: Endpoint };
+type Usable = Candidate & { readonly target: SocketAddress };
 
 const isUsable = (candidate: Candidate): candidate is Usable => 'address' in candidate.target;
 

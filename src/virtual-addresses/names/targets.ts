@@ -1,6 +1,6 @@
 /** Decides for each instance where the kernel would connect to, or why it must not. */
 import type { InstanceEndpoint, VirtualName } from '../../dns/index.ts';
-import type { Endpoint } from '../../interfaces/index.ts';
+import type { SocketAddress } from '../../interfaces/index.ts';
 import { type Cidr, cidrContains, formatIp, type IpNumber, parseCidr, parseIp } from '../../lib/index.ts';
 import { callMetaKeys, type CheckServiceNode } from '../../model/index.ts';
 import { ownershipOf } from '../../registrator/index.ts';
@@ -16,7 +16,7 @@ export interface HostFacts {
   readonly containerSubnets: readonly Cidr[];
   readonly pathTo: (serviceId: string) => LocalPath;
   /** Returns the hardware address of the local container at a target. */
-  readonly ownerOf: (target: Endpoint) => string | undefined;
+  readonly ownerOf: (target: SocketAddress) => string | undefined;
   /** Returns whether an address has stopped responding to probes. */
   readonly isDead: (address: string) => boolean;
   /** `virtual_addresses.last_resort`. */
@@ -27,7 +27,7 @@ export interface Candidate {
   /** It is undefined for a target that an earlier process has left in the table. */
   readonly endpoint: InstanceEndpoint | undefined;
   /** The kernel's destination, or the reason for skipping the instance. */
-  readonly target: Endpoint | { readonly reason: string };
+  readonly target: SocketAddress | { readonly reason: string };
   readonly weight: number;
   /** Instances with the same value share a host, and may fail together. */
   readonly host: string;
@@ -155,7 +155,7 @@ function reasonAgainst(ip: IpNumber, isLocal: boolean, host: HostFacts): string 
 function mayBeLastResort(
   name: VirtualName,
   { instance }: InstanceEndpoint,
-  target: Endpoint,
+  target: SocketAddress,
   host: HostFacts,
 ): boolean {
   if (!host.usesLastResort || name.tag !== '' || host.isDead(target.address)) return false;

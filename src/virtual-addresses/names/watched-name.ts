@@ -1,6 +1,6 @@
 /** Keeps the routes of one name current: with the catalog's instances on other hosts, and the local state's on this one. */
 import { type DnsOptions, endpointsOf, type VirtualName } from '../../dns/index.ts';
-import type { Endpoint } from '../../interfaces/index.ts';
+import type { SocketAddress } from '../../interfaces/index.ts';
 import { type CheckServiceNode, serfHealthCheckId, type VirtualInstance } from '../../model/index.ts';
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
@@ -26,7 +26,7 @@ export interface NameContext {
   /** Returns whether the address belongs to this host or to one of its containers. */
   readonly isLocalAddress: (address: string) => boolean;
   /** Receives the targets of a name that are on failed nodes, and the addresses of its healthy ones. */
-  readonly onNodes: (name: WatchedName, failed: readonly Endpoint[], alive: readonly string[]) => void;
+  readonly onNodes: (name: WatchedName, failed: readonly SocketAddress[], alive: readonly string[]) => void;
 }
 
 export class WatchedName {
@@ -87,9 +87,10 @@ export class WatchedName {
     ].filter((row) => belongsTo(name, row));
 
     const inherited = this.#inherited === undefined ? [] : inheritedCandidates(this.#inherited);
-    const inheritedTargets = new Set(inherited.map(({ target }) => endpointText(target as Endpoint)));
+    const inheritedTargets = new Set(inherited.map(({ target }) => endpointText(target as SocketAddress)));
     const candidates = candidatesOf(name, endpointsOf(instances, name.datacenter, dns()), facts, inheritedTargets);
-    const isRemote = ({ target }: Candidate): boolean => !this.#context.isLocalAddress((target as Endpoint).address);
+    const isRemote = ({ target }: Candidate): boolean =>
+      !this.#context.isLocalAddress((target as SocketAddress).address);
     const isRead = isComplete || this.instances !== undefined;
     const selection = select(isRead ? candidates : [...candidates, ...inherited.filter(isRemote)], facts);
 
@@ -128,7 +129,7 @@ export class WatchedName {
   }
 
   #reportNodes(candidates: readonly Candidate[]): void {
-    const failed: Endpoint[] = [];
+    const failed: SocketAddress[] = [];
     const alive: string[] = [];
     for (const { endpoint, target, use } of candidates) {
       if (!('address' in target)) continue;

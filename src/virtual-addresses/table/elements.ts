@@ -1,5 +1,5 @@
 /** Translates names, container ports and hosts into elements of the table's sets. */
-import type { ContainerPort, Endpoint } from '../../interfaces/index.ts';
+import type { ContainerPort, SocketAddress } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
 import type { Routes, Target } from './routes.ts';
@@ -16,9 +16,9 @@ export interface Element {
 /** Returns the number of the target whose address and port have this key in the map `numbers`. */
 export type NumberOf = (key: string) => number;
 
-const keyOf = ({ address, port }: Endpoint): string => `${address} . ${port}`;
+const keyOf = ({ address, port }: SocketAddress): string => `${address} . ${port}`;
 
-function targetElements(target: Endpoint, numberOf: NumberOf): readonly Element[] {
+function targetElements(target: SocketAddress, numberOf: NumberOf): readonly Element[] {
   const key = keyOf(target);
   const number = String(numberOf(key));
   return [

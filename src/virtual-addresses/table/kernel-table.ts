@@ -1,6 +1,7 @@
 /** Keeps the kernel's table equal to the wanted elements. Changes are applied in atomic batches. */
 import { isDeepStrictEqual } from 'node:util';
-import { type Clock, type Logger, type ProblemReporter, type Random, waitAtMost } from '../../interfaces/index.ts';
+import type { Clock, Logger, ProblemReporter, Random } from '../../interfaces/index.ts';
+import { waitAtMost } from '../../lib/index.ts';
 import { reportLimit } from '../limits.ts';
 import { changeCommands, replaceCommands } from './commands.ts';
 import { acceptedParts, allParts, explainFailure, rejectedOwners, requireKernel } from './diagnosis.ts';

@@ -1,7 +1,7 @@
 /** Describes where the connections to a name go. The addresses are canonical IPv4 texts, which need no escaping. */
-import type { Endpoint } from '../../interfaces/index.ts';
+import type { SocketAddress } from '../../interfaces/index.ts';
 
-export interface Target extends Endpoint {
+export interface Target extends SocketAddress {
   readonly weight: number;
 }
 
@@ -18,4 +18,4 @@ export interface Routes {
 
 export const noRoutes: Routes = { byPort: new Map(), anyPort: [], rings: [], owners: [] };
 
-export const endpointText = ({ address, port }: Endpoint): string => `${address}:${port}`;
+export const endpointText = ({ address, port }: SocketAddress): string => `${address}:${port}`;

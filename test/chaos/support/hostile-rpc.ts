@@ -1,6 +1,6 @@
 // Generates invalid requests and responses for the RPC port (8300).
 import { MsgpackWriter } from '../../../src/codec/msgpack/index.ts';
-import type { Endpoint, Stream } from '../../../src/interfaces/index.ts';
+import type { SocketAddress, Stream } from '../../../src/interfaces/index.ts';
 import { MemoryStream } from '../../helpers/stream-pair.ts';
 import type { FuzzRandom } from './fuzz.ts';
 import {
@@ -206,8 +206,8 @@ function mutatedSnapshot(random: FuzzRandom): Buffer {
 
 /** Creates an in-memory connection from the given address. */
 export function connectionFrom(address: string): { readonly near: MemoryStream; readonly far: MemoryStream } {
-  const from: Endpoint = { address, port: 40_000 };
-  const to: Endpoint = { address: '10.0.0.1', port: 8300 };
+  const from: SocketAddress = { address, port: 40_000 };
+  const to: SocketAddress = { address: '10.0.0.1', port: 8300 };
   const near = new MemoryStream(from, to);
   const far = new MemoryStream(to, from);
   near.peer = far;

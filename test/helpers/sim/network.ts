@@ -7,7 +7,7 @@ import type {
   Clock,
   DatagramNetwork,
   DatagramSocket,
-  Endpoint,
+  SocketAddress,
   Random,
   Stream,
   StreamEvents,
@@ -158,7 +158,7 @@ export class SimHost {
   /** The traffic that this host has sent. */
   readonly traffic: Traffic = noTraffic();
   readonly #network: SimNetwork;
-  readonly #packetSockets = new Map<number, (packet: Uint8Array, from: Endpoint) => void>();
+  readonly #packetSockets = new Map<number, (packet: Uint8Array, from: SocketAddress) => void>();
   readonly #listeners = new Map<number, (stream: Stream) => void>();
   readonly #connections = new Set<SimStream>();
   /** The callbacks that are deferred during a stall. Timers run first and I/O second, as in an event loop. */
@@ -203,7 +203,7 @@ export class SimHost {
     this.#connections.clear();
   }
 
-  #bind(at: Endpoint, onPacket: (packet: Uint8Array, from: Endpoint) => void): DatagramSocket {
+  #bind(at: SocketAddress, onPacket: (packet: Uint8Array, from: SocketAddress) => void): DatagramSocket {
     const port = this.#claim(at, this.#packetSockets);
     const generation = this.#generation;
     this.#packetSockets.set(port, onPacket);
@@ -223,7 +223,7 @@ export class SimHost {
     };
   }
 
-  #sendPacket(packet: Uint8Array, from: Endpoint, to: Endpoint): void {
+  #sendPacket(packet: Uint8Array, from: SocketAddress, to: SocketAddress): void {
     const network = this.#network;
     const conditions = network.between(this.address, to.address);
     network.count(this, to.address, { packets: 1, packetBytes: packet.length });
@@ -242,7 +242,7 @@ export class SimHost {
   }
 
   /** Delivers an incoming packet to this host. */
-  arrive(packet: Uint8Array, from: Endpoint, port: number): void {
+  arrive(packet: Uint8Array, from: SocketAddress, port: number): void {
     if (this.#stalled === undefined) {
       this.#packetSockets.get(port)?.(packet, from);
       return;
@@ -251,7 +251,7 @@ export class SimHost {
     this.#stalled.packets.push(() => this.#packetSockets.get(port)?.(packet, from));
   }
 
-  #listen(at: Endpoint, onStream: (stream: Stream) => void): StreamListener {
+  #listen(at: SocketAddress, onStream: (stream: Stream) => void): StreamListener {
     const port = this.#claim(at, this.#listeners);
     const generation = this.#generation;
     this.#listeners.set(port, onStream);
@@ -263,7 +263,7 @@ export class SimHost {
     };
   }
 
-  #connect(to: Endpoint, options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<Stream> {
+  #connect(to: SocketAddress, options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<Stream> {
     const network = this.#network;
     const generation = this.#generation;
     const { signal } = options;
@@ -349,7 +349,7 @@ export class SimHost {
     };
   }
 
-  #claim(at: Endpoint, taken: ReadonlyMap<number, unknown>): number {
+  #claim(at: SocketAddress, taken: ReadonlyMap<number, unknown>): number {
     const isWildcard = at.address === '0.0.0.0' || at.address === '::';
     if (!isWildcard && at.address !== this.address) {
       throw new Error(`listen ${at.address}:${at.port}: cannot assign requested address`);
@@ -365,8 +365,8 @@ export class SimHost {
 
 /** One side of a stream. */
 class SimStream implements Stream {
-  readonly local: Endpoint;
-  readonly remote: Endpoint;
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
   readonly #network: SimNetwork;
   readonly #host: SimHost;
   peer!: SimStream;
@@ -387,7 +387,7 @@ class SimStream implements Stream {
   #closed: { readonly error: Error | null } | undefined;
   #isCloseDelivered = false;
 
-  constructor(network: SimNetwork, host: SimHost, local: Endpoint, remote: Endpoint) {
+  constructor(network: SimNetwork, host: SimHost, local: SocketAddress, remote: SocketAddress) {
     this.#network = network;
     this.#host = host;
     this.local = local;

@@ -8,7 +8,7 @@ import {
   loadConfig,
   type LoadedConfig,
 } from '../../../src/config/index.ts';
-import { runSync } from '../../../src/interfaces/index.ts';
+import { runSync } from '../../../src/lib/index.ts';
 
 const known = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '10.0.0.5', tagged: {} };
 

@@ -4,7 +4,7 @@ import { httpOptions } from '../../../src/agent/component-options.ts';
 import { CurrentConfig } from '../../../src/agent/current-config.ts';
 import { AgentLifecycle, type Components } from '../../../src/agent/lifecycle.ts';
 import { loadConfigSliced } from '../../../src/config/index.ts';
-import { runSync } from '../../../src/interfaces/index.ts';
+import { runSync } from '../../../src/lib/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 

@@ -1,6 +1,6 @@
 // Stand-ins for the host's loopback interface and the nftables table.
 import { ClusterPorts, ContainerPortList } from '../../../src/cluster-ports/index.ts';
-import type { ClusterPortTable, ContainerPort, Endpoint, FileStore } from '../../../src/interfaces/index.ts';
+import type { ClusterPortTable, ContainerPort, SocketAddress, FileStore } from '../../../src/interfaces/index.ts';
 import { silentLogger } from '../registrator/support.ts';
 
 export class FakeLoopback {
@@ -8,7 +8,7 @@ export class FakeLoopback {
   /** The ports that another program uses. */
   readonly busy = new Set<number>();
 
-  async listen(local: Endpoint) {
+  async listen(local: SocketAddress) {
     if (local.address !== '127.0.0.1') throw new Error(`${local.address} is not the loopback address`);
     if (this.busy.has(local.port) || this.listening.has(local.port)) throw new Error('address already in use');
     this.listening.add(local.port);

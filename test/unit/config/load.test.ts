@@ -11,7 +11,7 @@ import {
   logLevelProblem,
   parseFlags,
 } from '../../../src/config/index.ts';
-import { runSync, runSliced, sliceMsMax } from '../../../src/interfaces/index.ts';
+import { runSliced, runSync, sliceMsMax } from '../../../src/lib/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 
 const host: ConfigHost = {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runSync } from '../../../src/interfaces/index.ts';
+import { runSync } from '../../../src/lib/index.ts';
 import { deepEqualSliced } from '../../../src/registrator/deep-equal.ts';
 
 test.each([

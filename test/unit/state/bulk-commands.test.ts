@@ -1,6 +1,6 @@
 // Tests the commands that affect very many rows. Their cost is measured by the number of undo steps and tree writes.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { runSync } from '../../../src/interfaces/index.ts';
+import { runSync } from '../../../src/lib/index.ts';
 import type { TxnKVOp, TxnOp } from '../../../src/model/index.ts';
 import { LockDelays } from '../../../src/server/lock-delays.ts';
 import { type Command, SnapshotRestore, StateStore, writeSnapshot } from '../../../src/state/index.ts';

@@ -1,6 +1,6 @@
 // Tests that a service has the same availability whether it is computed from the catalog summary or from its instances.
 import { expect, test } from 'vitest';
-import { runSync } from '../../../src/interfaces/index.ts';
+import { runSync } from '../../../src/lib/index.ts';
 import { type CheckServiceNode, summarizeServiceSliced } from '../../../src/model/index.ts';
 import { availabilityOfInstances, failingChecks, serviceRows } from '../../../src/views/index.ts';
 

@@ -13,7 +13,7 @@ import type { HostBinding } from '../ports/host-bindings.ts';
 import { ownsAgentNetwork } from '../container-filter.ts';
 import type { Candidate } from '../ports/service-candidate.ts';
 
-export interface Endpoint {
+export interface ServiceEndpoint {
   readonly facts: ContainerFacts;
   /** Undefined for a service without a port. */
   readonly candidate: Candidate | undefined;
@@ -35,7 +35,7 @@ const dockerPorts: readonly number[] = [2375, 2376];
 
 /** Returns the target, or the reason why a check over this protocol is not allowed. */
 export function checkTargetOf(
-  endpoint: Endpoint,
+  endpoint: ServiceEndpoint,
   protocol: 'tcp' | 'udp',
   settings: Settings,
 ): CheckTarget | { readonly refused: string } {
@@ -68,7 +68,7 @@ export function checkTargetOf(
 }
 
 function chooseTarget(
-  { location, candidate, containerAddress }: Endpoint,
+  { location, candidate, containerAddress }: ServiceEndpoint,
   settings: Settings,
 ): Pick<ServiceLocation, 'address' | 'port'> {
   // The container's own address works whatever the state of the table and the host's firewall.
@@ -81,7 +81,7 @@ function chooseTarget(
 }
 
 /** Returns whether the engine confirms that the container listens on the target. A label is not sufficient evidence. */
-function isContainerPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
+function isContainerPort(endpoint: ServiceEndpoint, host: string, protocol: string, isLoopback: boolean): boolean {
   const { candidate, binding, location } = endpoint;
   // A container on the host's network can reach the loopback interface by itself, so a check of that interface exposes
   // nothing new to it.
@@ -91,11 +91,11 @@ function isContainerPort(endpoint: Endpoint, host: string, protocol: string, isL
   return bound?.port === location.port && (bound.address === host || (isLoopback && isUnspecified(bound.address)));
 }
 
-function publishesPort({ candidate, binding }: Endpoint, port: number): boolean {
+function publishesPort({ candidate, binding }: ServiceEndpoint, port: number): boolean {
   return candidate?.protocol === 'tcp' && (binding?.ipv4?.port === port || binding?.ipv6?.port === port);
 }
 
-function usesHostNetwork({ facts }: Endpoint): boolean {
+function usesHostNetwork({ facts }: ServiceEndpoint): boolean {
   return networkModeOf(facts.owner ?? facts.inspect) === 'host';
 }
 

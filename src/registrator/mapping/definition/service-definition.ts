@@ -4,7 +4,7 @@ import { lintVariables } from '../../labels/lint.ts';
 import type { EffectiveVariables } from '../../labels/parse.ts';
 import { withDigest } from '../../reconcile/ownership-metadata.ts';
 import { chooseNetwork } from '../addresses/network-selection.ts';
-import { checkTargetOf, type Endpoint } from '../checks/check-target.ts';
+import { checkTargetOf, type ServiceEndpoint } from '../checks/check-target.ts';
 import { buildChecks, type BuiltChecks } from '../checks/checks.ts';
 import type { DesiredService } from '../desired-service.ts';
 import { defaultId } from '../naming.ts';
@@ -72,7 +72,7 @@ function serviceChecks(
       decisions: [{ what: `check ${checkId}`, value: `alias of ${aliasOf}`, because, set: [] }],
     };
   }
-  const endpoint: Endpoint = { facts, candidate, binding, location: located, containerAddress };
+  const endpoint: ServiceEndpoint = { facts, candidate, binding, location: located, containerAddress };
   const built = buildChecks(
     {
       serviceId: id,

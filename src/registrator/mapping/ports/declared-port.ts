@@ -6,7 +6,7 @@
  * registrator. As an environment variable, it does not override a usable exposed port. The variable may belong to the
  * application, often as the port of another service.
  */
-import { mapSliced } from '../../../interfaces/index.ts';
+import { mapSliced } from '../../../lib/index.ts';
 import type { Variable } from '../../labels/parse.ts';
 import { servicesMax } from '../../per-container-limits.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts, formatPorts } from './container-port.ts';

@@ -2,7 +2,8 @@
  * Finds the container ports that may become services and determines how each is reached: through host bindings,
  * directly on the host network, at the container's LAN address, or only inside a container network.
  */
-import { mapSliced, type PortBinding, filterSliced } from '../../../interfaces/index.ts';
+import type { PortBinding } from '../../../interfaces/index.ts';
+import { filterSliced, mapSliced } from '../../../lib/index.ts';
 import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../../engine/container-facts.ts';
 import { portsMax } from '../../per-container-limits.ts';
 import { withClusterPortAdvice } from './cluster-port-label.ts';

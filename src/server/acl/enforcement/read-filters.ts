@@ -1,6 +1,5 @@
 /** Predicates that decide which records a caller may read, one for each kind of record. */
-import { filterSliced } from '../../../interfaces/index.ts';
-import type { ByteString } from '../../../lib/index.ts';
+import { type ByteString, filterSliced } from '../../../lib/index.ts';
 import {
   type CheckServiceNode,
   type ConfigEntry,

@@ -3,8 +3,7 @@
  * response.
  */
 import { decodeUserEvent, UserEventError } from '../../../codec/index.ts';
-import { runSliced, filterSliced } from '../../../interfaces/index.ts';
-import { type ByteString } from '../../../lib/index.ts';
+import { type ByteString, filterSliced, runSliced } from '../../../lib/index.ts';
 import {
   type ByName,
   type CallName,

@@ -6,8 +6,8 @@
 import type { KeyObject } from 'node:crypto';
 import type { CompactVerifyGetKey, JWK } from 'jose';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
-import { type Clock, type HttpClient, withTimeout } from '../../../interfaces/index.ts';
-import { redactUrlAndQuery } from '../../../lib/index.ts';
+import type { Clock, HttpClient } from '../../../interfaces/index.ts';
+import { redactUrlAndQuery, withTimeout } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import { invalidMethod, type JwtAlgorithm, type KeyOrigin } from './jwt-settings.ts';
 import { type FetchedKeys, KeySetCache, type ResponseHeaders } from './key-set-cache.ts';

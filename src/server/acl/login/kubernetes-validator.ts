@@ -4,8 +4,8 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
-import { type Clock, type HttpClient, withTimeout } from '../../../interfaces/index.ts';
-import { redactUrlAndQuery, trimTrailing } from '../../../lib/index.ts';
+import type { Clock, HttpClient } from '../../../interfaces/index.ts';
+import { redactUrlAndQuery, trimTrailing, withTimeout } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
 import { invalidMethod } from './jwt-settings.ts';

@@ -2,7 +2,8 @@
  * Builds a token's authorizer from its policies, its roles' policies, its service and node identities and its templated
  * policies. Tokens with the same grants share one authorizer.
  */
-import { type Clock, runSliced, runSync } from '../../../interfaces/index.ts';
+import type { Clock } from '../../../interfaces/index.ts';
+import { runSliced, runSync } from '../../../lib/index.ts';
 import {
   type ACLGrants,
   type ACLNodeIdentity,

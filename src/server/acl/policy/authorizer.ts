@@ -3,8 +3,7 @@
  * then the longest prefix, then the default policy. If policies conflict on the same name or prefix, the order of
  * precedence is deny, write, list, read.
  */
-import { filterSliced, runSync } from '../../../interfaces/index.ts';
-import type { ByteString } from '../../../lib/index.ts';
+import { type ByteString, filterSliced, runSync } from '../../../lib/index.ts';
 import type { Access, NamedResource, PolicyRules, SingleResource } from './rule-parser.ts';
 
 /** The decision when no rule matches. Even `allow` does not grant `acl:read` or `acl:write`. */

@@ -11,8 +11,7 @@ import {
   SourcePositions,
   splitHclItems,
 } from '../../../codec/index.ts';
-import { runSync } from '../../../interfaces/index.ts';
-import { byteStringFromUtf8 } from '../../../lib/index.ts';
+import { byteStringFromUtf8, runSync } from '../../../lib/index.ts';
 import { aclSyntax, CallError, namedResources, singleResources } from '../../../model/index.ts';
 
 /**

@@ -10,7 +10,7 @@ import {
 import { MemberTable } from '../../../../src/gossip/serf/member-table.ts';
 import { decodeRelay, encodeMessage, messageType, query, queryResponse } from '../../../../src/gossip/serf/messages.ts';
 import { Queries, type ReceivedQuery } from '../../../../src/gossip/serf/queries.ts';
-import type { Endpoint } from '../../../../src/interfaces/index.ts';
+import type { SocketAddress } from '../../../../src/interfaces/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -36,12 +36,12 @@ function node(name: string, last: number): MemberlistMember {
 /** Creates a node `self` with `others` peers and records the packets that it sends. */
 function setUp(others = 3) {
   const clock = new VirtualClock();
-  const sent: { readonly to: Endpoint; readonly message: Uint8Array }[] = [];
+  const sent: { readonly to: SocketAddress; readonly message: Uint8Array }[] = [];
   const delivered: ReceivedQuery[] = [];
   const memberlist = {
     localMember: node('self', 1),
     numAlive: others + 1,
-    sendBestEffort: (to: Endpoint, message: Uint8Array) => sent.push({ to, message }),
+    sendBestEffort: (to: SocketAddress, message: Uint8Array) => sent.push({ to, message }),
   } as unknown as Memberlist;
   const table = new MemberTable({
     self: 'self',

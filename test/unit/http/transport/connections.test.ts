@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { pipelinedMax } from '../../../../src/http/transport/pipelining.ts';
-import { sliceMsMax } from '../../../../src/interfaces/index.ts';
+import { sliceMsMax } from '../../../../src/lib/index.ts';
 import { CallError, type KVSRequest } from '../../../../src/model/index.ts';
 import type { Snapshots } from '../../../../src/server/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigError } from '../../../../src/config/index.ts';
-import { runSync } from '../../../../src/interfaces/index.ts';
+import { runSync } from '../../../../src/lib/index.ts';
 import { readConfigFilesSliced } from '../../../../src/platform/fs/config-files.ts';
 
 describe('files and folders', () => {

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import type { DatagramNetwork, Endpoint, Stream, StreamNetwork } from '../../../../src/interfaces/index.ts';
+import type { DatagramNetwork, SocketAddress, Stream, StreamNetwork } from '../../../../src/interfaces/index.ts';
 import { TcpNetwork, TcpStream } from '../../../../src/platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../../../src/platform/net/udp-network.ts';
 import { SimNetwork } from '../../../helpers/sim/network.ts';
@@ -10,7 +10,7 @@ import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const address = '127.0.0.1';
-const anyPort: Endpoint = { address, port: 0 };
+const anyPort: SocketAddress = { address, port: 0 };
 const timeoutMs = 5_000;
 
 interface World {
@@ -88,7 +88,7 @@ function record(stream: Stream): { readonly data: Buffer[]; ended: boolean; drai
 describe.each(worlds)('%s packets', (_, makeWorld) => {
   test('packets arrive intact with the sender’s address, and can be replied to', async () => {
     const { datagrams, until, settle } = makeWorld();
-    const seen: { readonly text: string; readonly from: Endpoint }[] = [];
+    const seen: { readonly text: string; readonly from: SocketAddress }[] = [];
     const server = await settle(
       datagrams.bind(anyPort, (packet, from) => {
         seen.push({ text: Buffer.from(packet).toString(), from });

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { runSync } from '../../../../src/interfaces/index.ts';
+import { runSync } from '../../../../src/lib/index.ts';
 import type { NodeInfo } from '../../../../src/model/index.ts';
 import { filterNodeDump } from '../../../../src/server/acl/enforcement/read-filters.ts';
 import { Authorizer } from '../../../../src/server/acl/policy/authorizer.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { runSliced } from '../../../../src/interfaces/index.ts';
+import { runSliced } from '../../../../src/lib/index.ts';
 import { CallError, type KVSRequest } from '../../../../src/model/index.ts';
 import { listKeyNames, StateStore } from '../../../../src/state/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';

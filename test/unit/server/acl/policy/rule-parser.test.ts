@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { runSync } from '../../../../../src/lib/index.ts';
 import { aclSyntax } from '../../../../../src/model/index.ts';
 import {
   parseRules,
@@ -6,7 +7,6 @@ import {
   rulesBytesMax,
   translateRulesSliced,
 } from '../../../../../src/server/acl/policy/rule-parser.ts';
-import { runSync } from '../../../../../src/interfaces/index.ts';
 
 const parseStoredRules = (text: string, syntax: number) => runSync(parseStoredRulesSliced(text, syntax));
 const translateRules = (text: string): string => runSync(translateRulesSliced(text));

@@ -1,6 +1,6 @@
 /** Runs long tasks in time slices, so that gossip, checks, DNS and other requests are handled in between. */
-import { frozenList } from '../lib/index.ts';
-import type { Clock } from './clock.ts';
+import { frozenList } from '../collections/frozen-list.ts';
+import type { Clock } from '../../interfaces/index.ts';
 
 /** The time in ms that a slice may block the event loop. A slice always finishes its current step. */
 export const sliceMsMax = 5;

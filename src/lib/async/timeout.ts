@@ -1,4 +1,4 @@
-import type { Clock } from './clock.ts';
+import type { Clock } from '../../interfaces/index.ts';
 
 /**
  * Runs a request with a timeout. On timeout, the request is aborted and the promise rejects, even if the request

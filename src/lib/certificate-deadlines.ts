@@ -1,5 +1,5 @@
 /** Ends TLS connections when the client's certificate expires, because TLS checks it only during the handshake. */
-import type { Clock, Timer } from './clock.ts';
+import type { Clock, Timer } from '../interfaces/index.ts';
 
 /**
  * The interval between checks, in ms. One timer per certificate would be late after the wall clock has been corrected

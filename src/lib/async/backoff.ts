@@ -1,4 +1,4 @@
-import type { Random } from './random.ts';
+import type { Random } from '../../interfaces/index.ts';
 
 /** Returns the delay after the given number of consecutive failures: `firstMs`, doubled for each further failure. */
 export function backoffMs(failures: number, firstMs: number, maxMs = Infinity): number {

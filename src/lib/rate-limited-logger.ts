@@ -1,6 +1,5 @@
 /** Limits the warnings and errors that a peer can cause, so that a flood of bad input does not flood the log. */
-import type { Clock } from './clock.ts';
-import type { LogFields, Logger } from './logger.ts';
+import type { Clock, LogFields, Logger } from '../interfaces/index.ts';
 
 /** The length of one counting period, in ms. */
 const periodMs = 10_000;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { rateLimitedLogger } from '../../../src/interfaces/index.ts';
+import { rateLimitedLogger } from '../../../src/lib/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 

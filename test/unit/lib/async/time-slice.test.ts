@@ -1,6 +1,7 @@
 /** Tests that long work yields when its time slice ends, and that two long tasks never run in the same tick. */
 import { expect, test } from 'vitest';
-import { type Clock, runSliced, pacer, sliceMsMax } from '../../../src/interfaces/index.ts';
+import type { Clock } from '../../../../src/interfaces/index.ts';
+import { pacer, runSliced, sliceMsMax } from '../../../../src/lib/index.ts';
 
 /**
  * Creates a fake clock and event loop. Time advances only in the steps of `work`, and a tick runs only when the test

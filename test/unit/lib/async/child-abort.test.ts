@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { expect, test } from 'vitest';
-import { withChildAbort } from '../../../src/interfaces/index.ts';
+import { withChildAbort } from '../../../../src/lib/index.ts';
 
 test('the child aborts with the reason of the parent, also if the parent aborted first', async () => {
   const parent = new AbortController();

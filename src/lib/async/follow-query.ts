@@ -1,5 +1,5 @@
 /** Repeats a blocking query for a component that needs each new result and keeps its own copy. */
-import { type Clock, sleep } from './clock.ts';
+import { type Clock, sleep } from '../../interfaces/index.ts';
 
 /** The minimum time between two queries with the same result, in ms. It prevents a busy loop if a server does not block. */
 const unchangedIntervalMsMin = 1000;
