@@ -3,7 +3,7 @@ import { defineConfig } from 'vitest/config';
 /**
  * Agents that the tests start would register and check the containers on the developer's own Docker engine. This
  * nonexistent socket prevents that. Suites that need an engine select it explicitly, and the original `DOCKER_HOST` is
- * passed to them as `PORTOLAN_TEST_ENGINE` (test/engine/support/dockerd.ts).
+ * passed to them as `PORTOLAN_TEST_ENGINE` (test/helpers/engine/dockerd.ts).
  */
 const noEngine = 'unix:///nonexistent/portolan-tests/docker.sock';
 

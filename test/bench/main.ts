@@ -10,7 +10,7 @@ import { execFileSync } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { engineSkipReason } from '../engine/support/dockerd.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { measureAclResponses, measureAgentResponses, measureCatalogResponses } from './large-responses.ts';
 import { measureChurn } from './churn.ts';

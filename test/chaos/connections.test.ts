@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { expectHealthy, HeapGauge, residentBytes } from './support/fuzz.ts';
+import { expectHealthy, HeapGauge, residentBytes } from '../helpers/fuzz/fuzz.ts';
 
 const ports = { http: 21_720, dns: 21_721 } as const;
 const slowHeadersPorts = { http: 21_725, dns: 21_726 } as const;

@@ -7,9 +7,9 @@ import { Cluster, type Member, ports } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { MockEngine } from '../helpers/mocks/mock-engine.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith } from '../interop/support/clients.ts';
+import { describeWith } from '../helpers/programs/clients.ts';
 import { untilWritten } from './incidents/support/servers.ts';
-import { clusterPrerequisites } from './support/cluster-kind.ts';
+import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 
 const needs = { prerequisites: clusterPrerequisites('chaos: datacenters') };
 const timeoutMs = 240_000;

@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
-import { describeWith } from '../interop/support/clients.ts';
-import { clusterPrerequisites } from './support/cluster-kind.ts';
+import { describeWith } from '../helpers/programs/clients.ts';
+import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 
 /** More than the threads of Node.js's pool. */
 const ttlChecks = ['a', 'b', 'c', 'd', 'e', 'f'];

@@ -16,7 +16,7 @@ import {
   fuzzSeed,
   HeapGauge,
   residentBytes,
-} from './support/fuzz.ts';
+} from '../helpers/fuzz/fuzz.ts';
 
 const ports = { http: 21_710, dns: 21_711 } as const;
 const packets = fuzzRequests * 10;

@@ -30,7 +30,8 @@ import {
   fuzzRequests,
   fuzzSeed,
   internalErrorPattern,
-} from './support/fuzz.ts';
+} from '../helpers/fuzz/fuzz.ts';
+import { silentMetrics } from '../helpers/metrics.ts';
 
 /** The number of packets in each of the two test runs: one without gossip encryption and one with it. */
 const packets = fuzzRequests * 5;
@@ -223,7 +224,7 @@ async function startMember(
     datagrams: network.datagrams,
     streams: network.streams,
     logger,
-    metrics: { count() {}, gauge() {}, sample() {} },
+    metrics: silentMetrics,
   });
   await serf.start();
   return serf;

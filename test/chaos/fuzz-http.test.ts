@@ -13,9 +13,9 @@ import {
   HeapGauge,
   residentBytes,
   internalErrorPattern,
-} from './support/fuzz.ts';
+} from '../helpers/fuzz/fuzz.ts';
 import { fuzzRequest, routes } from './support/http-requests.ts';
-import { RawHttp } from './support/raw-http.ts';
+import { RawHttp } from '../helpers/fuzz/raw-http.ts';
 
 const ports = { http: 21_700, dns: 21_701 } as const;
 const token = '5ec2e7a0-0000-4000-8000-00000000dead';

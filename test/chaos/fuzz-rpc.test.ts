@@ -8,7 +8,6 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, test } from 'vitest';
 import { decodeShape, MsgpackError, type Shape } from '../../src/codec/index.ts';
 import { parseConsulServer } from '../../src/gossip/index.ts';
-import type { Metrics } from '../../src/interfaces/index.ts';
 import { CallError, consulMemberProtocol, type Member } from '../../src/model/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { createTlsClient, createTlsServer } from '../../src/platform/net/tls-streams.ts';
@@ -53,7 +52,8 @@ import {
   fuzzRequests,
   fuzzSeed,
   internalErrorPattern,
-} from './support/fuzz.ts';
+} from '../helpers/fuzz/fuzz.ts';
+import { silentMetrics } from '../helpers/metrics.ts';
 import { invalidValue, mutatedConnection, mutatedRaft, connectionFrom, HostileServer } from './support/hostile-rpc.ts';
 import { type RecordedCall, recordedCalls, recordedRaft, recordedSnapshots } from './support/recorded-rpc.ts';
 
@@ -75,7 +75,6 @@ const stepMs = 5_000;
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
-const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 const methods: Readonly<Record<string, { readonly request: Shape<unknown>; readonly reply: Shape<unknown> }>> = {
   ...serverMethods,
   ...insecureMethods,
@@ -216,7 +215,7 @@ describe('RPC body decoding', () => {
 function createInMemoryServer() {
   const clock = new VirtualClock();
   const store = new StateStore();
-  const log = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics: noMetrics });
+  const log = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics: silentMetrics });
   const server = createServer({
     datacenter: 'dc1',
     nodeName: 'self',
@@ -227,7 +226,7 @@ function createInMemoryServer() {
     clock,
     random: new SeededRandom(1),
     logger: silentLogger,
-    metrics: noMetrics,
+    metrics: silentMetrics,
     store,
     log,
     bootstrapExpect: 1,
@@ -362,7 +361,7 @@ describe('the RPC client', () => {
           clock,
           random,
           logger: silentLogger,
-          metrics: noMetrics,
+          metrics: silentMetrics,
           callServer: toCallServer(client),
           pool,
           dial,
@@ -428,7 +427,7 @@ function createRouterOver(clock: VirtualClock, random: FuzzRandom, dialled: (to:
     clock,
     random,
     logger: silentLogger,
-    metrics: noMetrics,
+    metrics: silentMetrics,
     callServer: (async (to: RpcServerAddress) => {
       await dialled(to).catch((error: unknown) => {
         throw new RpcError('connect', error instanceof Error ? error.message : String(error));

@@ -20,7 +20,8 @@ import {
   HeapGauge,
   residentBytes,
   internalErrorPattern,
-} from './support/fuzz.ts';
+} from '../helpers/fuzz/fuzz.ts';
+import { silentMetrics } from '../helpers/metrics.ts';
 import { HostileServer } from './support/hostile-rpc.ts';
 import { type RecordedCall, recordedCalls } from './support/recorded-rpc.ts';
 
@@ -101,7 +102,7 @@ beforeAll(async () => {
     datagrams: new UdpNetwork(),
     streams: network,
     logger: silentLogger,
-    metrics: { count() {}, gauge() {}, sample() {} },
+    metrics: silentMetrics,
   });
   await serf.start();
   await agent.launch();

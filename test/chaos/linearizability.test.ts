@@ -8,7 +8,7 @@ import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
+import { clusterPrerequisites, wantedKinds } from '../helpers/agents/cluster-kind.ts';
 import { createSession, recordHistory } from './support/kv-clients.ts';
 import { kvModel, type KvOperation } from './support/kv-model.ts';
 import { checkHistory } from './support/linearizability.ts';

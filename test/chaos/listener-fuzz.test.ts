@@ -4,7 +4,7 @@
  * then sends random mutations. `PORTOLAN_FUZZ_MINUTES` sets a duration, and `PORTOLAN_SEED` the first round's seed.
  */
 import { expect, test } from 'vitest';
-import { print, Report, stallMsMax } from '../e2e/write-fuzz/report.ts';
+import { print, Report, stallMsMax } from '../helpers/fuzz/report.ts';
 import type { TestAgent } from '../helpers/agents/test-agent.ts';
 import { countFrom, sizeOf } from '../helpers/settings.ts';
 import { Cluster } from './listener-fuzz/cluster.ts';
@@ -12,7 +12,7 @@ import { DnsSource } from './listener-fuzz/dns-source.ts';
 import { GossipSource } from './listener-fuzz/gossip-source.ts';
 import type { Input, Source } from './listener-fuzz/input.ts';
 import { RpcSource } from './listener-fuzz/rpc-source.ts';
-import { FuzzRandom, fuzzSeed } from './support/fuzz.ts';
+import { FuzzRandom, fuzzSeed } from '../helpers/fuzz/fuzz.ts';
 
 /** Rounds are repeated for this long. There is always at least one. */
 const durationMs = 60_000 * countFrom('PORTOLAN_FUZZ_MINUTES', sizeOf({ quick: 0, soak: 60 }));

@@ -1,12 +1,12 @@
 // The memory of a server and of a client levels off under a workload that never uses a name twice.
 import { createPublicKey, generateKeyPairSync, sign } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { manage, managementToken, primaryAcl, type Token, waitForAcls } from '../e2e/support/acl.ts';
+import { manage, managementToken, primaryAcl, type Token, waitForAcls } from '../helpers/agents/acl.ts';
 import { ContainerHost } from '../helpers/agents/container-host.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { HeapGauge } from './support/fuzz.ts';
+import { HeapGauge } from '../helpers/fuzz/fuzz.ts';
 
 const perRound = { containers: 120, dnsLookups: 1600, httpLookups: 400, keys: 200, logins: 250 };
 /** The rounds that fill every cache of the workload. The largest one remembers the indexes of 32,768 services. */

@@ -8,9 +8,9 @@ import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from 
 import { Cluster, type HttpResponse, type Member, ports } from '../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith } from '../interop/support/clients.ts';
+import { describeWith } from '../helpers/programs/clients.ts';
 import { addServers, untilWritten, votersOf } from './incidents/support/servers.ts';
-import { clusterPrerequisites } from './support/cluster-kind.ts';
+import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 
 const needs = { prerequisites: clusterPrerequisites('chaos: outdated servers') };
 const timeoutMs = 240_000;

@@ -4,7 +4,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { countFrom } from '../helpers/settings.ts';
-import { FuzzRandom, fuzzSeed } from './support/fuzz.ts';
+import { FuzzRandom, fuzzSeed } from '../helpers/fuzz/fuzz.ts';
 import {
   anyStream,
   type ClientStream,

@@ -20,8 +20,8 @@ import { bundle } from '../helpers/agents/bundle.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { MockEngine } from '../helpers/mocks/mock-engine.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from '../interop/support/clients.ts';
-import { commandBlocks } from '../manual/blocks.mjs';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
 
 /** The longest wait for the cluster on a busy machine, in ms. */
 const settleMs = 120_000;

@@ -10,7 +10,7 @@ import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { recordsOfServer, saveSnapshot } from '../helpers/snapshot-records.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
+import { clusterPrerequisites, wantedKinds } from '../helpers/agents/cluster-kind.ts';
 import { WriteLoad } from './support/write-load.ts';
 
 const kills = countFrom('PORTOLAN_KILLS', sizeOf({ quick: 8, soak: 100 }));

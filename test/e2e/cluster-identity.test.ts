@@ -22,7 +22,7 @@ import type { KeyPair } from '../helpers/certificates.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
 import { waitUntil } from '../helpers/wait.ts';
 import { connectRpc } from './support/rpc.ts';
-import { waitForStatus } from './support/acl.ts';
+import { waitForStatus } from '../helpers/agents/acl.ts';
 
 const managementToken = '5f0c9c1e-7d3b-4a53-9d0e-1c2b3a4d5e6f';
 const encrypt = 'pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=';

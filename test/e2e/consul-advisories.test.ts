@@ -14,7 +14,14 @@ import { encodeShape, shapes } from '../../src/codec/index.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { createPolicy, createToken, manage, managementToken, primaryAcl, waitForStatus } from './support/acl.ts';
+import {
+  createPolicy,
+  createToken,
+  manage,
+  managementToken,
+  primaryAcl,
+  waitForStatus,
+} from '../helpers/agents/acl.ts';
 
 const recoverySecret = '0b6f5d0e-8a51-4c0c-b1d7-2f3e4a5b6c7d';
 const markup = '<script>alert(1)</script>';

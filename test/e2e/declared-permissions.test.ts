@@ -10,7 +10,7 @@ import { serverMethods } from '../../src/rpc/server-methods.ts';
 import { callPermissions, type Permission } from '../../src/server/index.ts';
 import { TestAgent, type TestResponse } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from './support/acl.ts';
+import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from '../helpers/agents/acl.ts';
 import { connectRpc, type TestRpc } from './support/rpc.ts';
 
 /** The name given to every protected test object, so that a leak can be found by searching a response for it. */

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 
 const skip = engineSkipReason() !== undefined;
 

@@ -2,10 +2,10 @@
 // membership, each server's catalog, and the failure and recovery of a leader.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
-import { engineSkipReason } from './support/dockerd.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { pollCommand } from './support/poll-command.ts';
-import { importPrograms, realConsul } from './support/images/program-image.ts';
+import { importPrograms, realConsul } from '../helpers/engine/images/program-image.ts';
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };

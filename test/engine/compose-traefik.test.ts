@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, otherClient } from '../interop/support/clients.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { importPrograms } from './support/images/program-image.ts';
+import { describeWith, otherClient } from '../helpers/programs/clients.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { importPrograms } from '../helpers/engine/images/program-image.ts';
 
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;

@@ -2,8 +2,8 @@
 // it from its containers.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
-import { engineSkipReason } from './support/dockerd.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const kind = 'docker-28';

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sizeOf } from '../helpers/settings.ts';
 import { Host } from './connect-by-name/host.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { BuildEngine, buildSkipReason } from './support/images/base-images.ts';
-import { nginxCommand, withPrograms } from './support/images/busybox-images.ts';
-import { realConsul } from './support/images/program-image.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { nginxCommand, withPrograms } from '../helpers/engine/images/busybox-images.ts';
+import { realConsul } from '../helpers/engine/images/program-image.ts';
 import { dnsmasq, exampleAddress, Router, runIn } from './support/router.ts';
 
 const timeout = 600_000;

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { DnsHost } from './container-dns/dns-host.ts';
 import { buildLookupPrograms, libraries } from './container-dns/lookup-programs.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { nginxCommand, withPrograms } from './support/images/busybox-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { nginxCommand, withPrograms } from '../helpers/engine/images/busybox-images.ts';
 import { exampleAddress } from './support/router.ts';
 
 const timeout = 300_000;

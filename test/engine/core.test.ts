@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HealthCheck } from '../../src/model/index.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
-import { defaultEngineKind } from './support/engine-programs.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
+import { defaultEngineKind } from '../helpers/engine/engine-programs.ts';
 
 const kinds = process.env['PORTOLAN_TEST_DOCKER']
   ? [defaultEngineKind]

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Deployment } from './production/deployment.ts';
 import { type Machine, Switch } from './production/machine.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 
 const timeout = 900_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());

@@ -7,8 +7,8 @@ import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { recordingLogger, recordingMetrics } from '../unit/checks/support.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { recordingLogger, recordingMetrics } from '../helpers/components/checks.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 import { realEngine, type RealEngine } from './support/real-engine.ts';
 
 const skipped = engineSkipReason();

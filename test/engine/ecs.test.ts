@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { InstanceSystem } from './ecs/support/instance-system.ts';
-import { BuildEngine, buildSkipReason } from './support/images/base-images.ts';
-import { engineSkipReason } from './support/dockerd.ts';
+import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import {
   EcsInstance,
   instanceAddress,
@@ -17,7 +17,7 @@ import {
   taskArguments,
 } from './ecs/support/ecs-instance.ts';
 import { pollCommand } from './support/poll-command.ts';
-import { realConsul } from './support/images/program-image.ts';
+import { realConsul } from '../helpers/engine/images/program-image.ts';
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };

@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { commandBlocks } from '../manual/blocks.mjs';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
 import { Machine, Switch } from './production/machine.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { buildSkipReason, repository } from './support/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const timeout = 600_000;

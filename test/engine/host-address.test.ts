@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
-import { importPrograms } from './support/images/program-image.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
+import { importPrograms } from '../helpers/engine/images/program-image.ts';
 import { bundle } from './support/registrator-fixture.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;

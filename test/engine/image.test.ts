@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
-import { engineSkipReason, type TestEngine } from './support/dockerd.ts';
-import { engineEnv } from './support/engine-programs.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason, type TestEngine } from '../helpers/engine/dockerd.ts';
+import { engineEnv } from '../helpers/engine/engine-programs.ts';
 
 const run = promisify(execFile);
 const kind = 'docker-28';

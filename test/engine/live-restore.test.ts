@@ -4,7 +4,7 @@ import type { HealthCheck } from '../../src/model/index.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 
 const count = sizeOf({ quick: 5, soak: 50 });
 /**

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { commandBlocks } from '../manual/blocks.mjs';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { dockerConfigDir, engineEnv } from './support/engine-programs.ts';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { dockerConfigDir, engineEnv } from '../helpers/engine/engine-programs.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const run = promisify(execFile);

@@ -6,8 +6,8 @@ import { type AgentTitle, type Placement, placements } from './matrix/agents.ts'
 import { type Row, rows, type ClientNetwork } from './matrix/rows.ts';
 import { MatrixEnvironment } from './matrix/environment.ts';
 import type { Endpoint } from './support/namespace-client.ts';
-import { buildSkipReason } from './support/images/base-images.ts';
-import { engineSkipReason } from './support/dockerd.ts';
+import { buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import type { Explained } from './support/registrator-fixture.ts';
 import type { CatalogInstance, AgentObserver } from './support/agent-observer.ts';
 

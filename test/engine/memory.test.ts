@@ -15,8 +15,8 @@ import {
   writeKeys,
 } from '../helpers/agents/bulk-keys.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 
 const kind = 'docker-28';
 const skip = (engineSkipReason({ kind }) ?? (await buildSkipReason())) !== undefined;

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
-import { Program } from '../interop/support/program.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { Program } from '../helpers/programs/program.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 import { bundle, hostName } from './support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from './support/registrator-process.ts';
 

@@ -7,13 +7,13 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isSoak, runSeed } from '../helpers/settings.ts';
-import { programPath } from '../tools/support/programs.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
 import { applyRandomEvents } from './production/random-events.ts';
-import { engineSkipReason } from './support/dockerd.ts';
-import { BuildEngine, buildSkipReason, repository } from './support/images/base-images.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { programPath } from '../helpers/programs/conda-programs.ts';
 
 const timeout = 900_000;
 /** The duration of the random events in a soak run, in ms. */

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 
 const run = promisify(execFile);
 /** This address is from a documentation range and exists only in the engine's network namespace. */

@@ -5,7 +5,7 @@ import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { seedOr, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;
 /** The timeout for the catalog to match the engine's containers, in ms. It allows for a busy machine. */

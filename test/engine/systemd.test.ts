@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { copyProgram } from '../helpers/agents/copy-program.ts';
-import { repository } from './support/images/base-images.ts';
-import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
-import { defaultEngineKind } from './support/engine-programs.ts';
+import { repository } from '../helpers/engine/images/base-images.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
+import { defaultEngineKind } from '../helpers/engine/engine-programs.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const run = promisify(execFile);

@@ -2,7 +2,7 @@
 // run, so the IDs from the actual output replace the recorded ones in later commands.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { coordinateCapture, replayedWithAcls } from './cli-acl-captures.ts';
-import { type Capture, readCapture } from './cli-capture.ts';
+import { type Capture, readCapture } from '../helpers/golden/cli-capture.ts';
 import { built, type Outcome, RecordedAgent, recordedOutcome, maskVariableParts } from './recorded-agent.ts';
 
 if (!built) console.log('golden/cli-acl: skipped, dist/portolan.js is not built (npm run build)');

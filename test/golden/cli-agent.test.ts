@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { aclCaptures } from './cli-acl-captures.ts';
-import { captureDir, readCapture, withoutAgent } from './cli-capture.ts';
+import { captureDir, readCapture, withoutAgent } from '../helpers/golden/cli-capture.ts';
 import { poolCaptures } from './cli-pool-captures.ts';
 import { built, RecordedAgent, recordedOutcome } from './recorded-agent.ts';
 

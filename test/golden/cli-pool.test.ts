@@ -1,7 +1,7 @@
 // Replays recorded commands that need a three-member pool, with the built program on loopback.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasLoopbackRange } from '../helpers/loopback.ts';
-import { readCapture } from './cli-capture.ts';
+import { readCapture } from '../helpers/golden/cli-capture.ts';
 import { failing, keyChanges, leaving, partlyCompared, withAllMembers } from './cli-pool-captures.ts';
 import { built, type Outcome, RecordedAgent, recordedOutcome } from './recorded-agent.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runAgent } from '../../src/agent/index.ts';
 import { freePort } from '../helpers/free-ports.mjs';
-import { run, testDependencies } from '../unit/cli/in-process.ts';
-import { type Capture, readCapture, type Recorded, withoutAgent } from './cli-capture.ts';
+import { run, testDependencies } from '../helpers/components/cli.ts';
+import { type Capture, readCapture, type Recorded, withoutAgent } from '../helpers/golden/cli-capture.ts';
 
 let dir: string;
 let closedAddress: string;

@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { DnsRecording } from './dns-recording.ts';
-import { dnsFixtures, type DnsReplay, replayDns } from './dns-replay.ts';
+import type { DnsRecording } from '../helpers/golden/dns-recording.ts';
+import { dnsFixtures, type DnsReplay, replayDns } from '../helpers/golden/dns-replay.ts';
 
 const binary = resolve(import.meta.dirname, '../../dist/portolan.js');
 /** The timeout for all recordings together, in ms. Each recording starts its own agent. */

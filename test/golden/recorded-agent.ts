@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { AgentLauncher } from '../helpers/agents/agent-launcher.ts';
 import { freePort } from '../helpers/free-ports.mjs';
-import type { Capture } from './cli-capture.ts';
+import type { Capture } from '../helpers/golden/cli-capture.ts';
 
 const program = resolve(import.meta.dirname, '../../dist/portolan.js');
 export const built = existsSync(program);

@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { bundle } from '../helpers/agents/bundle.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { fullSyncLimitMs } from './support/client-agents.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
 import { reliableGossip } from './support/reliable-gossip.ts';
 

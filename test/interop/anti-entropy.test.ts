@@ -15,17 +15,17 @@ import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { recordingLogger } from '../helpers/logger.ts';
+import { silentMetrics as metrics } from '../helpers/metrics.ts';
 import { nullProblems } from '../helpers/problems.ts';
 import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { uncached } from '../helpers/uncached.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
 
 const ports = { server: 24_130, http: 24_131, serfLan: 24_132, serfWan: 24_133, dns: 24_134 };
 const clock = new SystemClock();
 const random = new SystemRandom();
-const metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
 /** How long a test waits for a full sync that it has triggered (ms). */
 const fullSyncLimitMs = 10_000;
 
@@ -316,7 +316,10 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     await cluster.startServers(['127.0.0.111', '127.0.0.112', '127.0.0.113']);
     routing = realRouter();
     for (const { server } of cluster.members) routing.router.addServer(server);
-    real = await cluster.startClient('real', realId.Address, { node_id: realId.ID, ...definitions });
+    // Consul can miss the first result of an alias check. A later result with the same status changes only the output,
+    // which Consul by default syncs after several minutes.
+    const settings = { node_id: realId.ID, check_update_interval: '0s', ...definitions };
+    real = await cluster.startClient('real', realId.Address, settings);
     ours = await start(routing, ourId, definitions);
   }, 120_000);
 

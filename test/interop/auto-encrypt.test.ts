@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster } from './support/real-cluster.ts';
 
 const ports = { server: 24_140, http: 24_141, serfLan: 24_142, serfWan: 24_143, dns: 24_144 };

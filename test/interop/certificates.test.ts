@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 
 const openssl = spawnSync('openssl', ['version']).status === 0 ? 'openssl' : undefined;
 

@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 import { Cluster, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { sizeOf } from '../helpers/settings.ts';

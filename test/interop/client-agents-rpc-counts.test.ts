@@ -3,7 +3,7 @@
 // unit/server/acl/remote-resolver and unit/agent/local/anti-entropy test expiry and delayed output on the virtual clock.
 // See test/interop/support/client-agents.ts for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 import { Cluster, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { RpcCounter } from '../helpers/rpc-counter.ts';

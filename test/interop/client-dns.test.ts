@@ -8,9 +8,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { DnsRecording } from '../golden/dns-recording.ts';
-import { dnsFixtures, type DnsReplay, replayDns } from '../golden/dns-replay.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import type { DnsRecording } from '../helpers/golden/dns-recording.ts';
+import { dnsFixtures, type DnsReplay, replayDns } from '../helpers/golden/dns-replay.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 
 const binary = resolve(import.meta.dirname, '../../dist/portolan.js');
 const ours = `${process.execPath} ${binary}`;

@@ -12,15 +12,15 @@ import { SystemRandom } from '../../src/platform/system-random.ts';
 import { type RouterOptions } from '../../src/router/index.ts';
 import { createRemoteResolver } from '../../src/server/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
+import { silentMetrics as metrics } from '../helpers/metrics.ts';
 import { withoutNewerFields } from '../helpers/newer-fields.mjs';
 import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
 
 const clock = new SystemClock();
 const random = new SystemRandom();
-const metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
 const nodeName = 'client-1';
 const acl = { enabled: true, default_policy: 'deny', tokens: { master: 'aaaaaaaa-0000-4000-8000-000000000001' } };
 const root = acl.tokens.master;

@@ -9,8 +9,8 @@ import { decode, encode, type DecodedPacket, type RecordType } from 'dns-packet'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { debianClient, describeWith } from './support/clients.ts';
-import { Program } from './support/program.ts';
+import { debianClient, describeWith } from '../helpers/programs/clients.ts';
+import { Program } from '../helpers/programs/program.ts';
 
 const ports = { http: 23_100, dns: 23_101 } as const;
 const proxyPort = 23_110;

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { type Client, debianClient, describeWith } from './support/clients.ts';
+import { type Client, debianClient, describeWith } from '../helpers/programs/clients.ts';
 
 const ports = { http: 28_500, dns: 8600 } as const;
 /** The host's secondary address. The addresses in `later` are added after the agent has started. */

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
 
 const token = 'aaaaaaaa-0000-4000-8000-000000000001';

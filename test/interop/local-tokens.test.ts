@@ -8,11 +8,11 @@ import {
   managementToken,
   primaryAcl,
   waitForStatus,
-} from '../e2e/support/acl.ts';
+} from '../helpers/agents/acl.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster } from './support/real-cluster.ts';
 
 describeWith('local tokens', { consul: realConsul() }, ({ consul }) => {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NamedCaller } from '../../src/model/index.ts';
 import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
 
 const ports = { server: 24_100, http: 24_101, serfLan: 24_102, serfWan: 24_103, dns: 24_104 };

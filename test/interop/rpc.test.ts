@@ -28,8 +28,8 @@ import {
 import { silentLogger } from '../helpers/logger.ts';
 import { sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { describeWith, realConsul } from './support/clients.ts';
-import { Program } from './support/program.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
+import { Program } from '../helpers/programs/program.ts';
 import { RealCluster } from './support/real-cluster.ts';
 
 const clock = new SystemClock();

@@ -13,8 +13,8 @@ import { SnapshotRestore, StateStore, writeSnapshot } from '../../src/state/inde
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { withoutNewerFields } from '../helpers/newer-fields.mjs';
 import { waitUntil } from '../helpers/wait.ts';
-import { differingPaths } from '../unit/model/wire/differing-paths.ts';
-import { describeWith, realConsul } from './support/clients.ts';
+import { differingPaths } from '../helpers/differing-paths.ts';
+import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 
 const run = promisify(execFile);
 const token = '11111111-2222-4333-8444-555555555555';

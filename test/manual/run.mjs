@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { commandBlocks } from './blocks.mjs';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
 
 const repository = fileURLToPath(new URL('../..', import.meta.url));
 /** The UID and GID of the standard unprivileged account. */

@@ -6,8 +6,8 @@ import type { Step } from './steps.ts';
 
 /** The interval of the progress line, in ms. */
 const progressIntervalMs = 60_000;
-/** How much of an error the final list of failures shows, in characters. */
-const reasonLengthMax = 300;
+/** How much of an error the final list of failures shows, in characters. A CI service may keep only the end of a log. */
+const reasonLengthMax = 1500;
 const slowestFilesMax = 20;
 /** Shorter files are not listed among the slowest, in seconds. */
 const slowSecondsMin = 5;
@@ -34,8 +34,8 @@ export class Report {
 
   record(step: Step, event: TestEvent): void {
     if (event.type === 'failure') {
-      const reason = stripVTControlCharacters(event.error).split('\n')[0]!.slice(0, reasonLengthMax);
-      this.#failures.push(`${event.name}\n        ${reason}`);
+      const reason = stripVTControlCharacters(event.error).slice(0, reasonLengthMax);
+      this.#failures.push(`${event.name}\n${reason.replaceAll(/^/gm, '        ')}`);
       this.#running.get(step)!.hasFailedTest = true;
       console.log(`\n--- FAILED ${event.name}\n${event.error}\n`);
       return;

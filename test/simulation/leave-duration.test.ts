@@ -2,8 +2,8 @@
 // busy machine, so the waits of a graceful leave are measured here, on the virtual clock.
 import { expect, test } from 'vitest';
 import type { VirtualClock } from '../helpers/sim/virtual-clock.ts';
-import { singleServer } from '../unit/server/single-server.ts';
-import { SerfCluster } from './support/serf-cluster.ts';
+import { singleServer } from '../helpers/sim/single-server.ts';
+import { SerfCluster } from '../helpers/sim/serf-cluster.ts';
 
 /** Docker's default stop timeout, less a second for the work that takes no virtual time, in ms. */
 const leaveMsMax = 9000;

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/memberlist/index.ts';
 import { reliableLink } from '../helpers/sim/network.ts';
-import { Pool, type PoolMember, stateOf } from '../unit/gossip/memberlist/support.ts';
+import { Pool, type PoolMember, stateOf } from '../helpers/sim/memberlist-pool.ts';
 import { forEachSeed, limitMs, seeds, soakSeeds, InvariantChecker } from './support/memberlist-runs.ts';
 
 test(

@@ -2,7 +2,7 @@
 // its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { expect, test } from 'vitest';
 import { sizeOf } from '../helpers/settings.ts';
-import { Pool, stateOf } from '../unit/gossip/memberlist/support.ts';
+import { Pool, stateOf } from '../helpers/sim/memberlist-pool.ts';
 import { forEachSeed, limitMs, seeds, InvariantChecker } from './support/memberlist-runs.ts';
 
 test(

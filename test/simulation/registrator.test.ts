@@ -7,7 +7,8 @@ import { seedsOf } from '../helpers/settings.ts';
 import { FakeEngine } from '../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
-import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../unit/registrator/support.ts';
+import { FakeBackend, optionsOf, silentLogger } from '../helpers/components/registrator.ts';
+import { silentMetrics } from '../helpers/metrics.ts';
 
 const seeds = seedsOf({ quick: 40, soak: 350 });
 const steps = 40;
@@ -62,7 +63,7 @@ class HostSimulation {
       clock: this.clock,
       random: this.random.fork(),
       logger: silentLogger,
-      metrics: noMetrics,
+      metrics: silentMetrics,
     });
     registrator.start();
     return registrator;

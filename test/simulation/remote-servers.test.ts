@@ -6,6 +6,7 @@ import { raftOptions } from '../../src/raft/index.ts';
 import { createServer, MemoryLog, type Server } from '../../src/server/index.ts';
 import { StateStore } from '../../src/state/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
+import { silentMetrics as metrics } from '../helpers/metrics.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { ProcessClock } from './support/process-clock.ts';
 import { type Machine, ServerCluster } from './support/server-cluster.ts';
@@ -18,7 +19,6 @@ const slowMs = 200;
 const electionMs = 25_000;
 const mainAddress = '10.1.0.1';
 const farAddress = '10.2.0.1';
-const metrics = { count() {}, gauge() {}, sample() {} };
 
 const faults = {
   'is filtered': (cluster: ServerCluster, victim: Machine) => cluster.rpc.cut(mainAddress, victim.address),

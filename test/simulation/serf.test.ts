@@ -6,7 +6,7 @@ import { Keyring, type KeyResult } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import type { LinkConditions } from '../helpers/sim/network.ts';
-import { SerfCluster, type SimMember } from './support/serf-cluster.ts';
+import { SerfCluster, type SimMember } from '../helpers/sim/serf-cluster.ts';
 
 const seeds = seedsOf({ quick: 1, soak: 20 });
 const noisy: LinkConditions = { loss: 0.1, duplicates: 0.1, reordered: 0.2, delayMinMs: 0.5, delayMaxMs: 20 };

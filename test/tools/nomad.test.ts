@@ -4,10 +4,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { engineSkipReason, startEngine, type TestEngine } from '../engine/support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 import { Host } from '../helpers/agents/namespaces.ts';
+import { programPath } from '../helpers/programs/conda-programs.ts';
 import { testMs, ToolCluster } from './support/cluster.ts';
-import { describeTool, programPath } from './support/programs.ts';
+import { describeTool } from './support/programs.ts';
 
 interface Instance {
   readonly Service: { readonly ID: string; readonly Address: string; readonly Port: number };

@@ -2,11 +2,12 @@
 // connections from one address, so discovery works only if the queries share HTTP/2 connections.
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { managementToken } from '../e2e/support/acl.ts';
+import { managementToken } from '../helpers/agents/acl.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
+import { programPath } from '../helpers/programs/conda-programs.ts';
 import { testMs, ToolCluster } from './support/cluster.ts';
-import { describeTool, programPath } from './support/programs.ts';
+import { describeTool } from './support/programs.ts';
 
 interface Target {
   readonly labels: { readonly job: string; readonly instance: string };

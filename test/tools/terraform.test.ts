@@ -5,8 +5,9 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Network } from '../helpers/agents/namespaces.ts';
+import { programPath, terraformPlugins } from '../helpers/programs/conda-programs.ts';
 import { testMs, ToolCluster } from './support/cluster.ts';
-import { describeTool, programPath, terraformPlugins } from './support/programs.ts';
+import { describeTool } from './support/programs.ts';
 
 const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 

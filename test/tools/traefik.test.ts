@@ -5,8 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Network } from '../helpers/agents/namespaces.ts';
+import { programPath } from '../helpers/programs/conda-programs.ts';
 import { testMs, ToolCluster } from './support/cluster.ts';
-import { describeTool, programPath } from './support/programs.ts';
+import { describeTool } from './support/programs.ts';
 
 const proxyPort = 8000;
 

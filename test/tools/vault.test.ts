@@ -1,9 +1,10 @@
 // Two Vault servers use the client agent for storage, leader election and service registration.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Network } from '../helpers/agents/namespaces.ts';
-import type { Program } from '../interop/support/program.ts';
+import { programPath } from '../helpers/programs/conda-programs.ts';
+import type { Program } from '../helpers/programs/program.ts';
 import { testMs, ToolCluster } from './support/cluster.ts';
-import { describeTool, programPath } from './support/programs.ts';
+import { describeTool } from './support/programs.ts';
 
 interface VaultResponse {
   readonly status: number;

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
-import { startEngine, type TestEngine } from '../../engine/support/dockerd.ts';
+import { startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import { portolan, RunningSubject } from '../support/subject.ts';
 
 const run = promisify(execFile);

@@ -7,10 +7,10 @@ import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
-import { engineSkipReason } from '../../engine/support/dockerd.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { debianClient, otherClient } from '../../interop/support/clients.ts';
+import { debianClient, otherClient } from '../../helpers/programs/clients.ts';
 import {
   checkThresholds,
   count,

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Client } from '../../interop/support/clients.ts';
+import type { Client } from '../../helpers/programs/clients.ts';
 import { agentPort, type Defer, type Host } from './hosts.ts';
 
 export interface Proxy {

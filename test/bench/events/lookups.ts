@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ComposeCluster } from '../../engine/calls-by-name/compose-cluster.ts';
 import { buildLookupPrograms, libraries } from '../../engine/container-dns/lookup-programs.ts';
-import { withPrograms } from '../../engine/support/images/busybox-images.ts';
+import { withPrograms } from '../../helpers/engine/images/busybox-images.ts';
 import { count } from '../support/report.ts';
 
 /** The time between the starts of two lookups of one caller, in ms. */

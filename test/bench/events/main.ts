@@ -7,8 +7,8 @@ import { type Call, serve } from '../../engine/calls-by-name/checked-calls.ts';
 import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
 import { currentRelease, lastRelease, type Release } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
-import { buildSkipReason, repository } from '../../engine/support/images/base-images.ts';
-import { debianClient } from '../../interop/support/clients.ts';
+import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
+import { debianClient } from '../../helpers/programs/clients.ts';
 import { count, describeMachine, fillPage, machineText, markdownTable, progress } from '../support/report.ts';
 import { lookupCallers, measureLookups } from './lookups.ts';
 

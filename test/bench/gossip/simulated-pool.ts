@@ -8,7 +8,8 @@ import {
   type MemberlistMember,
   type MemberlistProfile,
 } from '../../../src/gossip/index.ts';
-import type { DatagramNetwork, Logger, Metrics, StreamNetwork } from '../../../src/interfaces/index.ts';
+import type { DatagramNetwork, Logger, StreamNetwork } from '../../../src/interfaces/index.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 import { type SimHost, SimNetwork } from '../../helpers/sim/network.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
@@ -16,7 +17,6 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 const port = 7946;
 /** The approximate size of a Consul client's tags. */
 const metaBytes = 160;
-const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 /** The protocol versions that a Consul agent advertises. */
 const versions = {
   protocol: { min: 1, max: 5, current: 2 },
@@ -125,7 +125,7 @@ export class SimulatedPool {
         random: this.random.fork(),
         ...this.#wrap(host),
         logger,
-        metrics: noMetrics,
+        metrics: silentMetrics,
       }),
     };
     await member.memberlist.start();

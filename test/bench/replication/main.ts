@@ -16,6 +16,7 @@ import { aclPolicyHash, aclTokenHash, StateStore } from '../../../src/state/inde
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import {
@@ -54,7 +55,6 @@ const restoreMs = 10_000;
 async function archive(policies: number, tokens: number): Promise<Buffer> {
   const random = new SeededRandom(1);
   const clock = new SystemClock();
-  const metrics = { count() {}, gauge() {}, sample() {} };
   const store = new StateStore();
   const log = new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics });
   const server = createServer({

@@ -8,10 +8,10 @@ import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
-import { engineSkipReason, startEngine, type TestEngine } from '../../engine/support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { otherClient } from '../../interop/support/clients.ts';
+import { otherClient } from '../../helpers/programs/clients.ts';
 import {
   checkThresholds,
   count,

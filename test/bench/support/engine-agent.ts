@@ -1,6 +1,6 @@
 /** Starts a private Docker engine and an agent in the engine's network namespace. */
 import { Agent } from 'node:http';
-import { startEngine, type TestEngine } from '../../engine/support/dockerd.ts';
+import { startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import type { Context } from './context.ts';
 import { EngineApi } from '../../helpers/engine-api.ts';
 import { portolan, RunningSubject } from './subject.ts';

@@ -63,7 +63,7 @@ export function alternating<T>(subjects: readonly T[], rounds: number): readonly
 
 /** Returns Consul, which is downloaded if needed, or the reason why it is unavailable. */
 export function consulOrReason(root: string): Subject | string {
-  const script = join(root, 'test/bench/support/peer.sh');
+  const script = join(root, 'test/helpers/programs/peer.sh');
   try {
     const path = execFileSync('sh', [script], { stdio: ['ignore', 'pipe', 'inherit'] })
       .toString()

@@ -2,12 +2,12 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startEngine } from '../../engine/support/dockerd.ts';
-import { nginxCommand, withPrograms } from '../../engine/support/images/busybox-images.ts';
+import { startEngine } from '../../helpers/engine/dockerd.ts';
+import { nginxCommand, withPrograms } from '../../helpers/engine/images/busybox-images.ts';
 import { Router, runIn } from '../../engine/support/router.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { type Client, debianClient } from '../../interop/support/clients.ts';
+import { type Client, debianClient } from '../../helpers/programs/clients.ts';
 import {
   checkThresholds,
   count,

@@ -1,6 +1,6 @@
 /** Inputs for the DNS port, over UDP and TCP. */
 import { fuzzPacket } from '../support/dns-packets.ts';
-import type { FuzzRandom } from '../support/fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import type { Cluster } from './cluster.ts';
 import { exchange, type Input, openTcp, sendDatagram, type Source } from './input.ts';
 import { repetitiveText } from './templates.ts';

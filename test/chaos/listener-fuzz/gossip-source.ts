@@ -10,7 +10,7 @@ import { sealPackets, type Security } from '../../../src/gossip/memberlist/wire/
 import { sealStream } from '../../../src/gossip/memberlist/wire/stream-message.ts';
 import { messageType as serfType } from '../../../src/gossip/serf/messages.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
-import type { FuzzRandom } from '../support/fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import type { Cluster } from './cluster.ts';
 import { datagramBytesMax, exchange, type Input, openTcp, sendDatagram, type Source } from './input.ts';
 import { mutated, type Mutation, type Template, withTextInEachField } from './templates.ts';

@@ -9,7 +9,7 @@ import { insecureMethods, selectors, serverMethods } from '../../../src/rpc/inde
 import { responseHead } from '../../../src/rpc/message.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import type { FuzzRandom } from '../support/fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import { mutatedConnection } from '../support/hostile-rpc.ts';
 import { recordedCalls } from '../support/recorded-rpc.ts';
 import type { Cluster } from './cluster.ts';

@@ -1,5 +1,5 @@
 /** Valid messages, and the mutations that put extreme values into their fields. */
-import type { FuzzRandom } from '../support/fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 
 export interface Template<T = Record<string, unknown>> {
   readonly name: string;

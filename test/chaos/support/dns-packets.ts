@@ -1,7 +1,7 @@
 /** Generates DNS packets for fuzzing by mutating the recorded queries. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { FuzzRandom } from './fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 
 const fixtures = resolve(import.meta.dirname, '../../fixtures/golden');
 

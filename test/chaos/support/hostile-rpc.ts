@@ -2,7 +2,7 @@
 import { MsgpackWriter } from '../../../src/codec/msgpack/index.ts';
 import type { SocketAddress, Stream } from '../../../src/interfaces/index.ts';
 import { MemoryStream } from '../../helpers/stream-pair.ts';
-import type { FuzzRandom } from './fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import {
   type RecordedCall,
   recordedCalls,

@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { FuzzRandom } from './fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 

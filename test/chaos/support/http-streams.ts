@@ -5,7 +5,7 @@
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { Duplex } from 'node:stream';
-import type { FuzzRandom } from './fuzz.ts';
+import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import { ownKeys, indexPlaceholders, tokens } from './http-world.ts';
 
 /** The bytes that a client sends, in the chunks in which they arrive. */

@@ -21,7 +21,7 @@ import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
-import { type SingleServer, singleServer } from '../../unit/server/single-server.ts';
+import { type SingleServer, singleServer } from '../../helpers/sim/single-server.ts';
 
 /** The ACL tokens that clients send. The first one always has read permission. */
 export const tokens = ['good', 'other'] as const;

@@ -6,7 +6,14 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { createPolicy, createToken, manage, managementToken, primaryAcl, waitForStatus } from '../support/acl.ts';
+import {
+  createPolicy,
+  createToken,
+  manage,
+  managementToken,
+  primaryAcl,
+  waitForStatus,
+} from '../../helpers/agents/acl.ts';
 
 const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const Config = {

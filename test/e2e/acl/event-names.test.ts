@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { encodeUserEvent } from '../../../src/codec/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { createTokenWithRules, manage } from '../support/acl.ts';
+import { createTokenWithRules, manage } from '../../helpers/agents/acl.ts';
 import { connectRpc } from '../support/rpc.ts';
 
 test('an RPC client cannot fire an event whose payload has a name that its token may not write', async () => {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { appendToLog, command } from '../support/raft-log.ts';
-import { denyByDefault, managementToken, waitForStatus } from '../support/acl.ts';
+import { denyByDefault, managementToken, waitForStatus } from '../../helpers/agents/acl.ts';
 
 test('a server rejects an ACL bootstrap if its log contains a legacy bootstrap from a Consul leader', async () => {
   const server = await TestAgent.start({ config: { acl: denyByDefault } });

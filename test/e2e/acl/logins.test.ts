@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { makeCertificate } from '../../../src/codec/index.ts';
 import { TestAgent, type TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { manage, managementToken, primaryAcl, waitForStatus } from '../support/acl.ts';
+import { manage, managementToken, primaryAcl, waitForStatus } from '../../helpers/agents/acl.ts';
 
 const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 const key = newKey();

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { managementToken, primaryAcl } from '../support/acl.ts';
+import { managementToken, primaryAcl } from '../../helpers/agents/acl.ts';
 
 test('an exhausted RPC rate limit does not apply the down policy to unknown tokens', async () => {
   const server = await startAclAgent('server', 'server');

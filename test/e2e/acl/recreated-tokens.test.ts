@@ -11,7 +11,7 @@ import {
   primaryAcl,
   type Token,
   waitForStatus,
-} from '../support/acl.ts';
+} from '../../helpers/agents/acl.ts';
 
 const management = { Policies: [{ Name: 'global-management' }] };
 let primary: TestAgent;

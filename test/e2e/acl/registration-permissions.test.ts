@@ -2,7 +2,7 @@ import { request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { createTokenWithRules, managementToken } from '../support/acl.ts';
+import { createTokenWithRules, managementToken } from '../../helpers/agents/acl.ts';
 
 const otherNodeId = '0000000a-0000-4000-8000-000000000000';
 const ttl = { TTL: '10h', Status: 'passing' };

@@ -5,7 +5,7 @@ import type { HealthCheck } from '../../../src/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { aclConfig, startAclAgent } from '../support/acl-agent.ts';
-import { createTokenWithRules, managementToken, type TestToken, waitForAcls } from '../support/acl.ts';
+import { createTokenWithRules, managementToken, type TestToken, waitForAcls } from '../../helpers/agents/acl.ts';
 
 let agent: TestAgent;
 beforeAll(async () => {

@@ -1,6 +1,13 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { createPolicy, createToken, manage, managementToken, primaryAcl, waitForStatus } from '../support/acl.ts';
+import {
+  createPolicy,
+  createToken,
+  manage,
+  managementToken,
+  primaryAcl,
+  waitForStatus,
+} from '../../helpers/agents/acl.ts';
 
 const writeKeys = 'key_prefix "" { policy = "write" }';
 let server: TestAgent;

@@ -5,7 +5,7 @@ import type { HealthCheck } from '../../../src/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { createTokenWithRules, manage, managementToken } from '../support/acl.ts';
+import { createTokenWithRules, manage, managementToken } from '../../helpers/agents/acl.ts';
 
 let agent: TestAgent;
 /** This token may access everything except the service `db`, the node `vault` and the prepared query `db`. */

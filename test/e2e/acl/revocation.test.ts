@@ -13,7 +13,7 @@ import {
   primaryAcl,
   type TestToken,
   waitForAcls,
-} from '../support/acl.ts';
+} from '../../helpers/agents/acl.ts';
 import { connectRpc } from '../support/rpc.ts';
 
 const baseRules = 'node_prefix "" { policy = "read" }';

@@ -15,8 +15,8 @@ import {
   primaryAcl,
   type Token,
   waitForStatus,
-} from '../support/acl.ts';
-import { createCredentials, type Credentials } from '../write-fuzz/credentials.ts';
+} from '../../helpers/agents/acl.ts';
+import { createCredentials, type Credentials } from '../../helpers/fuzz/credentials.ts';
 
 const service = (name: string) => ({ TemplateName: 'builtin/service', TemplateVariables: { name } });
 const dns = { TemplateName: 'builtin/dns' };

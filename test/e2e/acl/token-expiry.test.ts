@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { manage } from '../support/acl.ts';
+import { manage } from '../../helpers/agents/acl.ts';
 
 /** The test waits for the shortest lifetime that a token may have, which is one minute. The agent is idle meanwhile. */
 const timeoutMs = 180_000;

@@ -6,7 +6,7 @@ import { routes as declaredRoutes } from '../../../src/http/routes/route-table.t
 import { seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
-import { managementToken } from '../support/acl.ts';
+import { managementToken } from '../../helpers/agents/acl.ts';
 import { Choices } from './write-authorization/choices.ts';
 import { Client } from './write-authorization/client.ts';
 import { gossipKeys } from './write-authorization/cluster-writes.ts';

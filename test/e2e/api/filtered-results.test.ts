@@ -3,7 +3,7 @@ import { Agent, get } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createTokenWithRules, manage, managementToken } from '../support/acl.ts';
+import { createTokenWithRules, manage, managementToken } from '../../helpers/agents/acl.ts';
 import {
   createObjects,
   registerInstance,

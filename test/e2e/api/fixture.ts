@@ -1,7 +1,7 @@
 /** Starts a server and a client whose ACLs deny by default, and fills them with test data. */
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { manage, managementToken, primaryAcl, waitForAcls } from '../support/acl.ts';
+import { manage, managementToken, primaryAcl, waitForAcls } from '../../helpers/agents/acl.ts';
 
 export interface ServerAndClient {
   readonly server: TestAgent;

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { manage, primaryAcl, waitForAcls } from '../support/acl.ts';
+import { manage, primaryAcl, waitForAcls } from '../../helpers/agents/acl.ts';
 
 /** In a serialized log line, the end of this text looks like the JSON key of a secret. */
 const output = 'missing "Token":';

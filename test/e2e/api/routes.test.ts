@@ -5,7 +5,7 @@ import { routeParameters } from '../../../src/http/routes/unsupported-parameters
 import { type RouteWith, routes as declaredRoutes } from '../../../src/http/routes/route-table.ts';
 import type { TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { manage, managementToken } from '../support/acl.ts';
+import { manage, managementToken } from '../../helpers/agents/acl.ts';
 import { connectRpc } from '../support/rpc.ts';
 import { createObjects, registerInstance, type ServerAndClient, startServerAndClient } from './fixture.ts';
 

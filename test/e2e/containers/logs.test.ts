@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { ContainerLogs } from '../../../src/interfaces/index.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createTokenWithRules, managementToken, waitForAcls } from '../support/acl.ts';
+import { createTokenWithRules, managementToken, waitForAcls } from '../../helpers/agents/acl.ts';
 
 const acl = { enabled: true, default_policy: 'allow', tokens: { master: managementToken } };
 let host: ContainerHost;

@@ -4,7 +4,7 @@ import { decode, encode } from 'dns-packet';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { queryUdp } from '../../unit/dns/dns-client.ts';
+import { queryUdp } from '../../helpers/dns-client.ts';
 
 /** Queries are sent in batches that fit into a socket's receive buffer. */
 const batchSize = 50;

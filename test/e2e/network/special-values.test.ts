@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { startRecursor } from '../../unit/dns/dns-client.ts';
+import { startRecursor } from '../../helpers/dns-client.ts';
 import { connectRpc } from '../support/rpc.ts';
 
 async function create(mode: TestAgentOptions['mode'], config: (agent: TestAgent) => object): Promise<TestAgent> {

@@ -3,7 +3,7 @@
 // snapshot.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { entriesWithProxySettings } from '../support/config-entries.ts';
+import { entriesWithProxySettings } from '../../helpers/agents/config-entries.ts';
 
 let server: TestAgent;
 let client: TestAgent;

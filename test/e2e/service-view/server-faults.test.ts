@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordType } from 'dns-packet';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterPrerequisites, wantedKinds } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites, wantedKinds } from '../../helpers/agents/cluster-kind.ts';
 import { queryDns } from '../../helpers/agents/agent-requests.ts';
 import { Cluster, type Member, ports } from '../../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../../helpers/agents/namespaces.ts';

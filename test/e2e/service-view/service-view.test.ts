@@ -11,7 +11,7 @@ import { ContainerHost, hostAddress, registratorConfig } from '../../helpers/age
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { sizeOf } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from '../support/acl.ts';
+import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from '../../helpers/agents/acl.ts';
 
 const outageMs = sizeOf({ quick: 0, soak: 600_000 });
 /**

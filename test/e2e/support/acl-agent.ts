@@ -1,7 +1,7 @@
 /** Starts agents whose ACLs deny by default, for tests of registrations. */
 import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { managementToken, primaryAcl } from './acl.ts';
+import { managementToken, primaryAcl } from '../../helpers/agents/acl.ts';
 
 export function aclConfig(nodeName: string, tokens: object = {}): object {
   return { node_name: nodeName, acl: { ...primaryAcl, tokens: { ...primaryAcl.tokens, ...tokens } } };

@@ -1,5 +1,5 @@
 /** Inputs for the ACL routes. */
-import { loginMethod } from './credentials.ts';
+import { loginMethod } from '../../helpers/fuzz/credentials.ts';
 import { type Context, encodePart, type Input, route, type Route } from './input.ts';
 import { promptBehaviours } from './targets.ts';
 import { pin, toJson } from './values.ts';

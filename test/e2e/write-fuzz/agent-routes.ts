@@ -1,5 +1,5 @@
 /** Inputs for the routes below `/v1/agent/` and for events. */
-import { managementToken } from './credentials.ts';
+import { managementToken } from '../../helpers/fuzz/credentials.ts';
 import { type Context, encodePart, type Input, route, type Route } from './input.ts';
 import { allBehaviours, promptBehaviours } from './targets.ts';
 import { pin } from './values.ts';

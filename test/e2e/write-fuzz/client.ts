@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { Agent, request } from 'node:http';
 import { decode, type DecodedPacket, encode, type RecordType } from 'dns-packet';
-import { managementToken } from './credentials.ts';
+import { managementToken } from '../../helpers/fuzz/credentials.ts';
 import { loopback } from './targets.ts';
 
 /** The response timeout, in ms, with a margin for a busy machine. */

@@ -1,6 +1,6 @@
 /** The types that the route generators of the fuzzer return, and the context that they receive. */
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import type { Credentials } from './credentials.ts';
+import type { Credentials } from '../../helpers/fuzz/credentials.ts';
 import type { Targets } from './targets.ts';
 import { Values } from './values.ts';
 

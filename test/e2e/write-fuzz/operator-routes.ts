@@ -1,6 +1,6 @@
 /** Inputs for the operator routes and for snapshots. */
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { gossipKey } from './credentials.ts';
+import { gossipKey } from '../../helpers/fuzz/credentials.ts';
 import { type Context, route, type Route } from './input.ts';
 
 const key = (c: Context): string => Buffer.alloc(c.pick([16, 32]), 2 + c.random.integer(2)).toString('base64');

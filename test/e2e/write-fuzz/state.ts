@@ -1,7 +1,7 @@
 /** Captures the replicated state of the server in a form that can be compared. */
 import { recordsOfArchive } from '../../helpers/snapshot-records.ts';
 import type { Client } from './client.ts';
-import { excerpt } from './report.ts';
+import { excerpt } from '../../helpers/fuzz/report.ts';
 
 /**
  * The name of the agent's own node. It is excluded from state comparisons, because its checks and anti-entropy keep

@@ -3,7 +3,7 @@ import type { MockEngine } from '../../helpers/mocks/mock-engine.ts';
 import { type Client, isDnsName, type Request, type Response } from './client.ts';
 import { container } from './containers.ts';
 import { type Context, encodePart, type Input, type ReadBack, type Route } from './input.ts';
-import { excerpt, type Report } from './report.ts';
+import { excerpt, type Report } from '../../helpers/fuzz/report.ts';
 import { routes } from './routes.ts';
 import { isContainer, toJson } from './values.ts';
 

@@ -8,9 +8,9 @@ import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts
 import { isSoak, runSeed, sizeOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { Machine } from '../production/machine.ts';
-import { engineSkipReason } from '../support/dockerd.ts';
-import { buildSkipReason } from '../support/images/base-images.ts';
-import { withPrograms } from '../support/images/busybox-images.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
+import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
+import { withPrograms } from '../../helpers/engine/images/busybox-images.ts';
 import { failedConnections, serve, wrongAnswers } from './checked-calls.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
 import { currentRelease } from './releases.ts';

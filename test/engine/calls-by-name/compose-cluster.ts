@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Machine, type MachineOptions, Switch } from '../production/machine.ts';
-import { repository } from '../support/images/base-images.ts';
+import { repository } from '../../helpers/engine/images/base-images.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { type Call, loggedCalls, startCaller } from './checked-calls.ts';
 import type { Release } from './releases.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
-import { engineSkipReason, startEngine, type TestEngine } from '../support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import { Router, runIn } from '../support/router.ts';
 
 const timeout = 300_000;

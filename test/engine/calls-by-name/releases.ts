@@ -3,8 +3,8 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { BuildEngine, repository } from '../support/images/base-images.ts';
-import { imageArchive } from '../support/images/image-cache.ts';
+import { BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
+import { imageArchive } from '../../helpers/engine/images/image-cache.ts';
 
 export interface Release {
   readonly image: string;

@@ -4,11 +4,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { CheckServiceNode } from '../../../src/model/index.ts';
-import { otherClient } from '../../interop/support/clients.ts';
+import { otherClient } from '../../helpers/programs/clients.ts';
 import type { Machine } from '../production/machine.ts';
-import { engineSkipReason } from '../support/dockerd.ts';
-import { buildSkipReason, repository } from '../support/images/base-images.ts';
-import { withPrograms } from '../support/images/busybox-images.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
+import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
+import { withPrograms } from '../../helpers/engine/images/busybox-images.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
 import { currentRelease } from './releases.ts';
 

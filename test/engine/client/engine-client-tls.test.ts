@@ -8,8 +8,8 @@ import { DockerodeEngine } from '../../../src/platform/docker/dockerode-engine.t
 import { engineEndpoint } from '../../../src/platform/docker/endpoint-resolution.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
-import { recordingLogger, recordingMetrics } from '../../unit/checks/support.ts';
-import { engineSkipReason, startEngine, type TestEngine } from '../support/dockerd.ts';
+import { recordingLogger, recordingMetrics } from '../../helpers/components/checks.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 
 const skipped = engineSkipReason({ own: true });
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EngineError, type EngineEvent } from '../../../src/interfaces/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from '../support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import { realEngine, type RealEngine } from '../support/real-engine.ts';
 
 const skipped = engineSkipReason({ own: true });

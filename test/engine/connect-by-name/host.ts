@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { AgentProblem, VirtualAddress } from '../../../src/model/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { runIn } from '../support/router.ts';
-import { type BuildEngine, repository } from '../support/images/base-images.ts';
+import { type BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
 
 const readme = readFileSync(join(repository, 'README.md'), 'utf8');
 const [, readmeOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(readme) ?? [];

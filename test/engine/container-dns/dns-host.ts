@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { AgentProblem } from '../../../src/model/index.ts';
 import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
-import { startEngine, type TestEngine } from '../support/dockerd.ts';
-import type { EngineKind } from '../support/engine-programs.ts';
+import { startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
+import type { EngineKind } from '../../helpers/engine/engine-programs.ts';
 import { Router, runIn } from '../support/router.ts';
 
 export class DnsHost extends AgentLauncher {

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { repository } from '../support/images/base-images.ts';
+import { repository } from '../../helpers/engine/images/base-images.ts';
 
 /** The timeout of the installation and of each test on a busy machine, in ms. */
 const timeoutMs = 600_000;

@@ -2,7 +2,7 @@
  * Simulates the ECS agent for an awsvpc task: it attaches the network interface and serves the introspection endpoint.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import type { TestEngine } from '../support/dockerd.ts';
+import type { TestEngine } from '../../helpers/engine/dockerd.ts';
 import type { Lan } from '../support/lan.ts';
 
 /** The host port of the ECS agent's introspection endpoint. */

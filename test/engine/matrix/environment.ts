@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitUntil } from '../../helpers/wait.ts';
 import { NamespaceClient } from '../support/namespace-client.ts';
-import { BuildEngine } from '../support/images/base-images.ts';
+import { BuildEngine } from '../../helpers/engine/images/base-images.ts';
 import { defaultPorts, HostAgent, portsFrom } from '../support/host-agent.ts';
 import { bundle } from '../support/registrator-fixture.ts';
 import { Lan } from '../support/lan.ts';

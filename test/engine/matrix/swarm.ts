@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
-import type { TestEngine } from '../support/dockerd.ts';
+import type { TestEngine } from '../../helpers/engine/dockerd.ts';
 
 const run = promisify(execFile);
 /** The timeout for the task to start, in ms. Swarm first tries to reach a registry, which is unavailable. */

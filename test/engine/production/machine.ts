@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
-import { dockerConfigDir, engineEnv } from '../support/engine-programs.ts';
+import { dockerConfigDir, engineEnv } from '../../helpers/engine/engine-programs.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { dnsmasq } from '../support/router.ts';
 

@@ -3,7 +3,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { commandBlocks } from '../../manual/blocks.mjs';
+import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { dockerEnv, Machine, type MachineOptions, type Switch } from './machine.ts';
 
 const run = promisify(execFile);

@@ -1,7 +1,7 @@
 // Tests how user actions on containers affect the catalog and `portolan registrator explain`, on a real engine.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../../helpers/wait.ts';
-import { engineSkipReason } from '../support/dockerd.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { hostName, RegistratorFixture, type ObservedCheck } from '../support/registrator-fixture.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;

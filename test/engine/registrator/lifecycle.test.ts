@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, test } from 'vitest';
 import type { HealthCheck } from '../../../src/model/index.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { engineSkipReason, startEngine } from '../support/dockerd.ts';
+import { engineSkipReason, startEngine } from '../../helpers/engine/dockerd.ts';
 import { bundle, hostName, RegistratorFixture } from '../support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from '../support/registrator-process.ts';
 

@@ -6,7 +6,7 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { engineSkipReason } from '../support/dockerd.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import {
   bundle,
   type Explained,

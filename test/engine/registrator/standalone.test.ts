@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { engineSkipReason, startEngine, type TestEngine } from '../support/dockerd.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import { hostName } from '../support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from '../support/registrator-process.ts';
 

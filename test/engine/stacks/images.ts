@@ -2,7 +2,7 @@
  * Builds substitutes for the images in the Compose files. Each exposes the same ports as the real image and runs a web
  * server on its listening ports.
  */
-import type { TestEngine } from '../support/dockerd.ts';
+import type { TestEngine } from '../../helpers/engine/dockerd.ts';
 
 interface Image {
   /** The `EXPOSE` ports of the real image, or "" if it has none. */

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { NamespaceClient } from '../support/namespace-client.ts';
-import { BuildEngine } from '../support/images/base-images.ts';
+import { BuildEngine } from '../../helpers/engine/images/base-images.ts';
 import { HostAgent } from '../support/host-agent.ts';
 import { Lan } from '../support/lan.ts';
 import type { Explained } from '../support/registrator-fixture.ts';

@@ -4,8 +4,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { buildSkipReason } from '../support/images/base-images.ts';
-import { engineSkipReason } from '../support/dockerd.ts';
+import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { StackEngine, type StackState } from './stack-engine.ts';
 
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordType, StringAnswer } from 'dns-packet';
 import type { NamespaceClient, Endpoint } from './namespace-client.ts';
-import type { BuildEngine } from './images/base-images.ts';
+import type { BuildEngine } from '../../helpers/engine/images/base-images.ts';
 import { type AgentPorts, defaultPorts, type HostAgent } from './host-agent.ts';
 import type { Explained } from './registrator-fixture.ts';
 

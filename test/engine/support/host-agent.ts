@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
 import { copyProgram } from '../../helpers/agents/copy-program.ts';
-import type { BuildEngine } from './images/base-images.ts';
+import type { BuildEngine } from '../../helpers/engine/images/base-images.ts';
 import { bundle } from './registrator-fixture.ts';
 
 export interface AgentPorts {

@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process';
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
-import type { TestEngine } from './dockerd.ts';
+import type { TestEngine } from '../../helpers/engine/dockerd.ts';
 
 const run = promisify(execFile);
 

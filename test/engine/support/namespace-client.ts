@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type Answer, decode, encode, type RecordType } from 'dns-packet';
-import type { TestEngine } from './dockerd.ts';
+import type { TestEngine } from '../../helpers/engine/dockerd.ts';
 
 /** The request timeout, in ms. It is long enough for a busy machine. */
 const requestTimeoutMs = 15_000;

@@ -4,7 +4,7 @@
 set -eu
 mkdir -p "$1"
 folder=$(realpath "$1")
-download=$(realpath "$(dirname "$0")/../../bench/support/download-debian.sh")
+download=$(realpath "$(dirname "$0")/../../helpers/programs/download-debian.sh")
 exec 9>"$folder/lock"
 flock 9
 

@@ -2,7 +2,7 @@
 import { DockerodeEngine } from '../../../src/platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../../src/platform/docker/endpoint-resolution.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
-import { recordingLogger, recordingMetrics, type LogLine } from '../../unit/checks/support.ts';
+import { recordingLogger, recordingMetrics, type LogLine } from '../../helpers/components/checks.ts';
 import { HeldClock } from './held-clock.ts';
 
 export interface RealEngine {

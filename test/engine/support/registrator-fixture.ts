@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { decode, streamEncode } from 'dns-packet';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { startEngine, type TestEngine } from './dockerd.ts';
+import { startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 
 export const bundle = resolve(import.meta.dirname, '../../../dist/portolan.js');
 /** The host name that starts every default service ID in these tests. */

@@ -50,7 +50,7 @@ export class RegistratorProcess {
 
 /** Returns the path of Consul 1.8.7, or undefined if it is unavailable. */
 export function consulPath(): string | undefined {
-  const script = resolve(import.meta.dirname, '../../bench/support/peer.sh');
+  const script = resolve(import.meta.dirname, '../../helpers/programs/peer.sh');
   try {
     return execFileSync('sh', [script], { stdio: ['ignore', 'pipe', 'ignore'] })
       .toString()

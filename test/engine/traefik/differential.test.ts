@@ -11,8 +11,8 @@ import type { ContainerExplanation } from '../../../src/registrator/index.ts';
 import { runSeed, sizeOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { describeWith, otherClient } from '../../interop/support/clients.ts';
-import { engineSkipReason } from '../support/dockerd.ts';
+import { describeWith, otherClient } from '../../helpers/programs/clients.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { RegistratorFixture } from '../support/registrator-fixture.ts';
 import {
   backendNetwork,

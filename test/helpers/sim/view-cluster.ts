@@ -12,7 +12,7 @@ import { type Config, loadConfig } from '../../../src/config/index.ts';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
 import { RecursorClient } from '../../../src/dns/recursion/recursor-client.ts';
 import { Responder, type ResponderDependencies } from '../../../src/dns/responder.ts';
-import { type Logger, type Metrics, sleep } from '../../../src/interfaces/index.ts';
+import { type Logger, sleep } from '../../../src/interfaces/index.ts';
 import { CacheGeneration } from '../../../src/lib/index.ts';
 import {
   type CallName,
@@ -28,6 +28,7 @@ import { createServer, MemoryLog, type Server } from '../../../src/server/index.
 import { StateStore } from '../../../src/state/index.ts';
 import { consulServer } from '../consul-server.ts';
 import { silentLogger } from '../logger.ts';
+import { silentMetrics } from '../metrics.ts';
 import { RecordingProblems } from '../problems.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { VirtualClock } from './virtual-clock.ts';
@@ -37,7 +38,6 @@ export const tokenTtlMs = 30_000;
 
 /** This logger reports the debug level as off, because debug logging disables the response caches. */
 const logger: Logger = { ...silentLogger, wants: (level) => level !== 'debug', named: () => logger };
-const silentMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 
 interface ClusterOptions {
   readonly seed?: number;

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { describeWith, realConsul } from '../support/clients.ts';
-import { Program } from '../support/program.ts';
+import { describeWith, realConsul } from '../../helpers/programs/clients.ts';
+import { Program } from '../../helpers/programs/program.ts';
 
 /** The timeout of one command (ms). */
 const commandLimitMs = 30_000;

@@ -10,8 +10,8 @@ import { metricHelp } from '../../../src/platform/metrics/metric-help.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { waitUntil } from '../../helpers/wait.ts';
-import { debianClient, describeWith } from '../support/clients.ts';
-import { Program } from '../support/program.ts';
+import { debianClient, describeWith } from '../../helpers/programs/clients.ts';
+import { Program } from '../../helpers/programs/program.ts';
 
 const repository = resolve(import.meta.dirname, '../../..');
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8');

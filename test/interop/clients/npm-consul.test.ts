@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { describeWith, npmConsul, realConsul } from '../support/clients.ts';
+import { describeWith, npmConsul, realConsul } from '../../helpers/programs/clients.ts';
 
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 type Calls<Names extends string> = Readonly<Record<Names, Call>>;

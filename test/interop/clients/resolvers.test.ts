@@ -8,9 +8,9 @@ import { type Answer, decode, encode, type RecordType } from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { type ScriptedRecursor, startRecursor } from '../../unit/dns/dns-client.ts';
-import { type Client, debianClient, describeWith } from '../support/clients.ts';
-import { Program } from '../support/program.ts';
+import { type ScriptedRecursor, startRecursor } from '../../helpers/dns-client.ts';
+import { type Client, debianClient, describeWith } from '../../helpers/programs/clients.ts';
+import { Program } from '../../helpers/programs/program.ts';
 
 const ports = { http: 23_400, dns: 23_401 } as const;
 const resolverPort = 23_402;

@@ -2,7 +2,7 @@
 // server with ACLs. The tests run in order.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { Cluster, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';

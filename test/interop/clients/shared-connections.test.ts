@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { FuzzRandom, fuzzSeed } from '../../chaos/support/fuzz.ts';
-import { RawHttp } from '../../chaos/support/raw-http.ts';
+import { FuzzRandom, fuzzSeed } from '../../helpers/fuzz/fuzz.ts';
+import { RawHttp } from '../../helpers/fuzz/raw-http.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
 import { countFrom } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { debianClient, describeWith } from '../support/clients.ts';
-import { Program } from '../support/program.ts';
+import { debianClient, describeWith } from '../../helpers/programs/clients.ts';
+import { Program } from '../../helpers/programs/program.ts';
 
 const requests = countFrom('PORTOLAN_STREAMS', 4_000);
 const clients = 100;

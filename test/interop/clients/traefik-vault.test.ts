@@ -9,8 +9,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.mjs';
 import { waitUntil } from '../../helpers/wait.ts';
-import { describeWith, otherClient } from '../support/clients.ts';
-import { Program } from '../support/program.ts';
+import { describeWith, otherClient } from '../../helpers/programs/clients.ts';
+import { Program } from '../../helpers/programs/program.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'portolan-traefik-vault-'));
 let agent: AgentProcess;

@@ -1,7 +1,7 @@
 // Tests calls between datacenters, with Consul 1.8.7 at either end. Each datacenter has one server, so that the
 // implementation that handles each call is known.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';

@@ -2,7 +2,7 @@
 // absent. The secondaries must converge on the primary's data, even after a partition with writes on all sides.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStreamSplitter } from '../../../src/codec/index.ts';
-import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { recordsOfServer } from '../../helpers/snapshot-records.ts';

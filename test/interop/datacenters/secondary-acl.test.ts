@@ -2,7 +2,7 @@
 // replication.
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';

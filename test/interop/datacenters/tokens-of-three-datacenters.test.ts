@@ -2,7 +2,7 @@
 // Portolan secondary that looks them up in the primary. A token must be valid everywhere. While the primary is
 // unreachable, one secondary must use its replicated tokens and the other its cached ones.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';

@@ -2,7 +2,7 @@
  * Shared setup for the tests that compare Portolan and Consul client agents: which servers to run, a blocking query
  * loop, and ACL tokens.
  */
-import { wantedKinds } from '../../chaos/support/cluster-kind.ts';
+import { wantedKinds } from '../../helpers/agents/cluster-kind.ts';
 import type { Cluster, Kind, Member } from '../../helpers/agents/cluster.ts';
 import { countFrom } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';

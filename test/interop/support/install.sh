@@ -3,7 +3,7 @@
 # - root: HAProxy and the DNS resolvers from this Debian release, and Prometheus from Debian 11.
 # - npm: the npm package `consul`.
 # - others: Traefik and Vault from conda-forge, if micromamba is available (170 MB to download, 650 MB unpacked).
-# Programs that are already present are skipped. test/bench/support/peer.sh downloads Consul itself.
+# Programs that are already present are skipped. test/helpers/programs/peer.sh downloads Consul itself.
 set -eu
 
 # The newest version that runs on Node.js 20.
@@ -55,7 +55,7 @@ if ! debian_is_there; then
   download() { apt --no-install-recommends --download-only install $packages; }
   download || { apt-get -q update >&2 && download; }
   # Prometheus has consul_sd_configs in Debian 11 but not in 12.
-  (cd "$archives" && sh "$repository/test/bench/support/download-debian.sh" bullseye prometheus)
+  (cd "$archives" && sh "$repository/test/helpers/programs/download-debian.sh" bullseye prometheus)
   for package in "$archives"/*.deb; do dpkg -x "$package" "$root"; done
   rm -rf "$archives"
 fi

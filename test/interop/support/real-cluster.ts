@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { ConsulServer } from '../../../src/gossip/index.ts';
 import { consulServer } from '../../helpers/consul-server.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { Program } from './program.ts';
+import { Program } from '../../helpers/programs/program.ts';
 
 export interface ClusterPorts {
   readonly server: number;

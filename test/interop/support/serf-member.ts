@@ -18,6 +18,7 @@ import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../../src/platform/net/udp-network.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 import type { MemberCommand, MemberConfig } from './portolan-member.ts';
 import { reliableGossipProfile } from './reliable-gossip.ts';
 
@@ -50,7 +51,7 @@ const serf = createSerf({
   datagrams: new UdpNetwork(),
   streams: new TcpNetwork(),
   logger: createLogger({ level: 'debug', json: false, stdout: process.stderr, clock }).logger,
-  metrics: { count() {}, gauge() {}, sample() {} },
+  metrics: silentMetrics,
 });
 
 const shown = ({ error, keys }: KeyResult): unknown => ({ error, keys: Object.fromEntries(keys) });

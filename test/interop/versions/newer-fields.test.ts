@@ -1,10 +1,10 @@
 // Tests that Consul 1.8.7 can use records written by Portolan, even if they contain fields from later Consul versions.
 // Consul 1.8.7 ignores those fields. Ignoring them must never give a token more permissions.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
-import { entriesWithProxySettings } from '../../e2e/support/config-entries.ts';
-import { managementToken, primaryAcl, type Token } from '../../e2e/support/acl.ts';
-import { createCredentials, type Credentials } from '../../e2e/write-fuzz/credentials.ts';
+import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
+import { entriesWithProxySettings } from '../../helpers/agents/config-entries.ts';
+import { managementToken, primaryAcl, type Token } from '../../helpers/agents/acl.ts';
+import { createCredentials, type Credentials } from '../../helpers/fuzz/credentials.ts';
 import { Cluster, type HttpResponse, type Kind, type Member, ports } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';

@@ -21,6 +21,7 @@ import {
   StateStore,
 } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
@@ -31,8 +32,6 @@ const lagMsMax = 300;
 const wanLatencyMsMax = 200;
 /** The maximum time until a lost call is detected. It is similar to Consul's timeout. */
 const lossTimeoutMs = 10_000;
-
-const metrics = { count() {}, gauge() {}, sample() {} };
 
 /** The faults of the link between datacenters. */
 export interface LinkFaults {

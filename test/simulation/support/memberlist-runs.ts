@@ -3,7 +3,7 @@ import { relative } from 'node:path';
 import { expect } from 'vitest';
 import type { MemberlistMember } from '../../../src/gossip/memberlist/index.ts';
 import { seedsOf } from '../../helpers/settings.ts';
-import type { Pool, PoolMember } from '../../unit/gossip/memberlist/support.ts';
+import type { Pool, PoolMember } from '../../helpers/sim/memberlist-pool.ts';
 
 /** The number of seeds in a soak run. It exposes rare cases and keeps each test under a minute. */
 export const soakSeeds = 1_000;

@@ -25,6 +25,7 @@ import { type RpcServerAddress, serveSnapshot } from '../../../src/rpc/index.ts'
 import { createServer, LanServers, RaftLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { ReplicatedState, StateStore, writeSnapshot } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
 import { RaftNetwork } from '../../helpers/sim/raft-network.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
@@ -53,8 +54,6 @@ const segmentBytes = 1024;
 export const suspicionMs = 4_000;
 /** The upper bound of the outage that a client sees during an election. */
 export const electionMs = 8_000;
-
-const metrics = { count() {}, gauge() {}, sample() {} };
 
 export interface Machine {
   /** A test may change the name and the address while the process is down. */

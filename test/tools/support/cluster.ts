@@ -6,12 +6,12 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { denyByDefault, managementToken, primaryAcl, type Token } from '../../e2e/support/acl.ts';
+import { denyByDefault, managementToken, primaryAcl, type Token } from '../../helpers/agents/acl.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { Member, type MemberOptions } from '../../helpers/agents/cluster.ts';
 import { Host } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { Program } from '../../interop/support/program.ts';
+import { Program } from '../../helpers/programs/program.ts';
 import { documentedPolicy } from './compatibility-page.ts';
 
 /** The timeout of every wait and command, in ms. It allows for a busy machine. */

@@ -1,33 +1,11 @@
-/** Locates the programs that install.sh downloads, in the versions that the compatibility page lists. */
+/** Defines suites that need other programs, in the versions that the compatibility page lists. */
 import { existsSync, readdirSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { describe } from 'vitest';
 import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
+import { type ProgramName, programs } from '../../helpers/programs/conda-programs.ts';
 import { testMs } from './cluster.ts';
 import { documentedVersion } from './compatibility-page.ts';
-
-const cache = resolve(import.meta.dirname, '../../../.cache');
-const ownPrefix = join(cache, 'tools/programs');
-const interopPrefix = join(cache, 'clients/others');
-
-/** The directory that holds the Consul provider, so that Terraform downloads nothing. */
-export const terraformPlugins = join(ownPrefix, 'plugins');
-
-/** The conda package and the installation prefix of each program, by its name on the compatibility page. */
-const programs = {
-  Nomad: { name: 'nomad', prefix: ownPrefix },
-  Prometheus: { name: 'prometheus', prefix: ownPrefix },
-  Terraform: { name: 'terraform', prefix: ownPrefix },
-  'Terraform provider for Consul': { name: 'terraform-provider-consul', prefix: ownPrefix },
-  Traefik: { name: 'traefik', prefix: interopPrefix },
-  Vault: { name: 'vault', prefix: interopPrefix },
-} as const;
-type ProgramName = keyof typeof programs;
-
-export function programPath(program: ProgramName): string {
-  const { name, prefix } = programs[program];
-  return join(prefix, 'bin', name);
-}
 
 function isInstalled(program: ProgramName): boolean {
   const { name, prefix } = programs[program];

@@ -3,6 +3,7 @@ import { AgentCache, cacheEntriesMax, cacheUnusedMs } from '../../../src/agent/a
 import { localSource, ReadStore } from '../../../src/agent/read-store/read-store.ts';
 import { CallError, type CallName, type CallRequest, type NamedCaller } from '../../../src/model/index.ts';
 import { Authorizer } from '../../../src/server/index.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
@@ -56,7 +57,7 @@ beforeEach(() => {
     resolveToken: () => Promise.resolve(rights),
     tokenTtlMs: 30_000,
     clock,
-    metrics: { count: () => undefined, gauge: () => undefined, sample: () => undefined },
+    metrics: silentMetrics,
     limits: () => limits,
   });
 });

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import { logCrashes } from '../../../src/agent/crash-log.ts';
-import { recordingLogger } from '../checks/support.ts';
+import { recordingLogger } from '../../helpers/components/checks.ts';
 
 describe('the crash log', () => {
   test('the crash log records the error and its origin until the listener is removed', () => {

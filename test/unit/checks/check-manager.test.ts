@@ -6,7 +6,7 @@ import { sleep } from '../../../src/interfaces/index.ts';
 import { FakeEngine } from '../../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { recordingLogger, recordingMetrics, type LogLine } from './support.ts';
+import { recordingLogger, recordingMetrics, type LogLine } from '../../helpers/components/checks.ts';
 
 /** A fake process runner on the virtual clock. `plan` decides the result of each run. */
 class FakeProcessRunner implements ProcessRunner {

@@ -5,7 +5,7 @@ import type { ProcessResult } from '../../../src/interfaces/index.ts';
 import type { CheckDefinition } from '../../../src/model/index.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { recordingLogger, recordingMetrics } from './support.ts';
+import { recordingLogger, recordingMetrics } from '../../helpers/components/checks.ts';
 
 const exitCodes: Readonly<Record<string, number>> = { p: 0, w: 1, c: 2 };
 const statusNames: Readonly<Record<string, string>> = { p: 'passing', w: 'warning', c: 'critical' };

@@ -8,7 +8,7 @@ import { Thresholds } from '../../../src/checks/thresholds.ts';
 import type { CheckStatus } from '../../../src/model/index.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { recordingLogger, recordingMetrics } from './support.ts';
+import { recordingLogger, recordingMetrics } from '../../helpers/components/checks.ts';
 
 /** Starts a check that runs at once, and collects its reports. */
 function start(run: CheckRunner['run'], restoredStatus?: CheckStatus, slotFreed = Promise.resolve()) {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseCalledName } from '../../../src/cli/cluster-view/called-name.ts';
 import { drainReason } from '../../../src/lib/index.ts';
 import { callMetaKeys, memberStatus } from '../../../src/model/index.ts';
-import { fakeAgent, type FakeResponse, type Outcome } from './in-process.ts';
+import { fakeAgent, type FakeResponse, type Outcome } from '../../helpers/components/cli.ts';
 
 const listener = createServer((socket) => socket.destroy());
 let openPort: number;

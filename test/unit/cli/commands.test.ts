@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { examples } from '../../../src/cli/help-examples.ts';
-import { readCapture } from '../../golden/cli-capture.ts';
-import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from './in-process.ts';
+import { readCapture } from '../../helpers/golden/cli-capture.ts';
+import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from '../../helpers/components/cli.ts';
 
 const agents: FakeAgent[] = [];
 afterEach(async () => {

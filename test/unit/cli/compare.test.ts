@@ -2,7 +2,7 @@
 // that the command only reads, and that -watch reports each difference once.
 import { afterEach, expect, test } from 'vitest';
 import { startFakeEngine } from './fake-engine.ts';
-import { type FakeAgent, fakeAgent, run } from './in-process.ts';
+import { type FakeAgent, fakeAgent, run } from '../../helpers/components/cli.ts';
 
 const closers: (() => Promise<void>)[] = [];
 afterEach(async () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { fakeAgent } from './in-process.ts';
+import { fakeAgent } from '../../helpers/components/cli.ts';
 
 /**
  * The duration of the fake CPU profile, in ms. It is long enough that a trace request sent concurrently would arrive

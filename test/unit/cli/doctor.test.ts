@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { consulServerTags } from '../../../src/gossip/index.ts';
 import { memberStatus } from '../../../src/model/index.ts';
-import { fakeAgent, type FakeResponse, type Outcome, run } from './in-process.ts';
+import { fakeAgent, type FakeResponse, type Outcome, run } from '../../helpers/components/cli.ts';
 
 const argv = ['doctor', '-metadata=never', '-advertise=10.0.0.1'];
 const env = { DOCKER_HOST: 'unix:///nonexistent/docker.sock' };

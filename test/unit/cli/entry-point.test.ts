@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
-import { fakeAgent } from './in-process.ts';
+import { fakeAgent } from '../../helpers/components/cli.ts';
 
 const root = join(import.meta.dirname, '../../..');
 /** The only Node.js modules that the entry point may import statically. All others must be loaded lazily. */

@@ -2,7 +2,7 @@
 import type { HostResponses } from '../../../src/cli/host-view/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/registrator/index.ts';
-import type { FakeResponse } from './in-process.ts';
+import type { FakeResponse } from '../../helpers/components/cli.ts';
 
 /** The current time of the sample. It is built from local time, so that it prints as 14:45:40 in every time zone. */
 export const now = new Date(2026, 2, 9, 14, 45, 40).getTime();

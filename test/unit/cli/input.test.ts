@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from './in-process.ts';
+import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from '../../helpers/components/cli.ts';
 
 let dir: string;
 let agent: FakeAgent | undefined;

@@ -12,7 +12,7 @@ import { formatPool } from '../../../src/cli/commands/keyring.ts';
 import { copyToOutput } from '../../../src/cli/shared/binary-output.ts';
 import { verifySnapshot } from '../../../src/cli/shared/snapshot-verification.ts';
 import { type TarFile, writeTar } from '../../../src/codec/index.ts';
-import { type FakeAgent, fakeAgent, run } from './in-process.ts';
+import { type FakeAgent, fakeAgent, run } from '../../helpers/components/cli.ts';
 
 let dir: string;
 const home = process.cwd();

@@ -1,7 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { drainReason } from '../../../src/lib/index.ts';
 import { sampleRoutes, now, type SampleContainer, sampleContainers, sampleEvents } from './host-sample.ts';
-import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, type RunOptions } from './in-process.ts';
+import {
+  type FakeResponse,
+  fakeAgent,
+  type FakeAgent,
+  type Outcome,
+  type RunOptions,
+} from '../../helpers/components/cli.ts';
 
 let agent: FakeAgent | undefined;
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'], now }));

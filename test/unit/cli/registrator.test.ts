@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { registratorDefaults } from '../../../src/config/index.ts';
 import { startFakeEngine } from './fake-engine.ts';
-import { type FakeAgent, fakeAgent, run } from './in-process.ts';
+import { type FakeAgent, fakeAgent, run } from '../../helpers/components/cli.ts';
 
 const closers: (() => Promise<void>)[] = [];
 afterEach(async () => {

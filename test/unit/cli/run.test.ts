@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { commands as allCommands, completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, FlagError } from '../../../src/config/index.ts';
-import { run, testDependencies } from './in-process.ts';
+import { run, testDependencies } from '../../helpers/components/cli.ts';
 
 describe('help', () => {
   test.each([['-h'], ['-help'], ['--help']])('%s prints the list of commands on stdout', async (flag) => {

@@ -4,7 +4,7 @@ import type { Terminal, TerminalEvents } from '../../../src/interfaces/index.ts'
 import { Screen } from '../../helpers/terminal-screen.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { sampleRoutes, type SampleContainer, sampleContainers } from './host-sample.ts';
-import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, run } from './in-process.ts';
+import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, run } from '../../helpers/components/cli.ts';
 
 const summary = 'GET /v1/internal/ui/summary';
 const inState = (state: string): string => `GET /v1/health/state/${state}`;

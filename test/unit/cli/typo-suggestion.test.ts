@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { suggestion } from '../../../src/cli/typo-suggestion.ts';
 import { editDistance } from '../../../src/lib/index.ts';
-import { run } from './in-process.ts';
+import { run } from '../../helpers/components/cli.ts';
 
 test.each([
   ['kv', 'kv', 0],

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runAgent } from '../../../src/agent/index.ts';
-import { type Outcome, run, testDependencies } from './in-process.ts';
+import { type Outcome, run, testDependencies } from '../../helpers/components/cli.ts';
 
 let dir: string;
 beforeAll(() => {

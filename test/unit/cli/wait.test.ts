@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { fakeAgent, type FakeAgent } from './in-process.ts';
+import { fakeAgent, type FakeAgent } from '../../helpers/components/cli.ts';
 
 let agent: FakeAgent | undefined;
 afterEach(() => agent?.close());

@@ -1,7 +1,7 @@
 // Tests the input that `watch` passes to its child process and how it handles the child's exit.
 import type { ServerResponse } from 'node:http';
 import { expect, test } from 'vitest';
-import { fakeAgent } from './in-process.ts';
+import { fakeAgent } from '../../helpers/components/cli.ts';
 
 const routes = {
   'GET /v1/agent/self': { json: {} },

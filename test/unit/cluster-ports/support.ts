@@ -1,7 +1,7 @@
 // Stand-ins for the host's loopback interface and the nftables table.
 import { ClusterPorts, ContainerPortList } from '../../../src/cluster-ports/index.ts';
 import type { ClusterPortTable, ContainerPort, SocketAddress, FileStore } from '../../../src/interfaces/index.ts';
-import { silentLogger } from '../registrator/support.ts';
+import { silentLogger } from '../../helpers/components/registrator.ts';
 
 export class FakeLoopback {
   readonly listening = new Set<number>();

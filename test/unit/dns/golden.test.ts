@@ -12,12 +12,18 @@ import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
 import { createServer, MemoryLog } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
-import type { DnsCase, DnsRecording, DnsStep } from '../../golden/dns-recording.ts';
+import type { DnsCase, DnsRecording, DnsStep } from '../../helpers/golden/dns-recording.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { silentLogger } from '../../helpers/logger.ts';
-import { queryTcp, queryUdp, type ScriptedResponse, type ScriptedRecursor, startRecursor } from './dns-client.ts';
+import {
+  queryTcp,
+  queryUdp,
+  type ScriptedResponse,
+  type ScriptedRecursor,
+  startRecursor,
+} from '../../helpers/dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
-import { silentMetrics } from './silent-metrics.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 
 interface Runner {
   buildQuery(query: DnsCase['query'], id: number): Buffer;

@@ -9,8 +9,8 @@ import type { NamedCaller } from '../../../src/model/index.ts';
 import { silentLogger as logger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { type DecodedReply, decodeReply } from './dns-client.ts';
-import { silentMetrics } from './silent-metrics.ts';
+import { type DecodedReply, decodeReply } from '../../helpers/dns-client.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 
 /** Returns a function that queries an agent in `dc1`. The size limits are those of TCP. */
 export function clientOf(caller: NamedCaller, options: Partial<DnsOptions> = {}) {

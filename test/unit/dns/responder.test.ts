@@ -12,7 +12,7 @@ import { CallError, type NamedCaller } from '../../../src/model/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { decodeReply } from './dns-client.ts';
+import { decodeReply } from '../../helpers/dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
 import { sizeOf } from '../../helpers/settings.ts';
 

@@ -17,8 +17,8 @@ import { StateStore } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { decodeReply } from './dns-client.ts';
-import { silentMetrics } from './silent-metrics.ts';
+import { decodeReply } from '../../helpers/dns-client.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 import { countFrom, sizeOf } from '../../helpers/settings.ts';
 
 const quietLogger: Logger = { ...silentLogger, wants: (level) => level !== 'debug', named: () => quietLogger };

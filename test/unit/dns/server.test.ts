@@ -16,9 +16,9 @@ import { hasLoopbackRange } from '../../helpers/loopback.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { queryTcp, queryUdp, framed, hasIpv6, decodeReply, startRecursor, unframed } from './dns-client.ts';
+import { queryTcp, queryUdp, framed, hasIpv6, decodeReply, startRecursor, unframed } from '../../helpers/dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
-import { silentMetrics } from './silent-metrics.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 
 const closing: (() => unknown)[] = [];
 afterEach(async () => {

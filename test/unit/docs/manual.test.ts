@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { problemKinds } from '../../../src/agent/problems/kinds.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
-import { commandBlocks } from '../../manual/blocks.mjs';
+import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { keyNames } from './tables.ts';
 
 const root = resolve(import.meta.dirname, '../../..');

@@ -11,7 +11,7 @@ import { withProbeTimeout } from '../../../src/environment/probe-dependencies.ts
 import { type Clock, type DockerEngine, sleep } from '../../../src/interfaces/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { silentLogger } from '../registrator/support.ts';
+import { silentLogger } from '../../helpers/components/registrator.ts';
 import { address } from './fixtures.ts';
 
 const onEc2 = { '/sys/class/dmi/id/sys_vendor': 'Amazon EC2' };

@@ -29,7 +29,8 @@ import { openPacket, type Security } from '../../../src/gossip/memberlist/wire/p
 import { encodePushPull, StreamMessageReader } from '../../../src/gossip/memberlist/wire/stream-message.ts';
 import { messageType as serfType, userEvent } from '../../../src/gossip/serf/messages.ts';
 import { silentLogger } from '../../helpers/logger.ts';
-import { noMetrics, Pool, type PoolMember, port, stateOf } from './memberlist/support.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
+import { Pool, type PoolMember, port, stateOf } from '../../helpers/sim/memberlist-pool.ts';
 
 const seed = 3;
 const security: Security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };
@@ -140,7 +141,7 @@ test('a message is rebroadcast unchanged, including unknown fields, and only the
     datagrams: host.datagrams,
     streams: host.streams,
     logger: silentLogger,
-    metrics: noMetrics,
+    metrics: silentMetrics,
   });
   await serf.start();
   const peer = await rawPeer(pool, { address: '10.0.0.1' });

@@ -4,7 +4,7 @@ import { isSecretName } from '../../../src/lib/index.ts';
 import { matchesGlob } from '../../../src/registrator/engine/container-facts.ts';
 import type { RegistratorOptions } from '../../../src/registrator/index.ts';
 import { isSecretValue, withoutUrlSecrets } from '../../../src/registrator/mapping/secret-redaction.ts';
-import { type ContainerSpec, map } from './support.ts';
+import { type ContainerSpec, map } from '../../helpers/components/registrator.ts';
 
 const publish = { '80': ['8080'] };
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { type ACLAuthMethod, emptyService, emptyToken, type TxnOp } from '../../../src/model/index.ts';
 import type { Command, StateStore } from '../../../src/state/index.ts';
 import { masterToken, serverWithRules } from './acl/server-with-rules.ts';
-import { singleServer } from './single-server.ts';
+import { singleServer } from '../../helpers/sim/single-server.ts';
 
 const count = 2500;
 const numbers = Array.from({ length: count }, (_, n) => n);

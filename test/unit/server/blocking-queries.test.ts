@@ -14,7 +14,7 @@ import {
 import { expect, test } from 'vitest';
 import { sizeOf } from '../../helpers/settings.ts';
 import { check, service } from '../state/helpers.ts';
-import { type SingleServer, singleServer } from './single-server.ts';
+import { type SingleServer, singleServer } from '../../helpers/sim/single-server.ts';
 
 const nodeNames = ['n1', 'n2'];
 const serviceNames = ['web', 'api'];

@@ -7,10 +7,10 @@ import { type CallServer, serverMethods } from '../../../src/rpc/server-methods.
 import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { drainUntilNextTick, VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
-const metrics = { count() {}, gauge() {}, sample() {} };
 /** One shared error. Creating an error is expensive, and an outage of hours has thousands of failed calls. */
 const noRouteError = new RpcError('connect', 'no route to host');
 

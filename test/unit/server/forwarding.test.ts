@@ -8,6 +8,7 @@ import { Forwarding } from '../../../src/server/forwarding.ts';
 import type { Cluster, Consensus, Wan } from '../../../src/server/index.ts';
 import { LanServers } from '../../../src/server/lan-servers.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { serverMember } from './members.ts';
@@ -98,7 +99,7 @@ beforeEach(() => {
     clock,
     random: new SeededRandom(1),
     logger: silentLogger,
-    metrics: { count() {}, gauge() {}, sample() {} },
+    metrics: silentMetrics,
   });
 });
 

@@ -4,7 +4,7 @@ import { makeCertificateRequest } from '../../../src/codec/index.ts';
 import { anonymousTokenSecret, emptyPolicy, emptyToken } from '../../../src/model/index.ts';
 import type { AnyCallName, AnyCallReply } from '../../../src/rpc/server-methods.ts';
 import { insecureMethods } from '../../../src/rpc/server-methods.ts';
-import { type SingleServer, singleServer } from './single-server.ts';
+import { type SingleServer, singleServer } from '../../helpers/sim/single-server.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
 const master = '11111111-2222-4333-8444-555555555555';

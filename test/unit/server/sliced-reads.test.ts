@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { CallName } from '../../../src/model/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 import { check, register, service } from '../state/helpers.ts';
-import { singleServer } from './single-server.ts';
+import { singleServer } from '../../helpers/sim/single-server.ts';
 
 const many = 2000;
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';

@@ -13,7 +13,7 @@ import { reconcileMember } from '../../../src/server/leader/member-to-catalog.ts
 import { silentLogger } from '../../helpers/logger.ts';
 import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
-import { type SingleServer, singleServer } from './single-server.ts';
+import { type SingleServer, singleServer } from '../../helpers/sim/single-server.ts';
 
 const target = { datacenter: 'dc1', token: '', stale: false };
 const never = new AbortController().signal;

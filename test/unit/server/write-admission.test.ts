@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { byteStringFromUtf8 } from '../../../src/lib/index.ts';
 import { type CallName, leaderOutOfMemory, semaphoreFlags } from '../../../src/model/index.ts';
-import { type SingleServer, singleServer } from './single-server.ts';
+import { type SingleServer, singleServer } from '../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 let isFull: boolean;

@@ -15,7 +15,7 @@ import {
   StateStore,
   writeSnapshot,
 } from '../../../src/state/index.ts';
-import { differingPaths } from '../model/wire/differing-paths.ts';
+import { differingPaths } from '../../helpers/differing-paths.ts';
 import { check, register, service } from './helpers.ts';
 
 const fixture = (name: string): unknown =>

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { NodeService } from '../../../src/model/index.ts';
 import { explainMapping } from '../../../src/registrator/explain.ts';
 import { connectionAdvice, hostView, snippetOf } from '../../../src/views/index.ts';
-import { type ContainerSpec, inspectOf, map } from '../registrator/support.ts';
+import { type ContainerSpec, inspectOf, map } from '../../helpers/components/registrator.ts';
 
 const compose = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'db' };
 

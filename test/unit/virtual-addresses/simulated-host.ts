@@ -6,10 +6,11 @@ import { parseCidr } from '../../../src/lib/index.ts';
 import type { CheckServiceNode, HealthCheck, InterfaceAddress, NamedCaller } from '../../../src/model/index.ts';
 import { HostPrograms, VirtualAddresses, type VirtualAddressesOptions } from '../../../src/virtual-addresses/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { silentMetrics } from '../../helpers/metrics.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';
 import { MemoryFiles } from '../../helpers/sim/memory-files.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { singleServer } from '../server/single-server.ts';
+import { singleServer } from '../../helpers/sim/single-server.ts';
 import { FakeKernel } from './fake-kernel.ts';
 
 /** Longer than the pause between two batches, in ms. */
@@ -98,7 +99,7 @@ export class SimulatedHost {
       },
       onNodeMeta: (meta) => (this.nodeMeta = meta),
       onReleased: () => this.releases++,
-      metrics: { count() {}, gauge() {}, sample() {} },
+      metrics: silentMetrics,
       ...options,
     });
     void this.virtual.start();

@@ -20,8 +20,8 @@ import {
 } from '../../../helpers/agents/cluster.ts';
 import { Network } from '../../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { type Client, debianClient, describeWith } from '../../../interop/support/clients.ts';
-import { clusterPrerequisites } from '../../support/cluster-kind.ts';
+import { type Client, debianClient, describeWith } from '../../../helpers/programs/clients.ts';
+import { clusterPrerequisites } from '../../../helpers/agents/cluster-kind.ts';
 import { Prometheus } from './prometheus.ts';
 
 /** The time within which an agent must report a problem, in ms. Time spent waiting for a CPU is not counted. */

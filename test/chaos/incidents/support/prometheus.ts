@@ -5,8 +5,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { freePort } from '../../../helpers/free-ports.mjs';
-import type { Client } from '../../../interop/support/clients.ts';
-import { Program } from '../../../interop/support/program.ts';
+import type { Client } from '../../../helpers/programs/clients.ts';
+import { Program } from '../../../helpers/programs/program.ts';
 
 const rulesFile = resolve(import.meta.dirname, '../../../../deploy/alerts.yaml');
 const evaluatedLeaderMetric = 'test:evaluated_has_leader';

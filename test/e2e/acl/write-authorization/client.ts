@@ -1,6 +1,6 @@
 /** An HTTP client that reuses its connections and needs less CPU time than `fetch`. A run sends about 30,000 requests. */
 import { Agent, request } from 'node:http';
-import { managementToken } from '../../support/acl.ts';
+import { managementToken } from '../../../helpers/agents/acl.ts';
 
 interface Response {
   readonly status: number;

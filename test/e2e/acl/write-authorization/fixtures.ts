@@ -1,7 +1,7 @@
 /** Creates the tokens and other objects that exist before the first random write. */
 import type { TestAgent } from '../../../helpers/agents/test-agent.ts';
-import { createTokenWithRules } from '../../support/acl.ts';
-import { createCredentials, type Credentials } from '../../write-fuzz/credentials.ts';
+import { createTokenWithRules } from '../../../helpers/agents/acl.ts';
+import { createCredentials, type Credentials } from '../../../helpers/fuzz/credentials.ts';
 import type { Choices } from './choices.ts';
 import type { Client } from './client.ts';
 import { type Grants, randomPolicy } from './policies.ts';

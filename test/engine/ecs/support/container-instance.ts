@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { appendFile, readdir } from 'node:fs/promises';
 import type { Stack } from '../../../helpers/cloudformation.ts';
-import { startEngine, type TestEngine } from '../../support/dockerd.ts';
+import { startEngine, type TestEngine } from '../../../helpers/engine/dockerd.ts';
 import type { InstanceRecord } from './aws-mock.ts';
 import { EcsAgentMock } from './ecs-agent-mock.ts';
 import { InstanceSystem } from './instance-system.ts';

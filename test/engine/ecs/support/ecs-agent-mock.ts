@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { accountId, region } from '../../../helpers/cloudformation.ts';
-import type { TestEngine } from '../../support/dockerd.ts';
+import type { TestEngine } from '../../../helpers/engine/dockerd.ts';
 import { roleCredentials } from './aws-mock.ts';
 import type { MockResponse } from './namespace-sockets.ts';
 

@@ -11,7 +11,7 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { type InstanceSystem, openFilesMax } from './instance-system.ts';
-import { type BuildEngine, repository } from '../../support/images/base-images.ts';
+import { type BuildEngine, repository } from '../../../helpers/engine/images/base-images.ts';
 
 const run = promisify(execFile);
 

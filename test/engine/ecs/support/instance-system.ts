@@ -8,8 +8,8 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { TestEngine } from '../../support/dockerd.ts';
-import { programDirs } from '../../support/engine-programs.ts';
+import type { TestEngine } from '../../../helpers/engine/dockerd.ts';
+import { programDirs } from '../../../helpers/engine/engine-programs.ts';
 
 const run = promisify(execFile);
 

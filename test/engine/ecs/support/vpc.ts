@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
 import { decode, encode } from 'dns-packet';
-import type { TestEngine } from '../../support/dockerd.ts';
+import type { TestEngine } from '../../../helpers/engine/dockerd.ts';
 import { AwsMock, type InstanceRecord } from './aws-mock.ts';
 import { bindUdp, buffered, type Closable, serveHttp } from './namespace-sockets.ts';
 import { registryMock } from './registry-mock.ts';

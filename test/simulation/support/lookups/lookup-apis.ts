@@ -13,10 +13,11 @@ import { FailedRead } from '../../../../src/http/read-options.ts';
 import { ApiRequest, type HttpMessages, type RequestContext } from '../../../../src/http/request.ts';
 import type { Clock, Logger, Metrics, Random } from '../../../../src/interfaces/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 
 /** This logger reports the debug level as off, because debug logging disables the response caches. */
 export const logger: Logger = { ...silentLogger, wants: (level) => level !== 'debug', named: () => logger };
-export const metrics: Metrics = { count() {}, gauge() {}, sample() {} };
+export const metrics: Metrics = silentMetrics;
 
 /** A successful lookup. NXDOMAIN is a result without addresses. */
 export interface LookupResult {

@@ -7,7 +7,7 @@ import { byteStringFromUtf8, byteStringToUtf8 } from '../../../../src/lib/index.
 import type { Server } from '../../../../src/server/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import type { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { singleServer } from '../../server/single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 
 type Options = Parameters<ProcessRunner['run']>[1];
 

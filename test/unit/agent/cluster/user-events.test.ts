@@ -4,7 +4,7 @@ import { UserEvents, userEventsMax } from '../../../../src/agent/cluster/user-ev
 import { CallError, type NodeService, type UserEvent } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { singleServer } from '../../server/single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 import { service } from '../../state/helpers.ts';
 
 const index = { CreateIndex: 0, ModifyIndex: 0 };

@@ -8,7 +8,7 @@ import type { Cluster } from '../../../../src/server/cluster-interface.ts';
 import { hostReportsBytesMax } from '../../../../src/server/endpoints/host-reports.ts';
 import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
 import { sizeOf } from '../../../helpers/settings.ts';
-import { type SingleServer, singleServer } from '../../server/single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 import { sampleContainer, SimulatedHost } from './simulated-host.ts';
 
 let single: SingleServer;

@@ -6,7 +6,7 @@ import type { AgentProblem, NamedCaller, TimelineEvent } from '../../../../src/m
 import { callShapes } from '../../../../src/model/wire/index.ts';
 import type { ContainerExplanation, Registrator } from '../../../../src/registrator/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { noopLogger, type SingleServer } from '../../server/single-server.ts';
+import { noopLogger, type SingleServer } from '../../../helpers/sim/single-server.ts';
 
 export function sampleContainer(node: string, number: number): ContainerExplanation {
   const service = `service${number}`;

@@ -8,7 +8,7 @@ import type { ServiceDefinition } from '../../../../src/model/index.ts';
 import { conflictOf } from '../../../../src/registrator/reconcile/id-conflicts.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { map } from '../../registrator/support.ts';
+import { map } from '../../../helpers/components/registrator.ts';
 
 test('a container cannot use a service ID or check ID that differs from an existing one only in case', async () => {
   const state = new LocalState({

@@ -7,18 +7,18 @@ import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { createLocalBackend } from '../../../../src/agent/local/registrator-backend.ts';
 import { Registry } from '../../../../src/agent/local/registry.ts';
 import { createChecks } from '../../../../src/checks/index.ts';
-import type { Metrics, ProcessRunner } from '../../../../src/interfaces/index.ts';
+import type { ProcessRunner } from '../../../../src/interfaces/index.ts';
 import type { NamedCaller } from '../../../../src/model/index.ts';
 import { createServer, MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 import { nullProblems } from '../../../helpers/problems.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 const noProcesses: ProcessRunner = {
   run: async () => ({ exitCode: 0, signal: null, output: new Uint8Array(), outputBytesTotal: 0, timedOut: false }),
 };
@@ -28,7 +28,7 @@ const api = { token: '', replaceExistingChecks: false, origin: 'api' } as const;
 function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: false, fromFiles: true }) {
   const random = new SeededRandom(3);
   const store = new StateStore();
-  const log = new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics: noMetrics });
+  const log = new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics: silentMetrics });
   const server = createServer({
     datacenter: 'dc1',
     nodeName: 'n1',
@@ -39,7 +39,7 @@ function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: fal
     clock,
     random,
     logger: silentLogger,
-    metrics: noMetrics,
+    metrics: silentMetrics,
     store,
     log,
   });
@@ -55,7 +55,7 @@ function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: fal
     clock,
     random,
     logger: silentLogger,
-    metrics: noMetrics,
+    metrics: silentMetrics,
     processRunner: noProcesses,
     engines: [],
     aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),

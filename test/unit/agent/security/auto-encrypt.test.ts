@@ -5,7 +5,7 @@ import { serverHosts } from '../../../../src/agent/security/signing-servers.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { type SingleServer, singleServer } from '../../server/single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 const hourMs = 3_600_000;
 let single: SingleServer;

@@ -11,7 +11,7 @@ import type { CacheGeneration } from '../../../../src/lib/index.ts';
 import type { NamedCaller } from '../../../../src/model/index.ts';
 import { seedsOf } from '../../../helpers/settings.ts';
 import { masterToken, registration, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
-import { decodeReply } from '../../dns/dns-client.ts';
+import { decodeReply } from '../../../helpers/dns-client.ts';
 import { Client } from '../../http/client.ts';
 import { type Harness, listen, stopAll } from '../../http/harness.ts';
 import { readAll } from './support.ts';

@@ -6,7 +6,7 @@ import packet, { type RecordType } from 'dns-packet';
 import type { Responder } from '../../../../src/dns/responder.ts';
 import type { CallReply, CallRequest } from '../../../../src/model/index.ts';
 import type { ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
-import { decodeReply } from '../../dns/dns-client.ts';
+import { decodeReply } from '../../../helpers/dns-client.ts';
 
 export const readAll = 'node_prefix "" { policy = "read" } service_prefix "" { policy = "read" }';
 

@@ -6,7 +6,7 @@ import { formatBindingRule } from '../../../../src/cli/commands/acl-binding-rule
 import { formatRole } from '../../../../src/cli/commands/acl-role.ts';
 import { formatToken } from '../../../../src/cli/commands/acl-token.ts';
 import { goTime, mergeBy, parseNodeIdentities, parseServiceIdentities } from '../../../../src/cli/shared/acl.ts';
-import { type FakeAgent, fakeAgent } from '../in-process.ts';
+import { type FakeAgent, fakeAgent } from '../../../helpers/components/cli.ts';
 
 const id = (digit: string): string => '11111111-1111-1111-1111-111111111111'.replaceAll('1', digit);
 const index = { CreateIndex: 5, ModifyIndex: 9 };

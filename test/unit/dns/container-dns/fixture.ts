@@ -13,9 +13,9 @@ import { RecordingProblems } from '../../../helpers/problems.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { type DecodedReply, decodeReply } from '../dns-client.ts';
+import { type DecodedReply, decodeReply } from '../../../helpers/dns-client.ts';
 import { FakeCatalog } from '../fake-catalog.ts';
-import { silentMetrics } from '../silent-metrics.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 
 export const gateway = '127.0.0.1';
 /** The address that upstream resolvers return by default. */

@@ -5,7 +5,7 @@ import { responseCode } from '../../../../src/dns/wire/message.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { hasLoopbackRange } from '../../../helpers/loopback.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { queryTcp, queryUdp } from '../dns-client.ts';
+import { queryTcp, queryUdp } from '../../../helpers/dns-client.ts';
 import { addressesOf, gateway, outsideAddress, queryFor, startContainerDns, startUpstream } from './fixture.ts';
 
 const timeoutMs = 30_000;

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import type { ShortNames } from '../../../../src/dns/index.ts';
 import { responseCode } from '../../../../src/dns/wire/message.ts';
 import { hasLoopbackRange } from '../../../helpers/loopback.ts';
-import { decodeReply, queryTcp } from '../dns-client.ts';
+import { decodeReply, queryTcp } from '../../../helpers/dns-client.ts';
 import { addressesOf, outsideAddress, queryFor, startContainerDns } from './fixture.ts';
 
 const addresses: Readonly<Record<string, string>> = {

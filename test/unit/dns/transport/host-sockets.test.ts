@@ -7,8 +7,8 @@ import { parseConnectedLoopback } from '../../../../src/dns/transport/host-addre
 import { type Listener, listenUdp } from '../../../../src/dns/transport/udp-listener.ts';
 import { SystemClock } from '../../../../src/platform/system-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
-import { hasIpv6 } from '../dns-client.ts';
-import { silentMetrics } from '../silent-metrics.ts';
+import { hasIpv6 } from '../../../helpers/dns-client.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 
 const closing: (() => unknown)[] = [];
 afterEach(async () => {

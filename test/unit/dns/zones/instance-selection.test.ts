@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { recordType } from '../../../../src/dns/wire/message.ts';
 import type { CheckStatus, NodeService } from '../../../../src/model/index.ts';
-import type { DecodedReply } from '../dns-client.ts';
+import type { DecodedReply } from '../../../helpers/dns-client.ts';
 import { FakeCatalog } from '../fake-catalog.ts';
 import { clientOf } from '../responder-client.ts';
 

@@ -9,7 +9,7 @@ import { StreamMessageReader } from '../../../../src/gossip/memberlist/wire/stre
 import { silentLogger } from '../../../helpers/logger.ts';
 import { countFrom, runSeed as seed, sizeOf } from '../../../helpers/settings.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { Pool, port } from './support.ts';
+import { Pool, port } from '../../../helpers/sim/memberlist-pool.ts';
 
 const rounds = countFrom('PORTOLAN_FUZZ', sizeOf({ quick: 6000, soak: 20_000 }));
 const limitMs = Math.max(60_000, rounds * 2);

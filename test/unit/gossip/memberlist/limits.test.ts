@@ -13,7 +13,7 @@ import {
 import { openPacket, packetBudget, sealPackets, type Security } from '../../../../src/gossip/memberlist/wire/packet.ts';
 import { StreamMessageReader } from '../../../../src/gossip/memberlist/wire/stream-message.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { Pool, port } from './support.ts';
+import { Pool, port } from '../../../helpers/sim/memberlist-pool.ts';
 
 const plain: Security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };
 const encrypted: Security = { ...plain, keyring: new Keyring([new Uint8Array(32).fill(1)]) };

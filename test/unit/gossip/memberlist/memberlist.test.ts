@@ -13,7 +13,7 @@ import {
   suspect,
 } from '../../../../src/gossip/memberlist/wire/messages.ts';
 import { openPacket } from '../../../../src/gossip/memberlist/wire/packet.ts';
-import { Pool, type PoolMember, port, stateOf } from './support.ts';
+import { Pool, type PoolMember, port, stateOf } from '../../../helpers/sim/memberlist-pool.ts';
 
 const seed = 7;
 const key = (byte: number): Uint8Array => new Uint8Array(16).fill(byte);

@@ -2,13 +2,12 @@ import { describe, expect, test } from 'vitest';
 import type { MemberlistMember } from '../../../../src/gossip/memberlist/index.ts';
 import { type Intent, MemberTable } from '../../../../src/gossip/serf/member-table.ts';
 import { encodeTags } from '../../../../src/gossip/serf/tags.ts';
-import type { Metrics } from '../../../../src/interfaces/index.ts';
 import { memberStatus } from '../../../../src/model/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const hourMs = 3_600_000;
-const silentMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 
 function node(name: string, tags: Readonly<Record<string, string>> = {}): MemberlistMember {
   return {

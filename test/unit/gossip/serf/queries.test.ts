@@ -12,10 +12,10 @@ import { decodeRelay, encodeMessage, messageType, query, queryResponse } from '.
 import { Queries, type ReceivedQuery } from '../../../../src/gossip/serf/queries.ts';
 import type { SocketAddress } from '../../../../src/interfaces/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-const metrics = { count() {}, gauge() {}, sample() {} };
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8');
 const bytes = (value: string): Uint8Array => Buffer.from(value, 'utf8');
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SerfCluster, type SimMember } from '../../../simulation/support/serf-cluster.ts';
+import { SerfCluster, type SimMember } from '../../../helpers/sim/serf-cluster.ts';
 
 test('a reconnect to an unreachable member does not delay a join', async () => {
   const cluster = new SerfCluster(1);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { UserEvents } from '../../../../src/gossip/serf/user-events.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 test('a recent event and its queued broadcast do not keep the buffers alive that they were part of', () => {
@@ -7,7 +8,7 @@ test('a recent event and its queued broadcast do not keep the buffers alive that
     queue: { retransmitMultiplier: 4, memberCount: () => 3, lengthMax: 10 },
     bytesMax: 512,
     clock: new VirtualClock(),
-    metrics: { count() {}, gauge() {}, sample() {} },
+    metrics: silentMetrics,
     deliver: () => undefined,
   });
   events.fire('deploy', Buffer.alloc(65_536).subarray(0, 100), false);

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CacheGeneration } from '../../../../src/lib/index.ts';
 import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
-import { singleServer, type SingleServer } from '../../server/single-server.ts';
+import { singleServer, type SingleServer } from '../../../helpers/sim/single-server.ts';
 import { Client, getRequestText } from '../client.ts';
 import { type FakeReply, type Harness, listen, stopAll } from '../harness.ts';
 

@@ -2,7 +2,7 @@
 // the same records.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { CallName } from '../../../../src/model/index.ts';
-import { type SingleServer, singleServer } from '../../server/single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 
 let single: SingleServer;

@@ -2,7 +2,7 @@
 // versions.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { emptyPolicy, emptyRole, emptyToken, type CallName } from '../../../../src/model/index.ts';
-import { type SingleServer, singleServer } from '../../server/single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';

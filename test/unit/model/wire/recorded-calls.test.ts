@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { decodeMsgpack, decodeShape, encodeShape, type Shape } from '../../../../src/codec/index.ts';
 import { callShapes, serverCallShapes } from '../../../../src/model/wire/index.ts';
-import { differingPaths } from './differing-paths.ts';
+import { differingPaths } from '../../../helpers/differing-paths.ts';
 
 interface Recorded {
   readonly method?: string;

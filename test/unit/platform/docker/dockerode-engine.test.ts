@@ -17,7 +17,7 @@ import {
 import { engineEndpoint } from '../../../../src/platform/docker/endpoint-resolution.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { recordingLogger, recordingMetrics } from '../../checks/support.ts';
+import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 
 let dir: string;
 let server: Server;

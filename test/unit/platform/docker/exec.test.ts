@@ -7,7 +7,7 @@ import { EngineError } from '../../../../src/interfaces/index.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from '../../../../src/platform/docker/exec.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { recordingLogger, recordingMetrics } from '../../checks/support.ts';
+import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 
 interface Inspected {
   readonly Running: boolean;

@@ -11,7 +11,7 @@ import {
   type RegistratorOptions,
   settingsOf,
 } from '../../../../src/registrator/index.ts';
-import { type ContainerSpec, hostAddress, inspectOf, map, optionsOf } from '../support.ts';
+import { type ContainerSpec, hostAddress, inspectOf, map, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const web: ContainerSpec = { name: 'web1', image: 'acme/web:1', publish: { 80: ['8080'] } };
 

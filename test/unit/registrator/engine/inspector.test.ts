@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { type ContainerInspect, type DockerEngine, EngineError } from '../../../../src/interfaces/index.ts';
 import { createDryRunner, type RegistratorOptions } from '../../../../src/registrator/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { endpointsOf, hostAddress, idOf, inspectOf, optionsOf } from '../support.ts';
+import { endpointsOf, hostAddress, idOf, inspectOf, optionsOf } from '../../../helpers/components/registrator.ts';
 
 function dryRun(
   containers: readonly ContainerInspect[],

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { validateRegistratorOptions } from '../../../../src/registrator/index.ts';
 import { parseTemplate, TemplateError } from '../../../../src/registrator/labels/go-template.ts';
 import { templateDocumentOf, sampleDocument } from '../../../../src/registrator/labels/template-context.ts';
-import { inspectOf, optionsOf } from '../support.ts';
+import { inspectOf, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const options = optionsOf({ envAllow: ['A'] });
 const sample = sampleDocument(options);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { validateRegistratorOptions } from '../../../../src/registrator/index.ts';
-import { type ContainerSpec, map, optionsOf } from '../support.ts';
+import { type ContainerSpec, map, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const options = { tagsFromLabels: ['traefik.', 'team'] };
 const portLabel = (service: string): string => `traefik.http.services.${service}.loadbalancer.server.port`;

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/registrator/index.ts';
 import { splitTags } from '../../../../src/registrator/mapping/tag-parsing.ts';
 import { leftoverContainer, metaKeys } from '../../../../src/registrator/reconcile/ownership-metadata.ts';
-import { type ContainerSpec, idOf, map, optionsOf } from '../support.ts';
+import { type ContainerSpec, idOf, map, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const publish = { '80': ['8080'] };
 const both = { '80': ['8080'], '443': ['8443'] };

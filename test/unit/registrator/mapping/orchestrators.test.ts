@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { ContainerInspect, ServiceInspect } from '../../../../src/interfaces/index.ts';
 import { SwarmServices } from '../../../../src/registrator/engine/swarm-services.ts';
 import { mapContainer, type RegistratorOptions, settingsOf } from '../../../../src/registrator/index.ts';
-import { inspectOf, map, optionsOf } from '../support.ts';
+import { inspectOf, map, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const publish = { 80: ['8080'] };
 

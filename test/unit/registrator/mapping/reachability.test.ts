@@ -3,7 +3,14 @@
 import { describe, expect, test } from 'vitest';
 import type { ContainerInspect, NetworkInspect } from '../../../../src/interfaces/index.ts';
 import { type ContainerFacts, mapContainer, type Mapping, settingsOf } from '../../../../src/registrator/index.ts';
-import { type ContainerSpec, endpointsOf, hostAddress, inspectOf, map, optionsOf } from '../support.ts';
+import {
+  type ContainerSpec,
+  endpointsOf,
+  hostAddress,
+  inspectOf,
+  map,
+  optionsOf,
+} from '../../../helpers/components/registrator.ts';
 
 const networks = new Map<string, NetworkInspect>([
   ['lan', { Driver: 'macvlan' }],

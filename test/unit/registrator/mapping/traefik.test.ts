@@ -1,6 +1,6 @@
 // Tests the translation of labels that were written for Traefik's Docker provider.
 import { expect, test } from 'vitest';
-import { type ContainerSpec, endpointsOf, hostAddress, map } from '../support.ts';
+import { type ContainerSpec, endpointsOf, hostAddress, map } from '../../../helpers/components/registrator.ts';
 
 const options = { tagsFromLabels: ['traefik.'], defaultCheck: 'tcp' } as const;
 const port = (service: string): string => `http.services.${service}.loadbalancer.server.port`;

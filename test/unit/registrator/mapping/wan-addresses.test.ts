@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { mapContainer, settingsOf } from '../../../../src/registrator/index.ts';
-import { type ContainerSpec, inspectOf, map, optionsOf } from '../support.ts';
+import { type ContainerSpec, inspectOf, map, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const wanAddresses = { wan: '203.0.113.7', wan_ipv4: '203.0.113.7' };
 

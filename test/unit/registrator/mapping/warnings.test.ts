@@ -1,6 +1,6 @@
 // Tests which notes and skipped ports are reported as problems of a container.
 import { describe, expect, test } from 'vitest';
-import { type ContainerSpec, map } from '../support.ts';
+import { type ContainerSpec, map } from '../../../helpers/components/registrator.ts';
 
 const publish = { '80/tcp': ['8103'] };
 

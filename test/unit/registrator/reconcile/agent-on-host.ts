@@ -11,8 +11,9 @@ import { RecordingProblems } from '../../../helpers/problems.ts';
 import { type FakeContainerSpec, FakeEngine } from '../../../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { clientOf } from '../../dns/responder-client.ts';
-import { singleServer } from '../../server/single-server.ts';
-import { hostAddress, noMetrics as metrics, optionsOf, silentLogger as logger } from '../support.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
+import { hostAddress, optionsOf, silentLogger as logger } from '../../../helpers/components/registrator.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 
 /** The time in which a change must reach DNS, in ms. The engine takes 1 ms for a request, and no step uses a timer. */
 export const propagationMs = 10;

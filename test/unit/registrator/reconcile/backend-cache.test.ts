@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RegisteredService } from '../../../../src/registrator/index.ts';
 import { BackendCache } from '../../../../src/registrator/reconcile/backend-cache.ts';
-import { idOf, map } from '../support.ts';
+import { idOf, map } from '../../../helpers/components/registrator.ts';
 
 const [service] = map({ publish: { '80': ['8080'] } }).services;
 const definition = service!.definition;

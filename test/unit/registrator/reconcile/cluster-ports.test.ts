@@ -6,7 +6,7 @@ import type { Registrator, RegistratorOptions } from '../../../../src/registrato
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { clusterPortsOf, FakeTable } from '../../cluster-ports/support.ts';
-import { hostAddress, silentLogger } from '../support.ts';
+import { hostAddress, silentLogger } from '../../../helpers/components/registrator.ts';
 import { Host } from './simulated-host.ts';
 
 const chosenPort = { '80/tcp': [{ HostIp: '', HostPort: '' }] };

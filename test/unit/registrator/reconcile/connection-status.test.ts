@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { engineMessages, ConnectionTracker } from '../../../../src/registrator/reconcile/connection-status.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { recordingLogger, recordingMetrics } from '../../checks/support.ts';
+import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 
 test('each connection state change is logged once, with different messages for "never connected" and "connection lost"', () => {
   const { logger, lines } = recordingLogger();

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { ContainerInspect } from '../../../../src/interfaces/index.ts';
 import { ContainerLifecycle, type Verdict } from '../../../../src/registrator/reconcile/container-lifecycle.ts';
-import { optionsOf } from '../support.ts';
+import { optionsOf } from '../../../helpers/components/registrator.ts';
 
 const epochMs = Date.parse('2026-01-01T00:00:00Z');
 const timeOf = (seconds: number): string => new Date(epochMs + seconds * 1000).toISOString();

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { FakeEngine } from '../../../helpers/sim/fake-engine.ts';
-import { silentLogger } from '../support.ts';
+import { silentLogger } from '../../../helpers/components/registrator.ts';
 import { Host } from './simulated-host.ts';
 
 const published = { '80/tcp': [{ HostIp: '', HostPort: '9000' }] };

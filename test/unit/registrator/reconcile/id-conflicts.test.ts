@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import type { IdOwners, RegisteredService } from '../../../../src/registrator/index.ts';
 import { conflictOf, keyConflictOf } from '../../../../src/registrator/reconcile/id-conflicts.ts';
 import { ownershipMeta } from '../../../../src/registrator/reconcile/ownership-metadata.ts';
-import { hostAddress, map } from '../support.ts';
+import { hostAddress, map } from '../../../helpers/components/registrator.ts';
 
 const labels = { SERVICE_NAME: 'web', SERVICE_ID: 'web-1', SERVICE_CHECK_TTL: '1m' };
 const desired = map({ publish: { '80': ['8080'] }, labels }).services[0]!;

@@ -5,7 +5,8 @@ import { createRegistrator, type RegistratorOptions } from '../../../../src/regi
 import { FakeEngine } from '../../../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../support.ts';
+import { FakeBackend, optionsOf, silentLogger } from '../../../helpers/components/registrator.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 
 const randomId = '3f2b6c1e-8a4d-4c0f-9b7e-5d1a2c3e4f60';
 
@@ -22,7 +23,14 @@ test.each([
     engine.version = () => Promise.resolve({ Components: [{ Name: row.engine }] });
     const backend = new FakeBackend(clock);
     const runRegistrator = async (options: Partial<RegistratorOptions>): Promise<void> => {
-      const deps = { engine, backend, clock, random: new SeededRandom(1), logger: silentLogger, metrics: noMetrics };
+      const deps = {
+        engine,
+        backend,
+        clock,
+        random: new SeededRandom(1),
+        logger: silentLogger,
+        metrics: silentMetrics,
+      };
       const registrator = createRegistrator({ ...deps, options: optionsOf(options) });
       registrator.start();
       await clock.advance(1_000);

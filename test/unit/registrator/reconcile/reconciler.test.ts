@@ -12,7 +12,7 @@ import { isFailure } from '../../../../src/registrator/reconcile/container-lifec
 import { signalNumber } from '../../../../src/registrator/reconcile/stop-signals.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { FakeEngine } from '../../../helpers/sim/fake-engine.ts';
-import { silentLogger } from '../support.ts';
+import { silentLogger } from '../../../helpers/components/registrator.ts';
 import { Host, host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';

@@ -4,7 +4,8 @@ import { createRegistrator, type Registrator, type RegistratorOptions } from '..
 import { FakeEngine, type FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../support.ts';
+import { FakeBackend, optionsOf, silentLogger } from '../../../helpers/components/registrator.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 
 const started: Registrator[] = [];
 afterEach(async () => {
@@ -29,7 +30,7 @@ export class Host {
       clock: this.clock,
       random: new SeededRandom(1),
       logger,
-      metrics: noMetrics,
+      metrics: silentMetrics,
       ...deps,
     });
     registrator.start();

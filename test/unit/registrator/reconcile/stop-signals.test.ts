@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { ContainerInspect } from '../../../../src/interfaces/index.ts';
 import { stopReactionOf, StopSignals } from '../../../../src/registrator/reconcile/stop-signals.ts';
-import { inspectOf, optionsOf } from '../support.ts';
+import { inspectOf, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const container = inspectOf({});
 const startedMs = Date.parse(container.State!.StartedAt!);

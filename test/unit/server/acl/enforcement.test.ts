@@ -10,7 +10,7 @@ import {
 import type { ServerOptions } from '../../../../src/server/index.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { allTokens } from '../all-tokens.ts';
-import { singleServer, type SingleServer } from '../single-server.ts';
+import { singleServer, type SingleServer } from '../../../helpers/sim/single-server.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';
 const aclOn: NonNullable<ServerOptions['acl']> = {

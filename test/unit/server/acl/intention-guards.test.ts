@@ -1,7 +1,7 @@
 // Intentions match service names regardless of letter case, so their ACL checks must ignore it too.
 import { expect, test } from 'vitest';
 import { emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
-import { singleServer } from '../single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 
 const masterToken = '5ec2e7a0-0000-4000-8000-00000000dead';
 const Rules = `

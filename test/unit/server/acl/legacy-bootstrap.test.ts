@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import type { LegacyACLRequest } from '../../../../src/model/index.ts';
 import { MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { singleServer } from '../single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 
 test('a bootstrap is rejected after a Consul leader has performed a legacy bootstrap', async () => {
   const store = new StateStore();
   const clock = new VirtualClock();
-  const metrics = { count() {}, gauge() {}, sample() {} };
   const log = new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics });
   const acl = { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: '' } as const;
   const { server, call } = singleServer({ store, clock, log, acl });

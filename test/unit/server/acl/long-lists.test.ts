@@ -7,7 +7,7 @@ import { callShapes } from '../../../../src/model/wire/index.ts';
 import { OrderedMap } from '../../../../src/state/storage/ordered-map.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { allTokens } from '../all-tokens.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 const count = 3000;
 /** The maximum number of tokens processed between two clock reads. */

@@ -1,6 +1,6 @@
 // Starts a server that denies by default, and creates a token with the given rules.
 import { emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 export const masterToken = '5ec2e7a0-0000-4000-8000-00000000dead';
 

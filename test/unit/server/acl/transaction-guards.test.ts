@@ -2,7 +2,7 @@
 // registrations. The HTTP API has no intention operations, and it drops the `Kind` that marks a service as a proxy.
 import { expect, test } from 'vitest';
 import { emptyPolicy, emptyService, emptyToken, type TxnOp } from '../../../../src/model/index.ts';
-import { singleServer } from '../single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 
 const masterToken = '5ec2e7a0-0000-4000-8000-00000000dead';
 const denied = { Results: null, Errors: [{ OpIndex: 0, What: 'Permission denied' }] };

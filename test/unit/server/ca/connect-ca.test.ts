@@ -5,7 +5,7 @@ import { LeafCertificateCache } from '../../../../src/http/endpoints/leaf-certif
 import type { Logger } from '../../../../src/interfaces/index.ts';
 import { requireUsableCaSettings } from '../../../../src/server/index.ts';
 import { uncached } from '../../../helpers/uncached.ts';
-import { noopLogger, type SingleServer, singleServer } from '../single-server.ts';
+import { noopLogger, type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 beforeEach(async () => {

@@ -4,6 +4,7 @@ import { makeCertificateRequest } from '../../../../src/codec/index.ts';
 import type { IssuedCert } from '../../../../src/model/index.ts';
 import { MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { certificatesIn, isTrusted } from '../../../helpers/trust.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { type Datacenter, Datacenters } from '../datacenters.ts';
@@ -159,7 +160,6 @@ describe('only the primary owns the root', () => {
 
   test('a datacenter that switches between primary and secondary still trusts its earlier certificates', async () => {
     const store = new StateStore();
-    const metrics = { count() {}, gauge() {}, sample() {} };
     const log = new MemoryLog({ store, address: '192.0.2.9:8300', clock: all.clock, metrics });
     const settings = { store, log, connectEnabled: true };
     const begin = async (primaryDatacenter: string): Promise<Datacenter> => {

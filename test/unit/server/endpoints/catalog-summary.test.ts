@@ -3,7 +3,7 @@ import { Authorizer } from '../../../../src/server/acl/policy/authorizer.ts';
 import { parseRules } from '../../../../src/server/acl/policy/rule-parser.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { service } from '../../state/helpers.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 beforeEach(() => {

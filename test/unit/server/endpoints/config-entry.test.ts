@@ -3,8 +3,9 @@ import { beforeEach, expect, test } from 'vitest';
 import type { ConfigEntryBody } from '../../../../src/model/index.ts';
 import { MemoryLog } from '../../../../src/server/index.ts';
 import { type CommandName, type CommandOf, type CommandResult, StateStore } from '../../../../src/state/index.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 beforeEach(async () => {
@@ -145,7 +146,6 @@ class DelayedLog extends MemoryLog {
 
 test('two concurrent writes cannot together exceed the limit on targets', async () => {
   const store = new StateStore();
-  const metrics = { count() {}, gauge() {}, sample() {} };
   const log = new DelayedLog({ store, address: '127.0.0.1:8300', clock: new VirtualClock(), metrics });
   single = singleServer({ store, log });
   await single.server.start();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ConfigEntryBody } from '../../../../src/model/index.ts';
-import { singleServer } from '../single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 
 test('a chain is not returned if its splits repeat a long name too often', async () => {
   const { server, call } = singleServer({ connectEnabled: true });

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { summarizeServices } from '../../../../src/http/endpoints/service-summary.ts';
 import type { ConfigEntryRequest, NodeService } from '../../../../src/model/index.ts';
 import { service } from '../../state/helpers.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 beforeEach(() => {

@@ -10,7 +10,7 @@ import {
 } from '../../../../src/codec/index.ts';
 import { callShapes } from '../../../../src/model/wire/index.ts';
 import { check, service } from '../../state/helpers.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
 

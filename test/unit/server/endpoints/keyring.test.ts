@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { KeyringRequest, KeyringResponse } from '../../../../src/model/index.ts';
-import { singleServer } from '../single-server.ts';
+import { singleServer } from '../../../helpers/sim/single-server.ts';
 
 const list = { Operation: 'list', Key: '', Forwarded: false, RelayFactor: 0, LocalOnly: false } as const;
 

@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { autopilotDefaults, CallError } from '../../../../src/model/index.ts';
 import { MemoryLog } from '../../../../src/server/index.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 const address = '127.0.0.1:8300';
 const id = '01000000-0000-4000-8000-000000000001';
@@ -36,7 +37,7 @@ test('leadership is transferred to the given server, or to a server that Raft ch
   );
   const transfers: unknown[] = [];
   const { store, clock } = single;
-  const log = new MemoryLog({ store, address, clock, metrics: { count() {}, gauge() {}, sample() {} } });
+  const log = new MemoryLog({ store, address, clock, metrics: silentMetrics });
   log.transferLeadership = async (to?: string) => void transfers.push(to);
   const other = singleServer({ store, clock, log });
   expect(await other.call('Operator.TransferLeader', { ID: id })).toEqual({ Success: true });

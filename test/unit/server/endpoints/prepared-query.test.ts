@@ -17,7 +17,7 @@ import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { check, service } from '../../state/helpers.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 const session = '00000000-0000-4000-8000-000000000001';
 const Agent = { Datacenter: 'dc1', Node: 'self' };

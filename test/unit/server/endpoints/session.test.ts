@@ -4,8 +4,9 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type SessionRequest } from '../../../../src/model/index.ts';
 import { type Consensus, MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 const create = (Session: SessionRequest['Session'] = {}, on = single): Promise<string> =>
@@ -238,5 +239,3 @@ describe('the lock delay', () => {
     );
   });
 });
-
-const silentMetrics = { count() {}, gauge() {}, sample() {} };

@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type TxnOp, type TxnResponse } from '../../../../src/model/index.ts';
 import { check, service } from '../../state/helpers.ts';
-import { type SingleServer, singleServer } from '../single-server.ts';
+import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 
 let single: SingleServer;
 const txn = (...Ops: TxnOp[]): Promise<TxnResponse> => single.call('Txn.Apply', { Ops });

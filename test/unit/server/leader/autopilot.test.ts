@@ -6,6 +6,7 @@ import { LanServers } from '../../../../src/server/lan-servers.ts';
 import { Autopilot } from '../../../../src/server/leader/autopilot.ts';
 import { StateStore } from '../../../../src/state/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { idOf, serverMember, statusFromGossip } from '../members.ts';
 
@@ -62,7 +63,7 @@ beforeEach(() => {
       lan,
       clock,
       logger: silentLogger,
-      metrics: { count() {}, gauge() {}, sample() {} },
+      metrics: silentMetrics,
       healthIntervalMs,
       awaitsReplacements,
       statusOf: (id, address) => (responding.has(id) ? 'running' : statusFromGossip(lan)(id, address)),

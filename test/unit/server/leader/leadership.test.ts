@@ -2,9 +2,9 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Consensus } from '../../../../src/server/index.ts';
 import { type Duties, Leadership, reconcileIntervalMs } from '../../../../src/server/leader/leadership.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-const metrics = { count() {}, gauge() {}, sample() {} };
 let clock: VirtualClock;
 let events: string[];
 let isLeader: boolean;

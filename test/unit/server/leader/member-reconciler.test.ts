@@ -7,6 +7,7 @@ import { MemberReconciler } from '../../../../src/server/leader/member-reconcile
 import { StateStore } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { clientMember, idOf, serverMember, statusFromGossip } from '../members.ts';
 
 const never = new AbortController().signal;
@@ -32,7 +33,6 @@ beforeEach(() => {
   awaitsRejoins = false;
   members = () => [];
   clock = new BusyClock();
-  const metrics = { count() {}, gauge() {}, sample() {} };
   const memory = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics });
   const log: Consensus = Object.assign(Object.create(memory) as MemoryLog, {
     addVoter: async (id: string, address: string) => void actions.push(`voter ${id} ${address}`),

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
+import { silentMetrics as metrics } from '../../../helpers/metrics.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 test('onFirstUserWrite fires once, for an ACL policy write but not for a node registration', async () => {
-  const metrics = { count() {}, gauge() {}, sample() {} };
   const log = new MemoryLog({ store: new StateStore(), address: '127.0.0.1:8300', clock: new VirtualClock(), metrics });
   let callbacks = 0;
   log.onFirstUserWrite(() => callbacks++);

@@ -13,7 +13,7 @@ import {
   encodeCommand,
   UnknownCommandError,
 } from '../../../../src/state/index.ts';
-import { differingPaths } from '../../model/wire/differing-paths.ts';
+import { differingPaths } from '../../../helpers/differing-paths.ts';
 
 interface Recorded {
   readonly name: string;

@@ -4,7 +4,7 @@ import type { CheckDefinition } from '../../../../../src/model/index.ts';
 import type { ManagedCheck, Mapping, RegistratorOptions } from '../../../../../src/registrator/index.ts';
 import { needsShell, splitWords } from '../../../../../src/registrator/labels/shell-words.ts';
 import { checkWords } from '../../../../../src/registrator/mapping/checks/checks.ts';
-import { type ContainerSpec, idOf, map } from '../../support.ts';
+import { type ContainerSpec, idOf, map } from '../../../../helpers/components/registrator.ts';
 
 const publish = { '80': ['8080'] };
 const id = 'service:reghost:w1:80';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type ContainerSpec, hostAddress, map } from '../../support.ts';
+import { type ContainerSpec, hostAddress, map } from '../../../../helpers/components/registrator.ts';
 
 const publish = { 80: ['8080'] };
 

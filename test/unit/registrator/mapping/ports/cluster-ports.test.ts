@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { RegistratorOptions } from '../../../../../src/registrator/index.ts';
-import { type ContainerSpec, endpointsOf, hostAddress, map } from '../../support.ts';
+import { type ContainerSpec, endpointsOf, hostAddress, map } from '../../../../helpers/components/registrator.ts';
 
 const compose = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'db' };
 const clusterPorts = new Map([

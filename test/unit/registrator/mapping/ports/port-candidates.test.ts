@@ -5,7 +5,7 @@ import type { NetworkInspect } from '../../../../../src/interfaces/index.ts';
 import type { HostAddress, RegistratorOptions } from '../../../../../src/registrator/index.ts';
 import { pairBindings } from '../../../../../src/registrator/mapping/ports/host-bindings.ts';
 import { containerPort, parsePorts } from '../../../../../src/registrator/mapping/ports/container-port.ts';
-import { type ContainerSpec, hostAddress, map, endpointsOf } from '../../support.ts';
+import { type ContainerSpec, hostAddress, map, endpointsOf } from '../../../../helpers/components/registrator.ts';
 
 const two: ContainerSpec = { image: 'acme/two', expose: ['80', '443'] };
 

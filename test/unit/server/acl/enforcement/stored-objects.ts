@@ -1,7 +1,7 @@
 // The state that the guards read in the tests of this folder.
 import type { PreparedQuery } from '../../../../../src/model/index.ts';
 import { check } from '../../../state/helpers.ts';
-import { singleServer } from '../../single-server.ts';
+import { singleServer } from '../../../../helpers/sim/single-server.ts';
 import { serviceOf } from './guarded-call.ts';
 
 export const unknownId = '00000000-0000-4000-8000-000000000000';

@@ -1,7 +1,7 @@
 /** Provides the ACL configuration of test agents, and creates policies and tokens on them. */
 import { randomUUID } from 'node:crypto';
-import type { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { waitUntil } from '../../helpers/wait.ts';
+import type { TestAgent } from './test-agent.ts';
+import { waitUntil } from '../wait.ts';
 
 export const managementToken = 'a1f3c0de-0000-4000-8000-00000000beef';
 export const denyByDefault = { enabled: true, default_policy: 'deny' } as const;

@@ -3,10 +3,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { AgentProcess } from '../../helpers/agents/agent-process.ts';
-import { countFrom, runSeed } from '../../helpers/settings.ts';
-import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { waitUntil } from '../../helpers/wait.ts';
+import type { AgentProcess } from '../agents/agent-process.ts';
+import { countFrom, runSeed } from '../settings.ts';
+import { SeededRandom } from '../sim/seeded-random.ts';
+import { waitUntil } from '../wait.ts';
 
 /**
  * The number of HTTP requests per run. DNS runs send ten times as many packets. The default takes seconds, and a full

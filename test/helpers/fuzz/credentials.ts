@@ -1,6 +1,6 @@
 /** The keys and tokens of a fuzzer run. */
 import { generateKeyPairSync, sign } from 'node:crypto';
-import { TestAuthority } from '../../helpers/certificates.ts';
+import { TestAuthority } from '../certificates.ts';
 
 export const managementToken = 'fuzz-management-token';
 export const gossipKey = Buffer.alloc(32, 1).toString('base64');

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { waitUntil } from '../../helpers/wait.ts';
+import { waitUntil } from '../wait.ts';
 import type { Client } from './clients.ts';
 
 /** The timeout of a graceful shutdown, after which the program is killed (ms). */

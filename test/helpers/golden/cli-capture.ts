@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-export const captureDir = join(import.meta.dirname, '../fixtures/golden/cli');
+export const captureDir = join(import.meta.dirname, '../../fixtures/golden/cli');
 
 /** The names of the captures whose commands run without an agent. */
 export const withoutAgent: readonly string[] = `

@@ -1,5 +1,5 @@
 // Shared helpers for the registrator tests: minimal inspect documents, settings and an in-memory backend.
-import type { Clock, ContainerInspect, Logger, Metrics, PortBinding } from '../../../src/interfaces/index.ts';
+import type { Clock, ContainerInspect, Logger, PortBinding } from '../../../src/interfaces/index.ts';
 import { sleep } from '../../../src/interfaces/index.ts';
 import type { CheckStatus, ServiceDefinition } from '../../../src/model/index.ts';
 import { checkTypeOf } from '../../../src/model/index.ts';
@@ -164,8 +164,6 @@ export const silentLogger: Logger = {
   error: () => undefined,
   named: () => silentLogger,
 };
-
-export const noMetrics: Metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
 
 class RefusedError extends Error {
   readonly statusCode: number;

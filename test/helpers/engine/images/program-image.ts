@@ -68,11 +68,11 @@ async function put(from: string, to: string): Promise<void> {
  */
 export async function realConsul(): Promise<{ readonly binary: string } | { readonly reason: string }> {
   try {
-    const script = join(repository, 'test/bench/support/peer.sh');
+    const script = join(repository, 'test/helpers/programs/peer.sh');
     const { stdout } = await run('sh', [script], { timeout: 300_000 });
     return { binary: stdout.trim() };
   } catch (error) {
-    const reason = `test/bench/support/peer.sh failed: ${(error as Error).message.trim()}`;
+    const reason = `test/helpers/programs/peer.sh failed: ${(error as Error).message.trim()}`;
     if (process.env['CI'] === 'true') throw new Error(reason, { cause: error });
     console.log(`tests with a real Consul skipped: ${reason}`);
     return { reason };

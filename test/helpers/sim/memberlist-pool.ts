@@ -6,14 +6,13 @@ import {
   type MemberlistMember,
   type MemberlistOptions,
   type MemberlistProfile,
-} from '../../../../src/gossip/memberlist/index.ts';
-import type { Metrics } from '../../../../src/interfaces/index.ts';
-import { recordingLogger } from '../../../helpers/logger.ts';
-import { type LinkConditions, type SimHost, SimNetwork } from '../../../helpers/sim/network.ts';
-import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+} from '../../../src/gossip/memberlist/index.ts';
+import { recordingLogger } from '../logger.ts';
+import { silentMetrics } from '../metrics.ts';
+import { type LinkConditions, type SimHost, SimNetwork } from './network.ts';
+import { SeededRandom } from './seeded-random.ts';
+import { VirtualClock } from './virtual-clock.ts';
 
-export const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 export const port = 7946;
 
 export interface PoolMember {
@@ -84,7 +83,7 @@ export class Pool {
         datagrams: host.datagrams,
         streams: host.streams,
         logger,
-        metrics: noMetrics,
+        metrics: silentMetrics,
         delegate: {
           nodeMeta: () => added.meta,
           notifyJoin: note('join'),

@@ -77,7 +77,7 @@ export function npmConsul(): string | undefined {
 
 /** Returns the path of Consul 1.8.7. */
 export function realConsul(): string | undefined {
-  return fetched('test/bench/support/peer.sh');
+  return fetched('test/helpers/programs/peer.sh');
 }
 
 /**

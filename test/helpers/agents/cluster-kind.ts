@@ -4,8 +4,8 @@
  */
 import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import type { Kind } from '../../helpers/agents/cluster.ts';
-import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
+import type { Kind } from './cluster.ts';
+import { namespacesSkipReason } from './namespaces.ts';
 
 export interface ClusterPrerequisites {
   /** The path of the Consul binary. */
@@ -30,7 +30,7 @@ export function clusterPrerequisites(suite: string): ClusterPrerequisites | unde
   let consul = '';
   if (reason === undefined) {
     try {
-      const script = resolve(import.meta.dirname, '../../bench/support/peer.sh');
+      const script = resolve(import.meta.dirname, '../programs/peer.sh');
       consul = execFileSync('sh', [script], { stdio: ['ignore', 'pipe', 'inherit'] })
         .toString()
         .trim();
@@ -39,7 +39,7 @@ export function clusterPrerequisites(suite: string): ClusterPrerequisites | unde
     }
   }
   if (consul !== '') return { consul };
-  const line = `${suite}: ${reason ?? 'needs Consul 1.8.7 (test/bench/support/peer.sh)'}`;
+  const line = `${suite}: ${reason ?? 'needs Consul 1.8.7 (test/helpers/programs/peer.sh)'}`;
   if (process.env['CI'] === 'true') throw new Error(line);
   console.log(`${line} (skipped)`);
   return undefined;

@@ -9,11 +9,12 @@ import {
   type SerfOptions,
 } from '../../../src/gossip/index.ts';
 import { type MemberStatus, memberStatus } from '../../../src/model/index.ts';
-import { recordingLogger } from '../../helpers/logger.ts';
-import { MemoryAppendFile } from '../../helpers/sim/memory-append-file.ts';
-import { type LinkConditions, type SimHost, SimNetwork } from '../../helpers/sim/network.ts';
-import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { drainUntilNextTick, VirtualClock } from '../../helpers/sim/virtual-clock.ts';
+import { recordingLogger } from '../logger.ts';
+import { silentMetrics } from '../metrics.ts';
+import { MemoryAppendFile } from './memory-append-file.ts';
+import { type LinkConditions, type SimHost, SimNetwork } from './network.ts';
+import { SeededRandom } from './seeded-random.ts';
+import { drainUntilNextTick, VirtualClock } from './virtual-clock.ts';
 
 const port = 7946;
 /** The maximum time for any change to reach all members, in virtual ms. */
@@ -68,7 +69,7 @@ export class SerfCluster {
       datagrams: host.datagrams,
       streams: host.streams,
       logger,
-      metrics: { count() {}, gauge() {}, sample() {} },
+      metrics: silentMetrics,
       ...rest,
     });
     const member: SimMember = {

@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { join, resolve } from 'node:path';
 
-export const dnsFixtures = resolve(import.meta.dirname, '../fixtures/golden/dns');
-const runner = join(import.meta.dirname, 'replay/replay-dns.mjs');
+export const dnsFixtures = resolve(import.meta.dirname, '../../fixtures/golden/dns');
+const runner = join(import.meta.dirname, '../../golden/replay/replay-dns.mjs');
 
 export class DnsReplay {
   /** Maps `recording/case` to the mismatch, or to "" if the response matched. */

@@ -1,10 +1,11 @@
 // Creates a standalone in-memory server with a virtual clock. `call` makes RPC calls in its datacenter.
-import type { Logger, Metrics } from '../../../src/interfaces/index.ts';
+import type { Logger } from '../../../src/interfaces/index.ts';
 import type { CallName, CallReply, CallRequest } from '../../../src/model/index.ts';
 import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
-import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
+import { silentMetrics as metrics } from '../metrics.ts';
+import { SeededRandom } from './seeded-random.ts';
+import { VirtualClock } from './virtual-clock.ts';
 
 export const noopLogger: Logger = {
   trace() {},
@@ -14,7 +15,6 @@ export const noopLogger: Logger = {
   error() {},
   named: () => noopLogger,
 };
-const metrics: Metrics = { count() {}, gauge() {}, sample() {} };
 
 export interface SingleServer {
   readonly server: Server;

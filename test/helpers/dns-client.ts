@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { connect, createServer, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import packet, { type Answer, type Packet } from 'dns-packet';
-import { freePort } from '../../helpers/free-ports.mjs';
+import { freePort } from './free-ports.mjs';
 
 /** Whether this machine has an IPv6 loopback address. */
 export const hasIpv6 = Object.values(networkInterfaces()).some((all = []) =>
