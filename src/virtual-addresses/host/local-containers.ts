@@ -122,7 +122,7 @@ export class LocalContainers {
       const ids = new Set(current.filter(isValidPort).map(({ serviceId }) => serviceId));
       if (!isDeepStrictEqual(ids, this.#listedIds)) this.#onChange();
       this.#listedIds = ids;
-      this.#setPorts(current.filter((port) => this.#ports.get(port.serviceId)?.run === port.run));
+      this.#setPorts(inSameRuns(current, [...this.#ports.values()]));
     }
     return (this.#nextUpdate ??= this.#updates =
       this.#updates.then(async () => {
@@ -153,10 +153,7 @@ export class LocalContainers {
       this.#hasUserlandProxy = (await readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1';
     }
     if (prepared !== undefined && hasRules) await this.#bridgePorts.update(prepared);
-    if (prepared !== undefined) {
-      const runs = new Set(prepared.map(({ run }) => run));
-      this.#setPorts(containerPorts.list()?.filter(({ run }) => runs.has(run)) ?? []);
-    }
+    if (prepared !== undefined) this.#setPorts(inSameRuns(containerPorts.list() ?? [], prepared));
     if (!isDeepStrictEqual(before, [this.#filterError, this.#hasUserlandProxy])) this.#writePorts();
     this.#report();
     this.#save();
@@ -241,4 +238,10 @@ export class LocalContainers {
       },
     );
   }
+}
+
+/** Returns the ports of the container runs for which the host is prepared. A service ID changes with `docker rename`. */
+function inSameRuns(ports: readonly ContainerPort[], prepared: readonly ContainerPort[]): readonly ContainerPort[] {
+  const runs = new Set(prepared.map(({ run }) => run));
+  return ports.filter(({ run }) => runs.has(run));
 }

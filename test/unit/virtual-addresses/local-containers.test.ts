@@ -100,6 +100,14 @@ describe('local instances', () => {
 });
 
 describe('cluster ports', () => {
+  test('a renamed container gets a new service ID, and its cluster port stays open meanwhile', async () => {
+    await host.setLocal([db], [dbPort]);
+    const earlierBatches = host.kernel.batches.length;
+    await host.setLocal([{ ...db, ID: 'renamed' }], [{ ...dbPort, serviceId: 'renamed' }]);
+    expect(host.kernel.batches.slice(earlierBatches).join()).not.toMatch(/delete element ip portolan cluster_ports/);
+    expect(host.kernel.clusterPort(56_002)).toBe('172.17.0.3:5432');
+  });
+
   test('a published port is open on its address, and an unpublished one is not', async () => {
     await host.setLocal([web, db], [webPort, dbPort]);
     expect([host.kernel.clusterPort(56_001), host.kernel.clusterPort(56_002)]).toEqual([
