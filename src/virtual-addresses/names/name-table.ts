@@ -17,6 +17,11 @@ import { domainNameOf, type NameContext, ownerOf, WatchedName } from './watched-
 
 /** How long a lookup waits for the disk or the catalog if it can succeed without them, in ms. */
 const lookupWaitMs = 1000;
+/**
+ * How long an address without a name waits for its service, in ms. Each service that appears meanwhile could have the
+ * same hash by chance, so the time is limited.
+ */
+const adoptionMs = 600_000;
 
 export interface NameTableOptions extends AddressBookOptions, OwnServicesOptions {
   readonly dns: () => DnsOptions;
@@ -44,6 +49,7 @@ export class NameTable {
   readonly #shortNames = new Set<string>();
   /** The inherited addresses that the address book lacks, because its file was damaged or lost. */
   readonly #orphans = new Map<string, InheritedRoutes>();
+  #adoptionEndsMs: number | undefined;
   #connections: ReadonlyMap<string, number> = new Map();
   #counting: Promise<void> | undefined;
   #isOwnUpdateDue = false;
@@ -53,7 +59,7 @@ export class NameTable {
     this.#parts = parts;
     this.#book = new AddressBook(options);
     const watches = new CatalogWatches(parts.catalog, parts.signal, (datacenter, changed) => {
-      if (changed === 'all') this.#adoptOrphans(datacenter);
+      this.#adoptOrphans(datacenter, changed);
       this.#updateServices(changed === 'all' ? [...this.#byService.keys()] : changed);
     });
     this.#context = { ...parts, book: this.#book, watches, own: new OwnServices(options), dns: options.dns };
@@ -227,24 +233,42 @@ export class NameTable {
     for (const service of covering) for (const watched of this.#byService.get(service) ?? []) watched.update();
   }
 
-  /** An address is a hash, so the catalog's names reveal the names of most orphans. The others lose their targets. */
-  #adoptOrphans(datacenter: string): void {
+  /**
+   * An address is a hash, so the catalog's names reveal the names of most orphans. The others lose their targets, but
+   * are remembered for a while, because the catalog of a new cluster fills gradually.
+   */
+  #adoptOrphans(datacenter: string, changed: readonly string[] | 'all'): void {
+    const { clock, dns } = this.#options;
     const { watches, kernel } = this.#context;
-    if (this.#orphans.size === 0 || datacenter !== this.#options.dns().datacenter) return;
-    const services = [...watches.directoryOf(datacenter).names!.all];
+    if (this.#orphans.size === 0 || datacenter !== dns().datacenter) return;
+    this.#adoptionEndsMs ??= clock.monotonicMs() + adoptionMs;
+    if (clock.monotonicMs() > this.#adoptionEndsMs) return this.#orphans.clear();
+    const { all } = watches.directoryOf(datacenter).names!;
+    const services = changed === 'all' ? [...all] : changed.filter((service) => all.has(service));
     const realNetworks = this.#parts.realNetworks();
     const claims = new Map<string | undefined, VirtualName[]>();
-    for (const service of new Set(services.flatMap((each) => [each, baseNameOf(each) ?? each]))) {
-      const name = { datacenter, service, tag: '' };
+    for (const name of untaggedNamesOf(datacenter, services)) {
       const address = this.#names.has(keyOf(name)) ? undefined : this.#book.freeAddressFor(name, realNetworks);
       if (address !== undefined) claims.set(address, [...(claims.get(address) ?? []), name]);
     }
     for (const [address, inherited] of this.#orphans) {
       const [name, ...rivals] = claims.get(address) ?? [];
       const entry = name !== undefined && rivals.length === 0 ? this.#book.assign(name, realNetworks) : undefined;
-      if (entry === undefined) kernel.set(ownerOf(address), () => []);
-      else this.#watch(entry, { inherited });
+      if (entry !== undefined) {
+        this.#watch(entry, { inherited });
+        continue;
+      }
+      kernel.set(ownerOf(address), () => []);
+      this.#orphans.set(address, noRoutes);
     }
-    this.#orphans.clear();
   }
+}
+
+/** Returns the full names that cover the services, and their short names for each project that they may belong to. */
+function untaggedNamesOf(datacenter: string, services: readonly string[]): readonly VirtualName[] {
+  const covering = new Set(services.flatMap((service) => [service, baseNameOf(service) ?? service]));
+  return [...covering].flatMap((service) => {
+    const name = { datacenter, service, tag: '' };
+    return [name, ...[...service.matchAll(/-/g)].map(({ index }) => ({ ...name, project: service.slice(0, index) }))];
+  });
 }

@@ -53,10 +53,13 @@ export class Nft {
   /** Returns whether the table has its rules and this revision. `flush table` removes only the rules. */
   async isIntact(revision: number): Promise<boolean> {
     // Some versions complain about the sets that they have not read, so the exit code does not count.
-    const output = await this.#programs
-      .read(['nft', `list chain ${table} refuse; ${listRevision}`])
-      .catch((error: ProgramError) => error.output);
-    return output.includes('reject') && output.includes(`0x${revision.toString(16).padStart(8, '0')}`);
+    const outputOf = (commands: string): Promise<string> =>
+      this.#programs.read(['nft', commands]).catch((error: ProgramError) => error.output);
+    const revisionText = `0x${revision.toString(16).padStart(8, '0')}`;
+    const output = await outputOf(`list chain ${table} refuse; ${listRevision}`);
+    if (!output.includes('reject')) return false;
+    // nft 1.1 omits the elements of a set if the same run lists a chain.
+    return output.includes(revisionText) || (await outputOf(listRevision)).includes(revisionText);
   }
 
   /** @throws Error if the set does not exist. */

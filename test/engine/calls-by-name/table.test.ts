@@ -1,5 +1,6 @@
 // Generates names, ports, weights and addresses, lets the built agent load them with each version of nft, and compares
 // real connections with a model.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 import { seedsOf } from '../../helpers/settings.ts';
@@ -165,6 +166,9 @@ describe.skipIf(namespacesSkipReason() !== undefined)('the table in the kernel',
       await hostNft('flush table ip portolan');
       await expect.poll(() => hostNft('list chain ip portolan masquerading')).toContain('masquerade');
       for (const [name, address] of names) await expectModel(name, address);
+      // The agent checks the table every two seconds, and must now find it intact.
+      await sleep(3000);
+      expect(lab.agent.log.match(/writing it again/g)).toHaveLength(1);
     });
 
     test('a saved ruleset loads again, and works without the agent', async () => {

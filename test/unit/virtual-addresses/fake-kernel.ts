@@ -20,6 +20,8 @@ export class FakeKernel implements ProcessRunner {
   fdb: Record<string, string> = {};
   /** Returns how nft fails for a batch, if it does. */
   reject: (batch: string) => Partial<ProcessResult> | string | undefined = () => undefined;
+  /** Whether a set is listed without elements if the same run lists a chain, as by nft 1.1. */
+  omitsElementsBesideChain = false;
   /** Recorded output of nft by its arguments. It is used while there is no table. */
   recorded: Record<string, string> = {};
   /** The packets or remaining seconds of elements, by set and key. */
@@ -97,7 +99,9 @@ export class FakeKernel implements ProcessRunner {
     if (this.sets === undefined) throw new Error('Error: No such file or directory');
     if (args[0] !== '-j') {
       const revision = Number(this.keys('revision')[0]).toString(16).padStart(8, '0');
-      return `${this.ruleset === '' ? '' : 'reject'} elements = { 0x${revision} }`;
+      const listsChain = args[0]!.includes('list chain');
+      const rules = listsChain && this.ruleset !== '' ? 'reject' : '';
+      return listsChain && this.omitsElementsBesideChain ? rules : `${rules} elements = { 0x${revision} }`;
     }
     const [, , kind = '', , name = ''] = args;
     const valueOf = (text: string) => (text.includes(' . ') ? { concat: text.split(' . ') } : text.replaceAll('"', ''));

@@ -1,6 +1,6 @@
 // Tests which names get an address, and which instances their connections go to.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { parseCidr } from '../../../src/lib/index.ts';
+import { callMetaKeys, parseCidr } from '../../../src/lib/index.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
 
 const dayMs = 86_400_000;
@@ -106,6 +106,42 @@ describe('addresses', () => {
     await deregister('web', '10.0.0.1');
     await host.register('web', '10.0.0.2');
     expect(host.kernel.targets(address)).toEqual({ '10.0.0.2:3000': 1 });
+  });
+
+  test('without the file, the addresses of full and short names work again when a new cluster gets their services', async () => {
+    const Meta = containerMeta('a', 80, { [callMetaKeys.project]: 'my-shop', [callMetaKeys.shortName]: 'db' });
+    await host.register('my-shop-db', '10.0.0.1', { Meta });
+    const addresses = [await host.lookUp('my-shop-db'), await host.lookUp('my-shop-db', { project: 'my-shop' })];
+    const targets = () => addresses.map((address) => Object.keys(host.kernel.targets(address)));
+    host.virtual.stop();
+    await deregister('my-shop-db', '10.0.0.1');
+    await host.files.write('virtual-addresses.json', '[]');
+    await host.restart();
+    await host.clock.advance(60_000);
+    expect(targets()).toEqual([[], []]);
+    await host.register('my-shop-db', '10.0.0.2', { Meta });
+    expect(targets()).toEqual([['10.0.0.2:3000'], ['10.0.0.2:3000']]);
+  });
+
+  test('an address whose name stays unknown for ten minutes is not given to a service that appears later', async () => {
+    await host.register('web', '10.0.0.1');
+    const address = await host.lookUp('web');
+    host.virtual.stop();
+    await deregister('web', '10.0.0.1');
+    await host.files.write('virtual-addresses.json', '[]');
+    await host.restart();
+    await host.clock.advance(601_000);
+    await host.register('web', '10.0.0.2');
+    expect(host.kernel.targets(address)).toEqual({});
+  });
+
+  test('an intact table is not written again by an nft that omits the elements beside a chain', async () => {
+    host.kernel.omitsElementsBesideChain = true;
+    await host.register('web', '10.0.0.1');
+    await host.lookUp('web');
+    const batches = host.kernel.batches.length;
+    await host.clock.advance(10_000);
+    expect(host.kernel.batches).toHaveLength(batches);
   });
 
   test('names that do not change cause no batch and few requests', async () => {
