@@ -1,6 +1,7 @@
 // Tests the shipped ECS files on an isolated, simulated container instance. The tests run the user data script and
 // start the task definitions as the ECS agent would. AWS is simulated. The Docker engine, its bridge network, the
 // Consul server and the IP hop limit of metadata responses are real.
+// @schedule light
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';

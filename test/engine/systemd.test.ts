@@ -1,5 +1,6 @@
 // Tests the shipped unit under a real systemd, in a container that mounts this machine's programs. It covers readiness,
 // stop, leave, reload, crash recovery and the unit's sandbox.
+// @schedule light
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { copyFile, chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';

@@ -1,5 +1,6 @@
 // Tests complete Portolan agents in gossip pools with Consul: membership, joining and leaving, events, keys and
 // coordinates, within one datacenter and between two.
+// @schedule light
 import { execFile } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';

@@ -17,7 +17,7 @@ export interface Machine {
 const extraStepsMax = 3;
 /** The number of light steps beside a step that is marked `alone`. */
 const lightStepsMax = 2;
-/** The files of these suites start many programs at once, so each suite runs at most one file per core. */
+/** The files of these suites start many programs at once, so each suite gets only one of the extra steps. */
 const heavySuites = ['engine', 'chaos'];
 /** The period over which idle time is measured, in ms. It covers the startup of the step that was added last. */
 const sampleMs = 4000;
@@ -38,7 +38,7 @@ export function nextStep<S extends Schedulable>(
   if (running.length >= (hasIdleTime ? cores + extraStepsMax : cores)) return undefined;
   if (running.some(isAlone)) return running.filter(isLight).length < lightStepsMax ? queue.find(isLight) : undefined;
   const isFull = (suite: string): boolean =>
-    heavySuites.includes(suite) && running.filter((step) => step.suite === suite).length >= cores;
+    heavySuites.includes(suite) && running.filter((step) => step.suite === suite).length > cores;
   return queue.find(({ suite }) => !isFull(suite));
 }
 

@@ -15,7 +15,7 @@ const services = ['shop', ...Object.keys(neighbours)];
 const caller = {
   name: 'second-caller',
   image: 'portolan',
-  intervalMs: 50,
+  intervalMs: 100,
   targets: services.map((name) => `${name}.virtual.consul:80`),
 };
 /** Consecutive checks overlap by this time, in ms, because a call is logged only when it ends. */

@@ -22,9 +22,9 @@ test('more steps than cores run only while the CPU has idle time, and at most th
   expect(nextStep([short], [long, long, long, long, long], idle)).toBeUndefined();
 });
 
-test('the engine suite runs at most one file per core', () => {
-  expect(nextStep([engine, short], [engine], idle)).toBe(engine);
-  expect(nextStep([engine, short], [engine, engine], idle)).toBe(short);
+test('the engine suite runs at most one more file than there are cores', () => {
+  expect(nextStep([engine, short], [engine, engine], idle)).toBe(engine);
+  expect(nextStep([engine, short], [engine, engine, engine], idle)).toBe(short);
 });
 
 test('steps that run alone start before longer ones, without waiting for light steps', () => {
