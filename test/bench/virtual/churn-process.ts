@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { median } from '../support/stats.ts';
 
 export interface ChurnResult {
   /** The times from sending an isolated change until it took effect. */
@@ -26,6 +27,8 @@ const probePort = 9000;
 const delayMsMax = 30_000;
 /** The pause between two isolated changes, in ms. It exceeds the agent's pause between two batches. */
 const isolationMs = 300;
+/** The number of rounds into which the isolated changes and the idle time are divided. */
+const isolatedRounds = 5;
 const resolver = new Resolver();
 resolver.setServers(['127.0.0.1:8600']);
 
@@ -65,11 +68,14 @@ function cpuMs(): number {
   return 10 * fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0);
 }
 
-/** Repeats a step for the duration of a measurement. */
-async function measure(step: (count: number) => Promise<unknown>): Promise<{ cpu: number; ms: number; count: number }> {
+/** Repeats a step for at least a duration. */
+async function measure(
+  durationMs: number,
+  step: (count: number) => Promise<unknown>,
+): Promise<{ cpu: number; ms: number; count: number }> {
   const [startMs, startCpu] = [performance.now(), cpuMs()];
   let count = 0;
-  while (performance.now() - startMs < 1000 * seconds) await step(count++);
+  while (performance.now() - startMs < durationMs) await step(count++);
   return { cpu: cpuMs() - startCpu, ms: performance.now() - startMs, count };
 }
 
@@ -89,7 +95,7 @@ for (let first = existingNames; first < names; first += batch) {
 await register('probe', 0, 'passing');
 const probe = await resolve('probe');
 
-const busy = await measure((count) => {
+const busy = await measure(1000 * seconds, (count) => {
   const status = Math.floor(count / names) % 2 === 0 ? 'critical' : 'passing';
   return Promise.all([
     register(`name${count % names}`, existingNames === names ? 1 : 0, status),
@@ -97,21 +103,29 @@ const busy = await measure((count) => {
   ]);
 });
 const delaysMs: number[] = [];
-const isolated = await measure(async (count) => {
+async function changeProbe(isPassing: boolean): Promise<void> {
   await sleep(isolationMs);
-  const [startMs, isPassing] = [performance.now(), count % 2 === 1];
+  const startMs = performance.now();
   await register('probe', 0, isPassing ? 'passing' : 'critical');
   await until(probe, isPassing);
   delaysMs.push(performance.now() - startMs);
-});
-// A refused call makes the agent watch more closely for 30 s, so the idle agent gets the same calls.
-await register('probe', 0, 'critical');
-const idle = await measure(() => sleep(isolationMs).then(() => until(probe, false)));
-const idleShare = idle.cpu / idle.ms;
+}
+
+// The agent renews each watch every two minutes. The names were added together, so all renewals fall into few rounds.
+const rounds = [];
+await changeProbe(false);
+for (let round = 0; round < isolatedRounds; round++) {
+  const roundMs = (1000 * seconds) / isolatedRounds;
+  const isolated = await measure(roundMs, () => changeProbe(true).then(() => changeProbe(false)));
+  // A refused call makes the agent watch more closely for 30 s, so the idle agent gets the same calls.
+  const idle = await measure(roundMs, () => sleep(isolationMs).then(() => until(probe, false)));
+  const idleShare = idle.cpu / idle.ms;
+  rounds.push({ idleShare, cpuMsPerChange: (isolated.cpu - idleShare * isolated.ms) / (2 * isolated.count) });
+}
 const result: ChurnResult = {
   delaysMs,
-  cpuMsPerChange: (isolated.cpu - idleShare * isolated.ms) / isolated.count,
-  idleShare,
+  cpuMsPerChange: median(rounds.map(({ cpuMsPerChange }) => cpuMsPerChange)),
+  idleShare: median(rounds.map(({ idleShare }) => idleShare)),
   busyShare: busy.cpu / busy.ms,
 };
 console.log(JSON.stringify(result));

@@ -207,7 +207,7 @@ async function measureChanges(pid: number): Promise<Section> {
   });
   return {
     title: 'Changes of the rules',
-    method: `Each name has three instances and a virtual address on a client agent. The block list is another table with ${count(blockListLength)} networks. Each measurement takes ${churnSeconds} s. CPU time includes the agent's nft processes, and that of one change excludes the time of an agent without changes. The delay runs from sending a check's result to the server until a connection shows it.`,
+    method: `Each name has three instances and a virtual address on a client agent. The block list is another table with ${count(blockListLength)} networks. Each measurement takes ${churnSeconds} s. CPU time includes the agent's nft processes, and that of one change excludes the time of an agent without changes. Those two figures are medians of 5 rounds, so they omit the renewal of each name's watch every two minutes. The delay runs from sending a check's result to the server until a connection shows it.`,
     columns: [
       'Names',
       'CPU per change (ms)',
