@@ -22,6 +22,7 @@ import { median, quantile } from '../support/stats.ts';
 import type { ChurnResult } from './churn-process.ts';
 
 const isQuick = process.argv.includes('--quick');
+const skipsConnections = process.argv.includes('--only-changes');
 const [rounds, churnSeconds] = isQuick ? [1, 5] : [3, 20];
 const changesPerSecond = 30;
 const [publishedPort, proxiedPort, proxyPort] = [8000, 8001, 8100];
@@ -222,8 +223,17 @@ async function measureChanges(pid: number): Promise<Section> {
   };
 }
 
-try {
+async function publish(name: string, measure: () => Promise<Section>): Promise<void> {
   const loadAtStart = loadavg()[0]!;
+  const section = await measure();
+  printSection(section);
+  if (isQuick) return;
+  const results = join(process.cwd(), 'test/bench/results');
+  writeReport(results, name, describeMachine(loadAtStart), [section], 'npm run bench -- virtual');
+  checkThresholds([section]);
+}
+
+try {
   await router.connect([caller, target]);
   startAgent(target, 'server', '-server', '-bootstrap', '-client=0.0.0.0', '-virtual-addresses');
   const pid = startAgent(
@@ -233,13 +243,10 @@ try {
     '-retry-interval=1s',
     '-virtual-addresses',
   );
-  const sections = [await measureConnections(haproxyProgram), await measureChanges(pid)];
-  for (const section of sections) printSection(section);
-  if (!isQuick) {
-    const results = join(process.cwd(), 'test/bench/results');
-    writeReport(results, 'virtual-addresses', describeMachine(loadAtStart), sections, 'npm run bench -- virtual');
-    checkThresholds(sections);
-  }
+  const lookUpServer = ['dig', '+short', '@127.0.0.1', '-p', '8600', 'consul.service.consul'];
+  await waitUntil('the join', () => runIn(caller.netns, ...lookUpServer).then(Boolean, () => false), 120_000);
+  if (!skipsConnections) await publish('virtual-addresses', () => measureConnections(haproxyProgram));
+  await publish('virtual-changes', () => measureChanges(pid));
 } finally {
   await router.close();
   await Promise.all([caller.close(), target.close()]);

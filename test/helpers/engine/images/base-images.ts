@@ -37,7 +37,7 @@ export async function buildSkipReason(): Promise<string | undefined> {
     try {
       await run('sh', [join(import.meta.dirname, script), folder], { timeout: fetchLimitMs });
     } catch (error) {
-      const reason = `test/engine/support/images/${script} failed: ${(error as Error).message.trim()}`;
+      const reason = `test/helpers/engine/images/${script} failed: ${(error as Error).message.trim()}`;
       if (process.env['CI'] === 'true') throw new Error(reason, { cause: error });
       console.log(`image tests skipped: ${reason}`);
       return reason;
