@@ -1,61 +1,53 @@
 // Allocates loopback ports for programs that tests start. Another process could take a port between the check and the
 // program's start. To prevent that, the range lies above the kernel's ephemeral ports and the fixed ports in test
-// files, and concurrent test suites claim each port with a lock file.
+// files, and each test process claims whole blocks of it by listening on their first port. The kernel grants that port
+// to only one process, and releases it when the process ends in any way.
 import { createSocket } from 'node:dgram';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 
 const first = 61_000;
 const last = 65_499;
-const count = last - first + 1;
-let next = (process.pid * 331) % count;
+/** The number of ports in a block, including the one that holds the claim. It suffices for a few agents. */
+const blockSize = 20;
+const blockCount = (last - first + 1) / blockSize;
 
-const isTcpFree = (port) =>
+/** Processes start at different blocks, so that a port is rarely reused just after its program has ended. */
+let nextBlock = (process.pid * 31) % blockCount;
+/** The ports of this process's blocks that have not been handed out. */
+const unused = [];
+
+/** Returns a server that listens on the port, or undefined if the port is in use. */
+const tryListen = (port) =>
   new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', () => resolve(undefined));
+    server.listen(port, '127.0.0.1', () => resolve(server));
   });
+
+async function isTcpFree(port) {
+  const server = await tryListen(port);
+  if (server !== undefined) await new Promise((resolve) => server.close(resolve));
+  return server !== undefined;
+}
 
 const isUdpFree = (port) =>
   new Promise((resolve) => {
     const socket = createSocket('udp4');
-    socket.once('error', () => resolve(false));
+    socket.once('error', () => socket.close(() => resolve(false)));
     socket.bind(port, '127.0.0.1', () => socket.close(() => resolve(true)));
   });
 
-const claims = join(tmpdir(), 'portolan-test-ports');
-const claimed = [];
-process.once('exit', () => claimed.forEach((path) => rmSync(path, { force: true })));
-
-function isAlive(pid) {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return error.code === 'EPERM';
+/** Claims another block for the lifetime of this process, and returns its usable ports. */
+async function claimBlock() {
+  for (let tried = 0; tried < blockCount; tried++) {
+    const start = first + nextBlock * blockSize;
+    nextBlock = (nextBlock + 1) % blockCount;
+    const claim = await tryListen(start);
+    if (claim === undefined) continue;
+    claim.unref();
+    return Array.from({ length: blockSize - 1 }, (_, index) => start + 1 + index);
   }
-}
-
-/** Tries to claim the port for the lifetime of this process. */
-function claim(port) {
-  const path = join(claims, String(port));
-  // The directory is writable for everyone, because the next test run may belong to another user.
-  mkdirSync(claims, { recursive: true, mode: 0o777 });
-  try {
-    if (!isAlive(Number(readFileSync(path, 'utf8')))) rmSync(path, { force: true });
-  } catch {
-    // No lock file could be read, so the port is treated as unclaimed.
-  }
-  try {
-    writeFileSync(path, String(process.pid), { flag: 'wx' });
-  } catch (error) {
-    // If the folder belongs to another user, continue without a claim. The port is still checked by binding it.
-    return error.code !== 'EEXIST';
-  }
-  claimed.push(path);
-  return true;
+  throw new Error(`no port from ${first} to ${last} is free`);
 }
 
 /**
@@ -63,12 +55,11 @@ function claim(port) {
  * @throws Error if all ports are taken.
  */
 export async function freePort() {
-  for (let tried = 0; tried < count; tried++) {
-    const port = first + next;
-    next = (next + 1) % count;
-    if (claim(port) && (await isTcpFree(port)) && (await isUdpFree(port))) return port;
+  for (;;) {
+    if (unused.length === 0) unused.push(...(await claimBlock()));
+    const port = unused.shift();
+    if ((await isTcpFree(port)) && (await isUdpFree(port))) return port;
   }
-  throw new Error(`no port from ${first} to ${last} is free`);
 }
 
 /** Returns the given number of free ports. */
