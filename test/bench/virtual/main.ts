@@ -23,7 +23,9 @@ import type { ChurnResult } from './churn-process.ts';
 
 const isQuick = process.argv.includes('--quick');
 const skipsConnections = process.argv.includes('--only-changes');
-const [rounds, churnSeconds] = isQuick ? [1, 5] : [3, 20];
+/** The paths take turns in short runs, which vary much more than concurrent ones and therefore need more rounds. */
+const [concurrentRounds, alternatingRounds] = isQuick ? [1, 1] : [3, 15];
+const churnSeconds = isQuick ? 5 : 20;
 const changesPerSecond = 30;
 const [publishedPort, proxiedPort, proxyPort] = [8000, 8001, 8100];
 const paths = ['Published port', 'By name', 'By name, with retries', 'HAProxy'];
@@ -36,10 +38,10 @@ const blockListLength = 50_000;
 const unitsUs: Readonly<Record<string, number>> = { us: 1, ms: 1000, s: 1e6 };
 const requestsPerSecond = (output: string): number => Number(/Requests\/sec: +([\d.]+)/.exec(output)![1]);
 const workloads = [
-  { name: 'Throughput (MiB/s)', seconds: 3, args: ['-c4'], path: '/large', read: requestsPerSecond },
+  { name: 'Throughput (MiB/s)', seconds: 2, args: ['-c4'], path: '/large', read: requestsPerSecond },
   {
     name: 'Median latency (µs)',
-    seconds: 2,
+    seconds: 1,
     args: ['-c1', '--latency'],
     path: '/',
     isCost: true,
@@ -72,25 +74,22 @@ function startAgent({ netns, host }: typeof caller, name: string, ...flags: read
   return router.spawn(netns, ...program, `-node=${name}`, '-registrator', `-docker-host=${host}`, ...flags).pid!;
 }
 
-/** Starts a server for each path, because the TIME_WAIT sockets of one would slow down another. */
+/**
+ * Starts servers for each path, because the TIME_WAIT sockets of one would slow down another. Each path has two worker
+ * processes, because two are woken more often than one, which would count against the name with two instances.
+ */
 async function startPaths(haproxy: Client): Promise<readonly string[]> {
-  const site = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginxCommand('root /tmp; sendfile on; location = / { return 200; }')}`;
-  const servers = {
-    published: `${publishedPort}:80`,
-    proxied: `${proxiedPort}:80`,
-    single: '80',
-    'pair 1': '80',
-    'pair 2': '80',
-  };
-  for (const [name, ports] of Object.entries(servers)) {
-    await target.run(
-      `--publish=${ports}`,
-      `--label=SERVICE_NAME=${name.split(' ')[0]}`,
-      ...withPrograms,
-      'sh',
-      '-c',
-      site,
-    );
+  const servers = [
+    { name: 'published', ports: `${publishedPort}:80`, workers: 2 },
+    { name: 'proxied', ports: `${proxiedPort}:80`, workers: 2 },
+    { name: 'single', ports: '80', workers: 2 },
+    { name: 'pair', ports: '80', workers: 1 },
+    { name: 'pair', ports: '80', workers: 1 },
+  ];
+  for (const { name, ports, workers } of servers) {
+    const nginx = nginxCommand('root /tmp; sendfile on; location = / { return 200; }', workers);
+    const script = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginx}`;
+    await target.run(`--publish=${ports}`, `--label=SERVICE_NAME=${name}`, ...withPrograms, 'sh', '-c', script);
   }
   const config = join(directory, 'haproxy.cfg');
   writeFileSync(
@@ -139,7 +138,7 @@ async function measureConnections(haproxy: Client): Promise<Section> {
         progress(`${paths[at]}: ${/(Non-2xx|Socket errors).*/.exec(output)![0]}`);
       samples[at]!.push(read(output));
     };
-    for (let round = 0; round < rounds; round++) {
+    for (let round = 0; round < (isConcurrent ? concurrentRounds : alternatingRounds); round++) {
       if (isConcurrent) await Promise.all(paths.map((_, at) => sample(at)));
       else for (const at of paths.keys()) await sample(at);
     }
@@ -152,7 +151,7 @@ async function measureConnections(haproxy: Client): Promise<Section> {
   }
   return {
     title: 'Connections by name',
-    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own server. A call by name goes to a cluster port, and the name with retries has two servers. HAProxy runs in TCP mode on the caller's host. The paths take turns, except for new connections, which all make at the same time for a whole minute. The last three columns are ratios to the published port, and all figures are medians of ${rounds} rounds.`,
+    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own two nginx workers. A call by name goes to a cluster port. The name with retries has its workers in two containers, and the other paths have them in one. HAProxy runs in TCP mode on the caller's host. The paths take turns in ${alternatingRounds} rounds, except for new connections, which all make at the same time in ${concurrentRounds} rounds of a whole minute. The last three columns are ratios to the published port, and all figures are medians of the rounds.`,
     columns: ['Benchmark', ...paths],
     rows,
     data,

@@ -113,9 +113,13 @@ export const withPrograms: readonly string[] = [
   ...['--tmpfs=/tmp', 'acme/plain'],
 ];
 
-/** Returns a shell command that runs nginx with one `server` block in a container from {@link withPrograms}. */
-export function nginxCommand(server: string): string {
+/**
+ * Returns a shell command that runs nginx with one `server` block in a container from {@link withPrograms}.
+ * @param workers the number of worker processes. Each has its own socket, and gets a random share of the connections.
+ */
+export function nginxCommand(server: string, workers = 1): string {
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path /tmp;`).join(' ');
-  const config = `user root root; daemon off; pid /tmp/pid; events {} http { access_log off; ${paths} server { listen 80; ${server} } }`;
+  const main = `user root root; daemon off; pid /tmp/pid; worker_processes ${workers}; events {}`;
+  const config = `${main} http { access_log off; ${paths} server { listen 80 reuseport; ${server} } }`;
   return `echo '${config}' >/tmp/nginx.conf; exec nginx -e stderr -c /tmp/nginx.conf`;
 }
