@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Call, serve } from '../../engine/calls-by-name/checked-calls.ts';
 import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
-import { currentRelease, lastRelease, type Release } from '../../engine/calls-by-name/releases.ts';
+import { currentRelease, earlierRelease, type Release } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { debianClient } from '../../helpers/programs/clients.ts';
@@ -146,7 +146,7 @@ async function measure(release: Release): Promise<Measurement> {
 
 const reason = await buildSkipReason();
 if (reason !== undefined) throw new Error(reason);
-const releases = [await currentRelease(), await lastRelease()] as const;
+const releases = [await currentRelease(), await earlierRelease('0.2.0')] as const;
 const loadAtStart = loadavg()[0]!;
 const [current, last] = [await measure(releases[0]), await measure(releases[1])];
 const rows = events.map(({ name, hasProxyResult }, at) => ({

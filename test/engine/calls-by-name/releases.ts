@@ -1,7 +1,8 @@
-/** Provides the image and the Compose file of this checkout, and of the last release. */
+/** Provides the image and the Compose file of this checkout, and of earlier releases. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmod, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
 import { imageArchive } from '../../helpers/engine/images/image-cache.ts';
@@ -14,8 +15,9 @@ export interface Release {
   readonly directory: string;
 }
 
-/** The commit of version 0.2.0. */
-const lastReleaseCommit = '6b551ca';
+const releaseCommits = { '0.2.0': '6b551ca', '0.3.0': '609edb6d' } as const;
+
+export type ReleasedVersion = keyof typeof releaseCommits;
 
 export async function currentRelease(): Promise<Release> {
   const archive = imageArchive();
@@ -23,19 +25,41 @@ export async function currentRelease(): Promise<Release> {
   return { image: 'portolan', archive, directory: repository };
 }
 
-/** Builds the last release from the repository's history, once. */
-export async function lastRelease(): Promise<Release> {
-  const directory = join(repository, '.cache/releases', lastReleaseCommit);
-  const release = { image: 'portolan:0.2.0', archive: `${directory}.tar`, directory };
+/** Builds an earlier release from the repository's history, once. */
+export async function earlierRelease(version: ReleasedVersion): Promise<Release> {
+  const commit = releaseCommits[version];
+  const cache = join(repository, '.cache/releases', version);
+  const release = {
+    image: `portolan:${version}`,
+    archive: join(cache, 'image.tar'),
+    directory: join(cache, 'checkout'),
+  };
   if (existsSync(release.archive)) return release;
-  const script = `rm -rf "$1"; mkdir -p "$1"; git archive ${lastReleaseCommit} | tar -x -C "$1"; cd "$1"; node deploy/build/setup.mjs --build`;
-  await promisify(execFile)('sh', ['-ec', script, '-', directory], { cwd: repository });
+  // Several test files may build the same release at once, so only a complete build gets the final name.
+  await mkdir(dirname(cache), { recursive: true });
+  const temporary = await mkdtemp(`${cache}-`);
+  try {
+    await buildRelease(commit, release.image, temporary);
+    await chmod(temporary, 0o755);
+    await rename(temporary, cache).catch((error: unknown) => {
+      if (!existsSync(release.archive)) throw error;
+    });
+  } finally {
+    await rm(temporary, { recursive: true, force: true });
+  }
+  return release;
+}
+
+/** Writes `checkout` and `image.tar` into a directory. */
+async function buildRelease(commit: string, image: string, directory: string): Promise<void> {
+  const checkout = join(directory, 'checkout');
+  const script = 'mkdir "$1"; git archive "$2" | tar -x -C "$1"; cd "$1"; node deploy/build/setup.mjs --build';
+  await promisify(execFile)('sh', ['-ec', script, '-', checkout, commit], { cwd: repository });
   const build = await BuildEngine.start({ kind: 'docker-28' });
   try {
-    await build.cli(['build', '-t', release.image, '.'], { cwd: directory, env: { DOCKER_BUILDKIT: '0' } });
-    await build.engine.docker('save', '-o', release.archive, release.image);
+    await build.cli(['build', '-t', image, '.'], { cwd: checkout, env: { DOCKER_BUILDKIT: '0' } });
+    await build.engine.docker('save', '-o', join(directory, 'image.tar'), image);
   } finally {
     await build.engine.close();
   }
-  return release;
 }

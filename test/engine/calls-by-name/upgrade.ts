@@ -6,7 +6,7 @@ import type { VirtualAddressesView } from '../../../src/model/index.ts';
 import type { Machine } from '../production/machine.ts';
 import { serve, wrongAnswers } from './checked-calls.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
-import { currentRelease, lastRelease, type Release } from './releases.ts';
+import { currentRelease, earlierRelease, type Release } from './releases.ts';
 
 const timeout = 900_000;
 
@@ -64,7 +64,7 @@ export function describeUpgrade(skipReason: string | undefined): void {
     }
 
     beforeAll(async () => {
-      [current, last] = [await currentRelease(), await lastRelease()];
+      [current, last] = [await currentRelease(), await earlierRelease('0.2.0')];
       cluster = await ComposeCluster.create([hostKinds.plain, hostKinds.plain, hostKinds.ufw]);
       const [a, , c] = cluster.hosts;
       branch = cluster.addMachine('branch', hostKinds.plain);
