@@ -199,10 +199,11 @@ const tableText = (range: string): string => `table ${table} {
   chain cluster_port {
     ip daddr != 127.0.0.0/8 fib daddr type local meta priority set tcp dport map @cluster_ports ct label set 126 dnat ip addr . port to meta priority map @targets # if containers
   }
-  # Only containers may use virtual addresses. Both translation chains run before Docker's.
+  # Only containers may use virtual addresses. Both translation chains run before Docker's. They also see the next packet
+  # of a connection whose conntrack entry is gone. Its target is unknown, so it stays untranslated and is refused.
   chain translate_received {
     type nat hook prerouting priority -110
-    iifname @containers meta l4proto tcp ip daddr @names goto pick
+    iifname @containers tcp flags & (syn | ack) == syn ip daddr @names goto pick
     iifname @containers goto cluster_port
     ip saddr @members goto cluster_port
     ip saddr @allowed_networks goto cluster_port
@@ -211,7 +212,7 @@ const tableText = (range: string): string => `table ${table} {
   # The host's own programs may use virtual addresses and cluster ports.
   chain translate_own {
     type nat hook output priority -110
-    meta l4proto tcp ip daddr @names goto pick
+    tcp flags & (syn | ack) == syn ip daddr @names goto pick
     goto cluster_port
   }
 
@@ -259,8 +260,9 @@ const tableText = (range: string): string => `table ${table} {
     meta l4proto tcp reject with tcp reset
     reject
   }
-  # Tells the agent of calls without a target, and of datagrams, which never have one.
+  # Tells the agent of new calls without a target, and of datagrams, which never have one.
   chain record_and_refuse {
+    tcp flags & (syn | ack) != syn goto refuse
     ct state new meta l4proto { tcp, udp } update @refused { ip daddr . meta l4proto . th dport }
     goto refuse
   }
@@ -272,10 +274,11 @@ const tableText = (range: string): string => `table ${table} {
     ip daddr ${range} ip daddr != @real_networks goto refuse
     ct label 126 oifname @containers meta mark set meta mark | ${acceptMark} # if containers
   }
-  # Refuses the untranslated packets of the host's programs.
+  # Refuses the untranslated packets of the host's programs. A packet that conntrack rejects has no direction.
   chain output {
     type filter hook output priority -10
     ip daddr ${range} ip daddr != @real_networks ct direction original goto record_and_refuse
+    ip daddr ${range} ip daddr != @real_networks ct state invalid goto refuse
   }
   # Replies must return through this host. A third attempt may go to the first target again, so it gets another source
   # port. The others keep theirs, because random ports would often meet a TIME_WAIT socket of the instance.

@@ -1,5 +1,5 @@
 // Sends real connections through the table that the built agent writes, while instances fail and stay registered.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 import { range, TableLab } from './table-lab.ts';
 
@@ -141,6 +141,32 @@ describe.skipIf(namespacesSkipReason() !== undefined)('failover in the kernel', 
       for (const each of results) expectEvenShares(each, targets, 500);
     });
   });
+
+  // Without nf_conntrack_tcp_loose, conntrack rejects the next packet instead of creating an entry for it.
+  test.each([
+    ['container', 1],
+    ['container', 0],
+    ['host', 1],
+    ['host', 0],
+  ] as const)(
+    'a connection from the %s is reset without its conntrack entry, and sends no data (tcp_loose = %i)',
+    async (from, isLoose) => {
+      const { address, targets } = await lab.service(`forgotten-${from}-${isLoose}`, 3);
+      await lab.sh(lab.host, `sysctl -qw net.netfilter.nf_conntrack_tcp_loose=${isLoose}`);
+      onTestFinished(async () => void (await lab.sh(lab.host, 'sysctl -qw net.netfilter.nf_conntrack_tcp_loose=1')));
+      expect(targets).toContain(await lab.callers[from].run('open', address));
+      // The second host is also the default gateway, so it would see an untranslated packet too.
+      const destinations = [address, ...targets.map((target) => target.split(':')[0])].join(', ');
+      const countData = `ip daddr { ${destinations} } tcp flags & psh == psh counter`;
+      const counter = await lab.addRules(lab.remote, 'filter hook prerouting priority -400', countData);
+
+      await lab.recreateAddress();
+      expect(await lab.callers[from].run('send')).toBe('ECONNRESET');
+      expect(await lab.nft(lab.remote, `list table ip ${counter}`)).toContain('counter packets 0 ');
+      expect(await lab.nft(lab.host, 'list set ip portolan refused')).not.toContain(`${address} `);
+      expect(await lab.status(`forgotten-${from}-${isLoose}`)).toMatchObject({ connections: 1 });
+    },
+  );
 
   test('the agent reports what fails, and retries continue without it', async () => {
     const { address, targets } = await lab.service('blocked', 2);

@@ -134,16 +134,26 @@ export class TableLab {
     return { address: await this.resolve(name), targets };
   }
 
-  /** Adds a chain of another program. */
-  async addRules(host: Host, hook: string, ...rules: readonly string[]): Promise<void> {
+  /** Adds a chain of another program, and returns the name of its table. */
+  async addRules(host: Host, hook: string, ...rules: readonly string[]): Promise<string> {
     const chain = `other${++this.#lastChain}`;
     await this.nft(host, `table ip ${chain} { chain ${chain} { type ${hook};\n${rules.join('\n')}\n}\n}`);
+    return chain;
   }
 
   /** Applies a rule such as `drop` to the packets that arrive for the targets. */
-  fail(targets: readonly string[], action: string): Promise<void> {
+  async fail(targets: readonly string[], action: string): Promise<void> {
     const addresses = targets.map((target) => target.split(':')[0]).join(', ');
-    return this.addRules(this.remote, 'filter hook prerouting priority -400', `ip daddr { ${addresses} } ${action}`);
+    await this.addRules(this.remote, 'filter hook prerouting priority -400', `ip daddr { ${addresses} } ${action}`);
+  }
+
+  /** Removes the host's address and adds it again, as a VPN's restart does. The kernel forgets the masqueraded connections. */
+  async recreateAddress(): Promise<void> {
+    const address = `${this.host.address}/24 dev eth0`;
+    await this.sh(
+      this.host,
+      `ip address delete ${address}; ip address add ${address}; ip route replace default via ${this.remote.address}`,
+    );
   }
 
   nft(host: Host, commands: string, directory = '/usr/sbin'): Promise<string> {
