@@ -41,7 +41,17 @@ export {
   redactUrls,
 } from './redaction.ts';
 export { trimTrailing } from './trim-trailing.ts';
-export { callMetaKeys } from './call-meta-keys.ts';
+export { callMetaKeys, ownershipMetaKeys, parseContainerPort, readServiceMeta } from './service-meta.ts';
+export {
+  baseNameOf,
+  belongsTo,
+  mayBelongTo,
+  type PortRule,
+  portRulesOf,
+  routeOf,
+  routesByPort,
+} from './call-selection.ts';
+export { labelSuggestion, stateNotePrefixes, suggestsNameLabel } from './registrator-notes.ts';
 export { Backoff, backoffMs } from './async/backoff.ts';
 export { CertificateDeadlines } from './certificate-deadlines.ts';
 export { followQuery } from './async/follow-query.ts';

@@ -2,6 +2,7 @@
  * The report that each agent sends to the leader, so that any host can explain any other. It holds only what the
  * catalog lacks: services and check results are read from the catalog.
  */
+import { mayBelongTo } from '../lib/index.ts';
 import type { AgentProblem } from './problem.ts';
 import type { DCRequest, WriteRequest } from './query-options.ts';
 import type { TimelineEvent } from './timeline.ts';
@@ -165,9 +166,7 @@ export function needsAttention({ warnings = [], skipped }: ReportedContainer): b
 
 /** Returns the part of a report that concerns a service or container, with all of the agent's problems. */
 export function reportAbout<R extends HostReport>(report: R, name: string): R {
-  const wanted = name.toLowerCase();
-  const matches = (each: string): boolean =>
-    [each, each.replace(/-\d+$/, '')].some((it) => it.toLowerCase() === wanted);
+  const matches = (each: string): boolean => mayBelongTo(name, each);
   const exits = report.exits.filter(({ container, services }) => [container, ...services].some(matches));
   const exited = new Set(exits.map(({ id }) => id));
   const containers = report.containers.filter((each) => exited.has(each.id) || namesOf(each).some(matches));

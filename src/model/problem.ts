@@ -1,7 +1,9 @@
+import type { ProblemCode } from '../interfaces/index.ts';
+
 /** A current problem of an agent, as `/v1/agent/problems` reports it. */
 export interface AgentProblem {
-  /** Identifies the kind of problem, such as `no_leader`. */
-  readonly code: string;
+  /** Identifies the kind of problem, such as `no_leader`. An agent of a later version may send other codes. */
+  readonly code: ProblemCode;
   /** `critical` means that requests fail or return outdated data now; `warning` means that they may soon. */
   readonly severity: 'critical' | 'warning';
   readonly title: string;

@@ -4,7 +4,7 @@
  * It is computed here only for containers that the reconciler has not processed.
  */
 import { type Clock, type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
-import { runSliced } from '../lib/index.ts';
+import { baseNameOf, runSliced } from '../lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
@@ -190,9 +190,7 @@ function missingNames(
   requested: readonly string[],
   mapping: Mapping | undefined,
 ): Pick<ContainerExplanation, 'requestedNames'> {
-  const registered = new Set(
-    mapping?.services.flatMap(({ definition: { name } }) => [name, name.replace(/-\d+$/, '')]),
-  );
+  const registered = new Set(mapping?.services.flatMap(({ definition: { name } }) => [name, baseNameOf(name) ?? name]));
   const missing = requested.filter((name) => !registered.has(name));
   return missing.length === 0 ? {} : { requestedNames: missing };
 }

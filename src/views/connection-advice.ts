@@ -1,5 +1,5 @@
 /** Tells the user how programs connect to a registered service, on an agent with virtual addresses. */
-import { callMetaKeys } from '../lib/index.ts';
+import { parseContainerPort, readServiceMeta } from '../lib/index.ts';
 import type { HostRow } from './host-rows.ts';
 import type { QueryTarget } from './query-snippets.ts';
 import { virtualNameOf } from './virtual-address-text.ts';
@@ -12,12 +12,12 @@ interface ConnectionAdvice {
 
 /** Returns undefined if the service has no port, or no name that DNS can resolve. */
 export function connectionAdvice(
-  { service, own, meta = {}, container }: HostRow,
+  { service, own, meta, container }: HostRow,
   target: Pick<QueryTarget, 'domain' | 'datacenter'>,
 ): ConnectionAdvice | undefined {
   const name = service?.name ?? own?.Service ?? '';
   if ((service?.port ?? own?.Port ?? 0) === 0) return undefined;
-  const [port, protocol] = portOf(service?.containerPort ?? '');
+  const { port, protocol } = parseContainerPort(service?.containerPort ?? '');
   if (protocol !== 'tcp') {
     if (virtualNameOf(name, target) === undefined) return undefined;
     const host = [name, 'service', target.datacenter, target.domain].filter(Boolean).join('.');
@@ -27,11 +27,7 @@ export function connectionAdvice(
       sentences: [`Send ${protocol.toUpperCase()} to ${destination}. Virtual addresses carry only TCP.`],
     };
   }
-  const {
-    [callMetaKeys.baseName]: baseName,
-    [callMetaKeys.shortName]: shortName,
-    [callMetaKeys.project]: project,
-  } = meta;
+  const { baseName, shortName, project } = readServiceMeta(meta);
   const virtualName = virtualNameOf(baseName ?? name, target);
   if (shortName !== undefined) {
     const destination = `${shortName}:${port}`;
@@ -40,17 +36,11 @@ export function connectionAdvice(
   }
   if (virtualName === undefined) return undefined;
   const hasOtherPort = (container?.services ?? []).some((other) => {
-    const [otherPort, otherProtocol] = portOf(other.containerPort);
+    const { port: otherPort, protocol: otherProtocol } = parseContainerPort(other.containerPort);
     return other.name === name && otherProtocol === 'tcp' && otherPort !== port;
   });
   if (baseName === undefined && !hasOtherPort) {
     return { destination: virtualName, sentences: [`Connect to ${virtualName} on any TCP port.`] };
   }
   return { destination: `${virtualName}:${port}`, sentences: [`Connect to ${virtualName}:${port}.`] };
-}
-
-/** Splits a text such as `53/udp@5353`. A service without a container counts as TCP. */
-function portOf(containerPort: string): readonly [port: string, protocol: string] {
-  const [, port = '', protocol = 'tcp'] = /^(\d+)\/([a-z]+)/.exec(containerPort) ?? [];
-  return [port, protocol];
 }

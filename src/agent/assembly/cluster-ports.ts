@@ -1,7 +1,8 @@
 /** Creates the components that assign cluster ports and tell the table about this host's containers. */
 import { ClusterPorts, ContainerPortList, OwnAddresses } from '../../cluster-ports/index.ts';
 import type { Config } from '../../config/index.ts';
-import { callMetaKeys, type ClusterPortAccess } from '../../model/index.ts';
+import { readServiceMeta } from '../../lib/index.ts';
+import type { ClusterPortAccess } from '../../model/index.ts';
 import { interfacesOnRoutes } from '../../platform/net/no-carrier-interfaces.ts';
 import { TcpNetwork } from '../../platform/net/tcp-network.ts';
 import type { HostPorts } from '../../registrator/index.ts';
@@ -21,7 +22,7 @@ export function assembleHostPorts(context: AgentContext, state: LocalState, reco
     list,
     logger: logger.named('cluster-ports'),
     registeredPorts: () =>
-      [...state.services.values()].flatMap(({ service }) => Number(service.Meta?.[callMetaKeys.clusterPort]) || []),
+      [...state.services.values()].flatMap(({ service }) => readServiceMeta(service.Meta).clusterPort ?? []),
     onPortLost: reconcile,
   });
   const ownAddresses = new OwnAddresses(clock, () => [...probes.interfaces(), ...interfacesOnRoutes()]);

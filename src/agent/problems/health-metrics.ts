@@ -1,10 +1,9 @@
 /** Sets the gauges that describe the agent's health. They are the basis of the alert rules in deploy/alerts.yaml. */
-import type { Clock, Metrics } from '../../interfaces/index.ts';
+import { type Clock, type Metrics, problemKinds } from '../../interfaces/index.ts';
 import type { KnownServers } from '../cluster/known-servers.ts';
 import type { ClusterRole } from '../cluster/role.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { CertificateMonitor } from '../security/certificate-monitor.ts';
-import { problemKinds } from './kinds.ts';
 import type { ProblemList } from './problem-list.ts';
 
 /** Sets every gauge, including those with the value 0, so that no series keeps an outdated value or expires. */

@@ -1,7 +1,5 @@
 /** Explains a missing leader or missing servers with the errors of the latest attempt to join the cluster. */
-import type { ProblemCode, ProblemReporter } from '../../interfaces/index.ts';
-
-const affectedCodes: ReadonlySet<ProblemCode> = new Set(['no_leader', 'no_known_server']);
+import { problemKinds, type ProblemReporter } from '../../interfaces/index.ts';
 
 /** The join errors that have a specific cause. A refused connection only means that the other agent is not running. */
 const diagnoses = [
@@ -21,7 +19,7 @@ const diagnoses = [
 export function withJoinDiagnosis(problems: ProblemReporter, joinErrors: () => readonly string[]): ProblemReporter {
   return {
     raise(report) {
-      const errors = affectedCodes.has(report.code) ? joinErrors() : [];
+      const errors = problemKinds[report.code].showsJoinErrors ? joinErrors() : [];
       for (const { pattern, remedy } of diagnoses) {
         const error = errors.find((each) => pattern.test(each));
         if (error === undefined) continue;

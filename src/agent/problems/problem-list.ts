@@ -1,7 +1,14 @@
 /** The agent's list of current problems. The log, the HTTP API and the metrics all report this one list. */
-import type { Clock, Logger, ProblemCode, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import {
+  type Clock,
+  type Logger,
+  type ProblemCode,
+  problemKinds,
+  type ProblemReport,
+  type ProblemReporter,
+  type Timer,
+} from '../../interfaces/index.ts';
 import type { AgentProblem } from '../../model/index.ts';
-import { connectivityCodes, problemKinds } from './kinds.ts';
 
 /**
  * The maximum number of problems with one code. The limit is per code, so that many blocked registrations cannot hide
@@ -42,9 +49,11 @@ export class ProblemList implements ProblemReporter {
   get connectivity(): readonly AgentProblem[] {
     // An agent does not join before it has a certificate, so the advice about its gossip port would mislead.
     const lacksCertificate = this.#entries.get('certificate_missing')!.size > 0;
-    return connectivityCodes
-      .filter((code) => code !== 'no_known_server' || !lacksCertificate)
-      .flatMap((code) => [...this.#entries.get(code)!.values()].map(({ problem }) => problem));
+    return [...this.#entries.values()]
+      .flatMap((bySubject) => [...bySubject.values()].map(({ problem }) => problem))
+      .filter(
+        ({ code }) => problemKinds[code].leader !== undefined && (code !== 'no_known_server' || !lacksCertificate),
+      );
   }
 
   /** Adds or updates a problem. A new problem is ignored if the list already holds the maximum number with its code. */
@@ -58,8 +67,10 @@ export class ProblemList implements ProblemReporter {
       return;
     }
     if (bySubject.size >= problemsPerCodeMax) return;
+    const kind = problemKinds[code];
+    const since = new Date(this.#clock.wallMs()).toISOString();
     const entry: Entry = {
-      problem: { code, ...problemKinds[code], subject, ...texts, since: new Date(this.#clock.wallMs()).toISOString() },
+      problem: { code, title: kind.title, severity: kind.severity, subject, ...texts, since },
       raisedAtMs: this.#clock.monotonicMs(),
     };
     bySubject.set(subject, entry);

@@ -1,6 +1,8 @@
 /** Explains why calls to a name fail, for `doctor NAME`. */
 import type { AgentClient } from '../../api-client/index.ts';
-import { callMetaKeys, everydayTokens } from '../../model/index.ts';
+import { problemKindOf } from '../../interfaces/index.ts';
+import { baseNameOf, readServiceMeta } from '../../lib/index.ts';
+import { everydayTokens } from '../../model/index.ts';
 import {
   absenceFindings,
   asSentence,
@@ -22,16 +24,6 @@ import { suggestion } from '../typo-suggestion.ts';
 import type { Diagnosis } from './diagnosis.ts';
 import { explainDownNodes } from './probes.ts';
 import { type CallTrace, traceCall, type TracedInstance } from './trace-call.ts';
-
-/** The problems of the local agent that can make every call fail. */
-const callProblemCodes: ReadonlySet<string> = new Set([
-  'virtual_addresses_unavailable',
-  'container_dns_failure',
-  'no_known_server',
-  'servers_unreachable',
-  'no_leader',
-  'last_known_results',
-]);
 
 export async function diagnoseCall(agent: AgentClient, text: string): Promise<Diagnosis> {
   const trace = await traceCall(agent, text);
@@ -130,11 +122,9 @@ function selectionFinding(trace: CallTrace): Finding | undefined {
       remedy: 'Correct the tag in the name, or add it to SERVICE_TAGS.',
     };
   }
-  const names = [...new Set(own.map(({ Service }) => Service))].filter((name) =>
-    /^-\d+$/.test(name.slice(service.length)),
-  );
+  const names = [...new Set(own.map(({ Service }) => Service))].filter((name) => baseNameOf(name) === service);
   if (names.length === 0) return undefined;
-  const isByPort = port !== undefined && own.some(({ Meta }) => Meta?.[callMetaKeys.baseName] === service);
+  const isByPort = port !== undefined && own.some(({ Meta }) => readServiceMeta(Meta).baseName === service);
   const mismatch = isByPort
     ? `No instance of ${service} has port ${port}.`
     : `The service ${service} has one name for each port.`;
@@ -149,12 +139,12 @@ function selectionFinding(trace: CallTrace): Finding | undefined {
 
 function unknownNameFinding(trace: CallTrace): Finding {
   const { called, cluster, host, dnsName } = trace;
-  const names = cluster.serviceNames.flatMap((name) => [name, name.replace(/-\d+$/, '')]);
+  const names = cluster.serviceNames.flatMap((name) => [name, baseNameOf(name) ?? name]);
   const similar = suggestion(called.service, [...new Set(names.map((name) => name.toLowerCase()))]);
   // The agent remembers where it last saw an instance, also after the reports have forgotten the container.
   const lastSeen = host?.problems.find(({ code, subject }) => code === 'name_without_instance' && subject === dnsName);
   const cause = `No service ${cluster.isFiltered ? 'that this token may read ' : ''}is named ${called.service}.${lastSeen === undefined ? '' : ` ${lastSeen.cause}`}`;
-  const common = { ...aboutName(trace), code: 'unknown_name' };
+  const common = { ...aboutName(trace), code: 'unknown_name' } as const;
   if (similar === undefined) {
     return {
       ...common,
@@ -219,7 +209,7 @@ function connectionFinding(traced: TracedInstance, trace: CallTrace): Finding | 
 function localFindings(trace: CallTrace, hasWorkingInstance: boolean): Finding[] {
   const { host, lookup, dnsName } = trace;
   const problems = (host?.problems ?? [])
-    .filter(({ code }) => callProblemCodes.has(code))
+    .filter(({ code }) => problemKindOf(code)?.affectsCalls === 'all')
     .map((problem) => problemFinding(problem, host?.name ?? ''));
   const hasFailed = lookup?.error === 'NXDOMAIN' || lookup?.error === 'SERVFAIL';
   if (!hasFailed || !hasWorkingInstance || problems.length > 0) return problems;

@@ -1,7 +1,7 @@
 /** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
 import type { AgentClient } from '../../api-client/index.ts';
 import { parseGoJson } from '../../codec/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { mayBelongTo, messageOf } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type HostReportsView,
@@ -69,8 +69,7 @@ export async function fetchName(agent: AgentClient, name: string, { dc, localRep
   const serviceNames = catalog === undefined ? [] : Object.keys(parseGoJson(catalog.body) as object);
   const reported = reports.flatMap(({ containers }) => containers.flatMap(({ services }) => services));
   const [reportedNames, reportedIds] = [new Set(reported.map((it) => it.name)), new Set(reported.map((it) => it.id))];
-  const isNamed = (each: string): boolean =>
-    [each, each.replace(/-\d+$/, '')].some((it) => it.toLowerCase() === name.toLowerCase());
+  const isNamed = (each: string): boolean => mayBelongTo(name, each);
   // A name such as `../x` would select another endpoint.
   const wanted = [
     ...serviceNames.filter(isNamed),

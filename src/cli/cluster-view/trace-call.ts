@@ -1,7 +1,16 @@
 /** Follows a call from this host: it resolves the name, reads the instances, and connects to each. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import { hostPort, messageOf, splitServerAddress } from '../../lib/index.ts';
-import { callMetaKeys, type Member, type VirtualAddress, type VirtualAddressesView } from '../../model/index.ts';
+import {
+  belongsTo,
+  hostPort,
+  messageOf,
+  portRulesOf,
+  readServiceMeta,
+  routeOf,
+  routesByPort,
+  splitServerAddress,
+} from '../../lib/index.ts';
+import type { Member, VirtualAddress, VirtualAddressesView } from '../../model/index.ts';
 import { type DisplayedHealth, healthOf, type Instance, isDiscoverable } from '../../views/index.ts';
 import { fetchHost, type Host, orMissing, ownReport } from '../host-view/index.ts';
 import { type CalledName, dnsNameOf, parseCalledName } from './called-name.ts';
@@ -89,15 +98,20 @@ function selectInstances(
   { service, tag, port }: CalledName,
   isVirtual: boolean,
 ): readonly Instance[] {
-  const equals = (a: string | undefined, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
-  const named = all.filter(({ Service: { Service, Tags, Meta } }) => {
-    if (tag !== '' && Tags?.some((each) => equals(each, tag)) !== true) return false;
-    if (equals(Service, service)) return true;
-    if (!isVirtual || !equals(Meta?.[callMetaKeys.baseName], service)) return false;
-    return port === undefined || Service.endsWith(`-${port}`);
-  });
-  const onPort = named.filter(({ Service }) => Number.parseInt(Service.Meta?.['portolan-port'] ?? '', 10) === port);
-  return isVirtual && onPort.length > 0 ? onPort : named;
+  const name = { service: service.toLowerCase(), tag: tag.toLowerCase() };
+  const named = all.filter(
+    (each) => belongsTo(name, each) && (isVirtual || each.Service.Service.toLowerCase() === name.service),
+  );
+  if (!isVirtual || port === undefined) return named;
+  const candidates = portRulesOf(name, named).map((rule, index) => ({ ...rule, instance: named[index]! }));
+  return routeOf(
+    routesByPort(
+      candidates,
+      (group) => group,
+      () => false,
+    ),
+    port,
+  ).map(({ instance }) => instance);
 }
 
 async function traceInstance(
@@ -111,7 +125,7 @@ async function traceInstance(
   const registered = { host: route?.address ?? (Service.Address || Node.Address), port: route?.port ?? Service.Port };
   const { host, port } = splitServerAddress(route?.target ?? '') ?? registered;
   const excluded = route?.excluded ?? '';
-  const isUdp = Service.Meta?.['portolan-port']?.includes('/udp') === true || Service.ID.endsWith(':udp');
+  const isUdp = readServiceMeta(Service.Meta).protocol === 'udp' || Service.ID.endsWith(':udp');
   return {
     instance,
     health,

@@ -3,7 +3,8 @@
  * the details also show its source and the setting that changes it. The functions are pure. They return separate
  * sections, so that a caller with little space can omit the blank lines between them.
  */
-import { callMetaKeys, type HealthCheck, type TimelineEvent, type VirtualAddress } from '../../model/index.ts';
+import { readServiceMeta } from '../../lib/index.ts';
+import type { HealthCheck, TimelineEvent, VirtualAddress } from '../../model/index.ts';
 import type { Setting } from '../../registrator/index.ts';
 import {
   composeUpCommand,
@@ -69,7 +70,7 @@ function privatePorts({ container, isFirst, service, meta, port }: HostRow, widt
   if (!isFirst || service === undefined || ports.length === 0) return [];
   const names = ports.map((each) => portText(each.port));
   const remedy =
-    meta?.[callMetaKeys.access] === undefined
+    readServiceMeta(meta).access === undefined
       ? `publish it with -p ${service.port}:${names[0]}`
       : 'list it in SERVICE_CLUSTER_PORTS';
   const advice =
@@ -116,7 +117,7 @@ function registered(line: HostRow, options: RowDetailsOptions, width: number): S
     (each) => each !== undefined,
   );
   const advice = virtualAddresses && connectionAdvice(line, queryTarget);
-  const names = [name, line.meta?.[callMetaKeys.baseName]].map((each) => each?.toLowerCase());
+  const names = [name, readServiceMeta(line.meta).baseName].map((each) => each?.toLowerCase());
   const addresses = (virtualAddresses ?? []).filter((each) => names.includes(each.service));
   const connecting = [...(advice?.sentences ?? []), ...addresses.flatMap(describeVirtualAddress)];
   const usage = [

@@ -2,6 +2,7 @@
 import { type AgentClient, AgentConnectionError, UnexpectedResponseError } from '../../api-client/index.ts';
 import { parseGoJson } from '../../codec/index.ts';
 import type { ProblemsView } from '../../http/index.ts';
+import { problemKindOf } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
 import { everydayTokens, type Member, type VirtualAddress, type VirtualAddressesView } from '../../model/index.ts';
 import { type DisplayedProblem, leaderlessProblem } from '../../views/index.ts';
@@ -13,13 +14,7 @@ import { missingVotersProblem } from './missing-voters.ts';
  */
 const timeoutMs = 10_000;
 
-/** The problems that mean that the agent has no leader. */
-const leaderlessCodes: ReadonlySet<string> = new Set([
-  'certificate_missing',
-  'no_known_server',
-  'servers_unreachable',
-  'no_leader',
-]);
+const isLeaderless = ({ code }: DisplayedProblem): boolean => problemKindOf(code)?.leader === 'lacks';
 
 export interface AgentFindings {
   /** `unreadable` means that the agent has responded, but has not returned all that was requested. */
@@ -87,14 +82,12 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     // The list omits a problem during its grace period, and an agent without servers cannot check the token for it.
     addUnlisted(connectivity.value?.problems ?? []);
     const lacksLeader = leader.value === '' || statusOf(leader) === 500;
-    if (lacksLeader && !problems.some(({ code }) => leaderlessCodes.has(code))) problems.push(unexplained(leader));
+    if (lacksLeader && !problems.some(isLeaderless)) problems.push(unexplained(leader));
   }
 
   const required = [
     ...(hasProblemList ? [listed] : []),
-    ...(problems.some(({ code }) => leaderlessCodes.has(code))
-      ? []
-      : [leader, peers, members, ...(statusOf(virtual) === 404 ? [] : [virtual])]),
+    ...(problems.some(isLeaderless) ? [] : [leader, peers, members, ...(statusOf(virtual) === 404 ? [] : [virtual])]),
   ];
   const failed = required.find(({ value }) => value === undefined);
   return {
@@ -112,7 +105,7 @@ export function fixForReadError({ state, error, problems }: AgentFindings): stri
   if (state === 'unreachable') {
     return 'start the agent, or read why it has stopped: "docker compose logs portolan" or "journalctl -u portolan". For another address, use -http-addr';
   }
-  const lacksLeader = problems.some(({ code }) => leaderlessCodes.has(code));
+  const lacksLeader = problems.some(isLeaderless);
   if (error?.isDenial !== true) {
     return lacksLeader
       ? 'fix the problem above first, because an agent that reaches no leader may be unable to check tokens'

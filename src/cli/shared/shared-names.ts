@@ -1,7 +1,7 @@
 /** Compares the Compose projects of this host's services with those of their instances on all hosts. */
 import type { AgentClient } from '../../api-client/index.ts';
-import { ConcurrencyLimiter } from '../../lib/index.ts';
-import { callMetaKeys, type CheckServiceNode, type NodeService } from '../../model/index.ts';
+import { ConcurrencyLimiter, readServiceMeta } from '../../lib/index.ts';
+import type { CheckServiceNode, NodeService } from '../../model/index.ts';
 import { calledNamesOf, type Finding, sharedNameFindings } from '../../views/index.ts';
 
 /** The time limit of all lookups, in ms. It is short, because `ps` must stay useful while the servers are down. */
@@ -16,7 +16,7 @@ export async function findSharedNames(
   agent: AgentClient,
   services: readonly Pick<NodeService, 'Service' | 'Meta'>[],
 ): Promise<readonly Finding[]> {
-  const ofProjects = services.filter(({ Meta }) => Meta?.[callMetaKeys.project] !== undefined);
+  const ofProjects = services.filter(({ Meta }) => readServiceMeta(Meta).project !== undefined);
   // Only DNS labels are looked up, because another name from a label, such as `../x`, could select another endpoint.
   const names = [...new Set(ofProjects.flatMap(calledNamesOf))].filter((name) => /^[\w-]+$/.test(name));
   if (names.length === 0) return [];

@@ -91,7 +91,7 @@ export const hostReport = record<HostReport>({
   ),
   problems: fullList(
     record<AgentProblem>({
-      code: str,
+      code: text<AgentProblem['code']>(),
       severity: converted<AgentProblem['severity'], string>(str, {
         to: (severity) => severity,
         from: (severity) => (severity === 'warning' ? severity : 'critical'),

@@ -2,6 +2,7 @@
  * Lists the client-visible differences between a registered service and the service that this registrator would
  * register. Each difference includes its cause and the settings that preserve the current value.
  */
+import { ownershipMetaKeys } from '../../lib/index.ts';
 import { type CheckDefinition, checkTypeOf } from '../../model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { controlKeys } from '../labels/parse.ts';
@@ -11,7 +12,6 @@ import { isLoopbackHost, isUnusableAddress } from '../mapping/addresses/unusable
 import { hidden, looksSecret } from '../mapping/secret-redaction.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import { callMetaKeys } from '../../model/index.ts';
-import { metaKeys } from '../reconcile/ownership-metadata.ts';
 import type { Settings } from '../option-validation.ts';
 import type { MappedContainer } from './dry-run.ts';
 
@@ -204,7 +204,7 @@ function diffTags({ service, existing }: ServicePair, pairs: readonly ServicePai
 
 /** Returns whether a metadata key describes the service. The other keys control registrators. */
 function isDescriptiveKey(key: string): boolean {
-  const ownershipKeys: readonly string[] = Object.values({ ...metaKeys, ...callMetaKeys });
+  const ownershipKeys: readonly string[] = Object.values({ ...ownershipMetaKeys, ...callMetaKeys });
   return !ownershipKeys.includes(key) && !controlKeys.includes(key) && !/^(?:check|template)_/.test(key);
 }
 

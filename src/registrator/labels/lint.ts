@@ -4,7 +4,7 @@
  * nearly match a registrator key are reported.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
-import { editDistance } from '../../lib/index.ts';
+import { editDistance, labelSuggestion } from '../../lib/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
 import { checkWords } from '../mapping/checks/checks.ts';
 import { formatPorts } from '../mapping/ports/container-port.ts';
@@ -29,7 +29,7 @@ export function lintVariables(applied: EffectiveVariables): readonly string[] {
       // An unknown check key is certainly a mistake, so any known check type or option within an edit distance of one
       // is suggested.
       const near = checkWords.find((word) => editDistance(check, word, 1) === 1);
-      const hint = near === undefined ? '' : `; did you mean ${renamed(variable, check, near)}?`;
+      const hint = near === undefined ? '' : `; ${labelSuggestion(renamed(variable, check, near))}`;
       return [`${source}: unknown check type or option${hint}`];
     }
     if (key.startsWith('template_')) {
@@ -77,7 +77,7 @@ export function* lintTyposSliced(
     const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
     const isRegistratorKey = controlKeys.includes(key) || key.startsWith('check_');
     if (isRegistratorKey && !name.startsWith(variablePrefix) && editDistance(word, service, 1) <= 1) {
-      notes.add(`${origin} ${name} is ignored; did you mean ${service}${rest}?`);
+      notes.add(`${origin} ${name} is ignored; ${labelSuggestion(service + rest)}`);
     }
   }
   const byPort = new Set(ports.map(({ port }) => String(port)));
@@ -89,7 +89,7 @@ export function* lintTyposSliced(
     if (key === 'tags' && variable.value.includes('{{')) {
       notes.add(`${source} is not a template; for a template, use ${renamed(variable, key, 'template_tags')}`);
     }
-    if (near !== undefined) notes.add(`${source} becomes metadata; did you mean ${renamed(variable, key, near)}?`);
+    if (near !== undefined) notes.add(`${source} becomes metadata; ${labelSuggestion(renamed(variable, key, near))}`);
     if (scope.kind !== 'port' || key === 'ignore' || ports.length === 0) continue;
     if (byPort.has(scope.port)) continue;
     const intended = byHostPort.get(Number(scope.port));

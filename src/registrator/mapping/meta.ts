@@ -2,8 +2,8 @@
  * Builds service metadata within Consul's limits. Consul rejects the whole registration if one pair is invalid. This
  * module corrects or drops the pair and adds a note, so the service is still registered.
  */
+import { ownershipMetaKeys } from '../../lib/index.ts';
 import { callMetaKeys } from '../../model/index.ts';
-import { metaKeys } from '../reconcile/ownership-metadata.ts';
 
 /** Consul's limits on the key size and value size in bytes, and on the number of pairs per service. */
 const keyBytesMax = 128;
@@ -12,7 +12,11 @@ const pairsMax = 64;
 /** Consul reserves the keys with this prefix. */
 const reservedPrefix = 'consul-';
 /** The keys that only some services have. `__proto__` is reserved, because assigning it would not create a property. */
-const reservedKeys: ReadonlySet<string> = new Set([metaKeys.networkOwner, ...Object.values(callMetaKeys), '__proto__']);
+const reservedKeys: ReadonlySet<string> = new Set([
+  ownershipMetaKeys.networkOwner,
+  ...Object.values(callMetaKeys),
+  '__proto__',
+]);
 
 export interface MetaResult {
   readonly meta: Record<string, string>;

@@ -3,12 +3,13 @@
  * writes. If a service is written while a list request is in progress, the response may not reflect that write, so the
  * service's cached entry is kept instead of the listed one.
  */
+import { ownershipMetaKeys } from '../../lib/index.ts';
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import { hasStateCheck } from '../state-check.ts';
-import { metaKeys, type Ownership, ownershipOf } from './ownership-metadata.ts';
+import { type Ownership, ownershipOf } from './ownership-metadata.ts';
 
 interface Entry {
   readonly service: RegisteredService;
@@ -175,7 +176,7 @@ export class BackendCache {
  * definitions.
  */
 function sameMeta(a: Readonly<Record<string, string>>, b: Readonly<Record<string, string>>): boolean {
-  if (a[metaKeys.digest] !== b[metaKeys.digest]) return false;
+  if (a[ownershipMetaKeys.digest] !== b[ownershipMetaKeys.digest]) return false;
   const keys = Object.keys(a);
   return keys.length === Object.keys(b).length && keys.every((key) => a[key] === b[key]);
 }

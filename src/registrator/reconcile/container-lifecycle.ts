@@ -4,6 +4,7 @@
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
+import { stateNotePrefixes } from '../../lib/index.ts';
 import { containerName, isRunning } from '../engine/container-facts.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withClearAdvice } from '../state-check.ts';
@@ -197,7 +198,7 @@ export class ContainerLifecycle {
     const remainingMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;
     if (remainingMs <= 0) return undefined;
     const exit = this.#exitCode === undefined ? '' : `, last exit code ${this.#exitCode}`;
-    const note = `restart loop: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
+    const note = `${stateNotePrefixes.restartLoop}: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
     return { note, recheckMs: remainingMs };
   }
 }

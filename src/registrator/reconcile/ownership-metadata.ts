@@ -13,17 +13,9 @@
  * | `portolan-network`   | full id of the container whose network it uses; otherwise omitted   |
  */
 import { createHash } from 'node:crypto';
+import { ownershipMetaKeys } from '../../lib/index.ts';
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
-
-export const metaKeys = {
-  source: 'external-source',
-  engine: 'portolan-engine',
-  container: 'portolan-container',
-  port: 'portolan-port',
-  digest: 'portolan-digest',
-  networkOwner: 'portolan-network',
-} as const;
 
 const sourceName = 'portolan';
 /** The number of hex digits in the digest. 64 bits are ample for the few definitions that one container has. */
@@ -41,12 +33,12 @@ export interface Ownership {
 /** Returns the ownership metadata. {@link withDigest} fills in the digest. */
 export function ownershipMeta(ownership: Omit<Ownership, 'digest'>): Record<string, string> {
   return {
-    [metaKeys.source]: sourceName,
-    [metaKeys.engine]: ownership.engine,
-    [metaKeys.container]: ownership.container,
-    [metaKeys.port]: ownership.port,
-    [metaKeys.digest]: '',
-    ...(ownership.networkOwner === undefined ? {} : { [metaKeys.networkOwner]: ownership.networkOwner }),
+    [ownershipMetaKeys.source]: sourceName,
+    [ownershipMetaKeys.engine]: ownership.engine,
+    [ownershipMetaKeys.container]: ownership.container,
+    [ownershipMetaKeys.port]: ownership.port,
+    [ownershipMetaKeys.digest]: '',
+    ...(ownership.networkOwner === undefined ? {} : { [ownershipMetaKeys.networkOwner]: ownership.networkOwner }),
   };
 }
 
@@ -60,15 +52,19 @@ export function withDigest<T extends ServiceDefinition>(definition: T, managedCh
   );
   const text = JSON.stringify({ ...definition, checks }, sortedKeys);
   const digest = createHash('sha256').update(text).digest('hex').slice(0, digestLength);
-  return { ...definition, meta: { ...definition.meta, [metaKeys.digest]: digest } };
+  return { ...definition, meta: { ...definition.meta, [ownershipMetaKeys.digest]: digest } };
 }
 
 /** Returns the ownership metadata of a registered service, or undefined if no Portolan registrator owns it. */
 export function ownershipOf(service: Pick<RegisteredService, 'meta' | 'isFromFile'>): Ownership | undefined {
   if (service.isFromFile === true) return undefined;
-  const { [metaKeys.engine]: engine, [metaKeys.container]: container, [metaKeys.port]: port } = service.meta;
+  const {
+    [ownershipMetaKeys.engine]: engine,
+    [ownershipMetaKeys.container]: container,
+    [ownershipMetaKeys.port]: port,
+  } = service.meta;
   if (engine === undefined || container === undefined || port === undefined || container === '') return undefined;
-  const { [metaKeys.digest]: digest = '', [metaKeys.networkOwner]: networkOwner } = service.meta;
+  const { [ownershipMetaKeys.digest]: digest = '', [ownershipMetaKeys.networkOwner]: networkOwner } = service.meta;
   return { engine, container, port, digest, networkOwner };
 }
 

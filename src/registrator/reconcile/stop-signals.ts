@@ -4,7 +4,7 @@
  * reload.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
-import { runSync } from '../../lib/index.ts';
+import { runSync, stateNotePrefixes } from '../../lib/index.ts';
 import { readVariablesSliced } from '../labels/parse.ts';
 import { ContainerNotes } from '../mapping/container-notes.ts';
 import type { RegistratorOptions } from '../options.ts';
@@ -50,7 +50,8 @@ export function signalNumber(text: string): number | undefined {
   return (base === 'RTMIN' ? realtimeSignalMin : signalMax) + Number(offset);
 }
 
-const taskStopNote = 'the container is stopping (ECS is stopping its task)';
+const taskStopNote = `${stateNotePrefixes.stopping} (ECS is stopping its task)`;
+const signalNote = new RegExp(String.raw`^${stateNotePrefixes.stopping} \(signal (\d+) at (\S+)\)`);
 
 export interface Stopping {
   /** The start of the state check's output. {@link StopSignals.restore} parses this text. */
@@ -72,7 +73,7 @@ export class StopSignals {
   recordOwnerStop(stop: Stopping, ownerName: string): void {
     this.#ownerStop = {
       ...stop,
-      note: `the container is stopping (${ownerName}, whose network it uses, was signalled)`,
+      note: `${stateNotePrefixes.stopping} (${ownerName}, whose network it uses, was signalled)`,
     };
   }
 
@@ -94,7 +95,7 @@ export class StopSignals {
   /** Recovers the signal from the check output that an earlier registrator process wrote. */
   restore(checkOutput: string, nowMs: number, wallMs: number): void {
     if (checkOutput.startsWith(taskStopNote)) return this.recordTaskStop();
-    const [, signal, time = ''] = /^the container is stopping \(signal (\d+) at (\S+)\)/.exec(checkOutput) ?? [];
+    const [, signal, time = ''] = signalNote.exec(checkOutput) ?? [];
     const engineMs = Date.parse(time);
     if (signal === undefined || Number.isNaN(engineMs) || this.#received.has(Number(signal))) return;
     this.record(signal, engineMs, nowMs - Math.max(0, wallMs - engineMs));
@@ -115,7 +116,7 @@ export class StopSignals {
       if (number !== stopSignal && !terminatingSignals.has(number)) return [];
       // A signal from before the container's last start is ignored. Such events are replayed after a reconnect.
       if (engineMs <= Date.parse(state?.StartedAt ?? '') || !Number.isFinite(engineMs)) return [];
-      const note = `the container is stopping (signal ${number} at ${new Date(engineMs).toISOString()})`;
+      const note = `${stateNotePrefixes.stopping} (signal ${number} at ${new Date(engineMs).toISOString()})`;
       return [{ note, sinceMs: localMs, limitMs: number === stopSignal ? stopLimitMs : otherSignalMs }];
     });
     return [...stops, this.#ownerStop].find(

@@ -1,4 +1,5 @@
 /** Finds the containers in a host's report that have failed, are not registered or are misconfigured. */
+import { suggestsNameLabel } from '../../lib/index.ts';
 import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
@@ -7,7 +8,7 @@ import { ago, type ContainerFinding, logsCommand } from './finding.ts';
 type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits'>;
 
 /** The code and the wording of each kind of unintended exit. */
-const failures = new Map<ContainerExit['cause'], readonly [code: string, label: string]>([
+const failures = new Map<ContainerExit['cause'], readonly [code: ContainerFinding['code'], label: string]>([
   ['crashed', ['container_crashed', 'crashed']],
   ['out-of-memory', ['container_out_of_memory', 'ran out of memory']],
   ['killed', ['container_killed', 'was killed']],
@@ -73,7 +74,7 @@ function registrationFinding(node: string, container: ReportedContainer): Contai
   }
   if (warnings.length === 0) return undefined;
   // A label may override a variable's name on purpose, so a missing name counts only with a warning about a name.
-  const services = warnings.some((text) => /[._]name\?/i.test(text)) ? requestedNames : [];
+  const services = warnings.some(suggestsNameLabel) ? requestedNames : [];
   const registered = [...new Set(container.services.map((service) => service.name))];
   const result = services.length > 0 && registered.length > 0 ? ` It is registered as ${formatList(registered)}.` : '';
   return {

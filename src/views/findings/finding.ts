@@ -3,10 +3,11 @@ import type { ReceivedHostReport } from '../../model/index.ts';
 import { formatDuration } from '../format.ts';
 import { type DisplayedProblem, problemHeading } from '../problem-text.ts';
 import { shellQuote } from '../setting-snippets.ts';
+import type { FindingCode } from './finding-codes.ts';
 
 export interface Finding {
   /** Identifies the kind of failure for scripts, such as `container_crashed`. */
-  readonly code: string;
+  readonly code: FindingCode;
   /** `warning` means that calls still reach another instance. */
   readonly severity: 'critical' | 'warning';
   /** The node, or "" if the finding concerns none. */

@@ -1,4 +1,5 @@
 /** Explains why an instance in the catalog gets no calls. The host's report adds details, but is not required. */
+import { readServiceMeta, stateNotePrefixes } from '../../lib/index.ts';
 import type {
   CheckServiceNode,
   HealthCheck,
@@ -8,7 +9,7 @@ import type {
   ReportedContainer,
 } from '../../model/index.ts';
 import { summarizeOutput } from '../check-text.ts';
-import { asSentence, formatList, portText } from '../format.ts';
+import { asSentence, formatList } from '../format.ts';
 import { hasNoResult, isNodeDown, sortChecks } from '../instance-health.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from '../maintenance-notes.ts';
 import { shellQuote } from '../setting-snippets.ts';
@@ -111,20 +112,20 @@ function checkFinding(
   report: HostReport | undefined,
 ): InstanceFinding {
   const exit = report?.exits.find(({ id }) => id === container?.id);
-  // The registrator writes these texts into the check that reports the container's state.
   const stateOutput =
     checks.find(({ CheckID }) => /:container$|^portolan-container-state:/.test(CheckID))?.Output ?? '';
-  if (stateOutput.startsWith('restart loop') && container !== undefined) {
+  if (stateOutput.startsWith(stateNotePrefixes.restartLoop) && container !== undefined) {
     return { isRoutine: false, finding: restartLoopFinding(node, container.name, common.services, exit, nowMs) };
   }
   const isStopping =
-    stateOutput.startsWith('the container is stopping') || (exit?.cause === 'stopped' && !exit.hasRestarted);
+    stateOutput.startsWith(stateNotePrefixes.stopping) || (exit?.cause === 'stopped' && !exit.hasRestarted);
 
   const check = sortChecks(checks)[0]!;
   const change = report?.changes.find(({ serviceId }) => serviceId === service.ID);
   const hasPassed = change?.kind === 'turned' && change.from !== 'critical';
   // The catalog can learn of a container before the report does.
-  const isUnreported = report?.omittedContainers === 0 && !container && 'portolan-container' in (service.Meta ?? {});
+  const isUnreported =
+    report?.omittedContainers === 0 && !container && readServiceMeta(service.Meta).container !== undefined;
   const isNew = isUnreported || nowMs - Date.parse(container?.startedAt ?? '') < startupMs;
   const isPending = hasNoResult(check.Status, check.Output);
   const isHealthcheck = check.CheckID === `service:${service.ID}:health`;
@@ -151,14 +152,14 @@ function checkFinding(
 
 /** Describes instances that cannot become healthy if their HEALTHCHECK needs the other instances. */
 export function healthcheckFinding({ Service, Meta }: NodeService): Finding {
-  const port = portText(Meta?.['portolan-port'] ?? '').replace(/\D.*/s, '');
+  const port = readServiceMeta(Meta).containerPort;
   return {
     code: 'healthcheck_needs_peers',
     severity: 'warning',
     node: '',
     services: [Service],
     cause: `All instances of ${Service} fail their HEALTHCHECK, so peers cannot connect to them. If the HEALTHCHECK needs those peers, as for a quorum, it never passes.`,
-    remedy: `In that case, set the label SERVICE_${port === '' ? '' : `${port}_`}CHECK_HEALTH=false, so that the port is reachable before the container is healthy.`,
+    remedy: `In that case, set the label SERVICE_${port === 0 ? '' : `${port}_`}CHECK_HEALTH=false, so that the port is reachable before the container is healthy.`,
   };
 }
 

@@ -1,5 +1,5 @@
 /** Finds the names that several Compose projects use, so that a call reaches either project. */
-import { callMetaKeys } from '../../lib/index.ts';
+import { readServiceMeta } from '../../lib/index.ts';
 import type { NodeService } from '../../model/index.ts';
 import { groupBy } from '../failing-checks.ts';
 import { formatList } from '../format.ts';
@@ -8,15 +8,15 @@ import type { Instance } from './instance-findings.ts';
 
 /** Returns the names by which a service is called, in lower case. `queue-5672` is also called as `queue`. */
 export function calledNamesOf({ Service, Meta }: Pick<NodeService, 'Service' | 'Meta'>): readonly string[] {
-  return [Service, Meta?.[callMetaKeys.baseName] ?? []].flat().map((name) => name.toLowerCase());
+  return [Service, readServiceMeta(Meta).baseName ?? []].flat().map((name) => name.toLowerCase());
 }
 
 /** The findings are warnings, because the cluster may have worked this way for a long time. */
 export function sharedNameFindings(instances: readonly Instance[]): Finding[] {
   const uses = instances.flatMap(({ Node, Service }) => {
-    const { [callMetaKeys.project]: project, [callMetaKeys.sharedName]: declaration } = Service.Meta ?? {};
+    const { project, isNameShared } = readServiceMeta(Service.Meta);
     if (project === undefined) return [];
-    const use = { project, node: Node.Node, service: Service.Service, isDeclared: declaration === 'true' };
+    const use = { project, node: Node.Node, service: Service.Service, isDeclared: isNameShared };
     return calledNamesOf(Service).map((name) => ({ ...use, name }));
   });
   const shared = [...groupBy(uses, ({ name }) => name)].filter(

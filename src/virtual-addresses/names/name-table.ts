@@ -1,7 +1,7 @@
 /** Gives a name a stable address at its first lookup, and updates the names that a change affects. */
 import type { DnsOptions, VirtualName } from '../../dns/index.ts';
 import type { ProblemReporter } from '../../interfaces/index.ts';
-import { type Cidr, inNetwork, waitAtMost } from '../../lib/index.ts';
+import { baseNameOf, belongsTo, type Cidr, inNetwork, waitAtMost } from '../../lib/index.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText } from '../ipv4.ts';
 import { reportLimit } from '../limits.ts';
@@ -11,8 +11,6 @@ import { noRoutes } from '../table/routes.ts';
 import { AddressBook, type AddressBookOptions, type Entry, keyOf } from './address-book.ts';
 import { CatalogWatches, type FirstRead } from './catalog-watches.ts';
 import { OwnServices, type OwnServicesOptions } from './own-services.ts';
-import { baseNameOf } from './service-names.ts';
-import { belongsTo } from './targets.ts';
 import { domainNameOf, type NameContext, ownerOf, WatchedName } from './watched-name.ts';
 
 /** How long a lookup waits for the disk or the catalog if it can succeed without them, in ms. */

@@ -1,6 +1,6 @@
 /** Selects the targets of each dialed port from a name's candidates, and orders them for retries. */
 import type { SocketAddress } from '../../interfaces/index.ts';
-import { crc32 } from '../../lib/index.ts';
+import { crc32, routesByPort } from '../../lib/index.ts';
 import type { VirtualInstance } from '../../model/index.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import { endpointText, type Routes, type Target } from '../table/routes.ts';
@@ -22,28 +22,24 @@ type Usable = Candidate & { readonly target: SocketAddress };
 const isUsable = (candidate: Candidate): candidate is Usable => 'address' in candidate.target;
 
 export function select(candidates: readonly Candidate[], host: Pick<HostFacts, 'nodeName' | 'ownerOf'>): Selection {
-  const ports = new Set(candidates.map(({ containerPort }) => containerPort).filter((port) => port > 0));
-  const selectsByPort = ports.size > 1 || candidates.some(({ needsItsPort }) => needsItsPort);
-  const groups = groupBy(candidates, ({ containerPort }) => (selectsByPort ? containerPort : 0));
   const reasons = new Map<Candidate, string>();
   const taken = new Set<string>();
-  const byPort = new Map<number, readonly Target[]>();
-  const rings: (readonly Usable[])[] = [];
-  for (const [port, group] of groups) {
-    const ring = ringOf(choose(group, host.nodeName, taken, reasons));
-    rings.push(ring);
-    // A container with one port accepts any port. Its own number selects it only while it can serve.
-    if (port > 0 && (ring.length > 0 || group.some(({ needsItsPort }) => needsItsPort)))
-      byPort.set(port, targetsOf(ring));
-  }
+  const {
+    byPort,
+    anyPort,
+    groups: rings,
+  } = routesByPort(
+    candidates,
+    (group) => ringOf(choose(group, host.nodeName, taken, reasons)),
+    ({ use }) => use !== 'always',
+  );
   const chosen = new Set<Candidate>(rings.flat());
-  const acceptsAnyPort = preferHealthy(rings.flat().filter(({ needsItsPort }) => !needsItsPort));
   // A container that is being drained may still be completing a handshake.
   const owners = candidates.filter(isUsable).flatMap(({ target }) => host.ownerOf(target) ?? []);
   return {
     routes: {
-      byPort,
-      anyPort: targetsOf(acceptsAnyPort.slice(0, targetsMax)),
+      byPort: new Map([...byPort].map(([port, ring]) => [port, targetsOf(ring)])),
+      anyPort: targetsOf(anyPort.slice(0, targetsMax)),
       rings: rings.map(targetsOf),
       owners: [...new Set(owners)],
     },

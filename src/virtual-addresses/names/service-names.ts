@@ -1,9 +1,8 @@
 /** An index of service names, which tells without a catalog read which services a virtual name may cover. */
+import { baseNameOf } from '../../lib/index.ts';
 
 /** The number of ports of one name. The limit also applies to unrelated services that end with a number. */
 const portsMax = 64;
-/** Matches a service that the registrator has named after its port, such as `queue-5672`. */
-const suffixed = /^(.+)-[1-9]\d{0,4}$/;
 
 export class ServiceNames {
   /** The names in lower case. */
@@ -36,8 +35,6 @@ export class ServiceNames {
     return this.#endings.has(name);
   }
 }
-
-export const baseNameOf = (service: string): string | undefined => suffixed.exec(service)?.[1];
 
 const endingsOf = (name: string): readonly string[] =>
   [...name.matchAll(/-/g)].map(({ index }) => name.slice(index + 1));

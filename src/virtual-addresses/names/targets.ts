@@ -1,9 +1,18 @@
 /** Decides for each instance where the kernel would connect to, or why it must not. */
 import type { InstanceEndpoint, VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
-import { type Cidr, cidrContains, formatIp, type IpNumber, parseCidr, parseIp } from '../../lib/index.ts';
-import { callMetaKeys, type CheckServiceNode } from '../../model/index.ts';
-import { ownershipOf } from '../../registrator/index.ts';
+import {
+  type Cidr,
+  cidrContains,
+  formatIp,
+  type IpNumber,
+  parseCidr,
+  parseIp,
+  type PortRule,
+  portRulesOf,
+  readServiceMeta,
+} from '../../lib/index.ts';
+import type { CheckServiceNode } from '../../model/index.ts';
 import type { LocalPath } from '../host/local-containers.ts';
 import { isPort } from '../ipv4.ts';
 import { endpointText } from '../table/routes.ts';
@@ -23,7 +32,7 @@ export interface HostFacts {
   readonly usesLastResort: boolean;
 }
 
-export interface Candidate {
+export interface Candidate extends PortRule {
   /** It is undefined for a target that an earlier process has left in the table. */
   readonly endpoint: InstanceEndpoint | undefined;
   /** The kernel's destination, or the reason for skipping the instance. */
@@ -31,10 +40,6 @@ export interface Candidate {
   readonly weight: number;
   /** Instances with the same value share a host, and may fail together. */
   readonly host: string;
-  /** The TCP port in the container, or 0 if it is unknown. */
-  readonly containerPort: number;
-  /** Whether only a call to that port may reach it, because its container has others. */
-  readonly needsItsPort: boolean;
   readonly use: 'always' | 'last-resort' | 'never';
 }
 
@@ -47,19 +52,6 @@ const reservedNetworks = Object.entries({
 /** Docker chooses host ports from this one upward. */
 const dynamicPortMin = 32_768;
 
-/** Returns whether an instance belongs to the name. Its service is the name's own, or that with a port suffix. */
-export function belongsTo({ service, tag, project }: VirtualName, { Service }: CheckServiceNode): boolean {
-  const meta = Service.Meta ?? {};
-  const registered = Service.Service.toLowerCase();
-  const isSuffixed =
-    meta[callMetaKeys.baseName]?.toLowerCase() === service && registered === `${service}-${containerPortOf(meta)}`;
-  if (registered !== service && !isSuffixed) return false;
-  if (tag !== '' && Service.Tags?.some((each) => each.toLowerCase() === tag) !== true) return false;
-  return (
-    project === undefined || (meta[callMetaKeys.project]?.toLowerCase() === project && callMetaKeys.shortName in meta)
-  );
-}
-
 export const isOwn = ({ Node }: CheckServiceNode, name: VirtualName, host: HostFacts): boolean =>
   name.datacenter === host.datacenter && Node.Node.toLowerCase() === host.nodeName.toLowerCase();
 
@@ -70,20 +62,11 @@ export function candidatesOf(
   host: HostFacts,
   inherited: ReadonlySet<string>,
 ): readonly Candidate[] {
-  const containerOf = ({ Node, Service }: CheckServiceNode): string =>
-    `${Node.Node} ${ownershipOf({ meta: Service.Meta ?? {} })?.container}`;
-  const portsByContainer = new Map<string, Set<number>>();
-  for (const { instance } of endpoints) {
-    const port = containerPortOf(instance.Service.Meta ?? {});
-    const ports = portsByContainer.get(containerOf(instance)) ?? new Set();
-    if (port > 0) portsByContainer.set(containerOf(instance), ports.add(port));
-  }
-  return endpoints.map((endpoint) => {
-    const { Node, Service } = endpoint.instance;
-    const containerPort = containerPortOf(Service.Meta ?? {});
-    const hasOtherPorts =
-      Service.Service.toLowerCase() !== name.service ||
-      (portsByContainer.get(containerOf(endpoint.instance))?.size ?? 0) > 1;
+  const rules = portRulesOf(
+    name,
+    endpoints.map(({ instance }) => instance),
+  );
+  return endpoints.map((endpoint, index) => {
     const target = targetOf(name, endpoint, host, inherited);
     const isLastResort =
       endpoint.health === 'agent-failed' && 'address' in target && mayBeLastResort(name, endpoint, target, host);
@@ -91,17 +74,11 @@ export function candidatesOf(
       endpoint,
       target,
       weight: endpoint.weight,
-      host: Node.Node,
-      containerPort,
-      needsItsPort: containerPort > 0 && hasOtherPorts,
+      host: endpoint.instance.Node.Node,
+      ...rules[index]!,
       use: endpoint.health === 'healthy' ? 'always' : isLastResort ? 'last-resort' : 'never',
     };
   });
-}
-
-function containerPortOf(meta: Readonly<Record<string, string>>): number {
-  const port = Number(/^(\d+)\/tcp/.exec(ownershipOf({ meta })?.port ?? '')?.[1]);
-  return isPort(port) ? port : 0;
 }
 
 function targetOf(
@@ -111,9 +88,8 @@ function targetOf(
   inherited: ReadonlySet<string>,
 ): Candidate['target'] {
   const { Node, Service } = instance;
-  const meta = Service.Meta ?? {};
-  const container = ownershipOf({ meta });
-  if (container?.port.includes('/udp') === true) return { reason: 'It is a UDP port.' };
+  const { container, protocol, clusterPort, access } = readServiceMeta(Service.Meta);
+  if (protocol === 'udp') return { reason: 'It is a UDP port.' };
   const isLocal = isOwn(instance, name, host);
   const path = isLocal && container !== undefined ? host.pathTo(Service.ID) : undefined;
   if (path?.kind === 'direct') return { address: path.port.address, port: path.port.port };
@@ -124,19 +100,18 @@ function targetOf(
   const reason = reasonAgainst(ip, isLocal, host) ?? (isPort(port) ? undefined : 'It has no port.');
   if (reason !== undefined) return { reason };
   const registered = { address: formatIp(ip), port };
-  const clusterPort = Number(meta[callMetaKeys.clusterPort]);
   if (path?.kind === 'unconfirmed' && !inherited.has(endpointText(registered))) {
     return { reason: 'The agent has not yet compared it with its container.' };
   }
-  if (path?.kind === 'other' && isPort(clusterPort)) return { reason: 'Its container is not running.' };
-  if (name.datacenter !== host.datacenter && meta[callMetaKeys.access] === 'members') {
+  if (path?.kind === 'other' && clusterPort !== undefined) return { reason: 'Its container is not running.' };
+  if (name.datacenter !== host.datacenter && access === 'members') {
     return {
       reason: 'Its port is unpublished, and its host sets no cluster_ports.allowed_networks for other datacenters.',
     };
   }
   // Between sites, only the registered port may be forwarded from a WAN address.
   const isTranslated = address !== (Service.Address || Node.Address) || port !== Service.Port;
-  return isLocal || isTranslated || !isPort(clusterPort) ? registered : { ...registered, port: clusterPort };
+  return isLocal || isTranslated || clusterPort === undefined ? registered : { ...registered, port: clusterPort };
 }
 
 function reasonAgainst(ip: IpNumber, isLocal: boolean, host: HostFacts): string | undefined {
@@ -159,9 +134,9 @@ function mayBeLastResort(
   host: HostFacts,
 ): boolean {
   if (!host.usesLastResort || name.tag !== '' || host.isDead(target.address)) return false;
-  const meta = instance.Service.Meta ?? {};
-  if (ownershipOf({ meta }) === undefined) return true;
-  if (callMetaKeys.clusterPort in meta) return target.port === Number(meta[callMetaKeys.clusterPort]);
-  const isFixedPort = target.port < dynamicPortMin || target.port === containerPortOf(meta);
+  const { container, clusterPort, containerPort } = readServiceMeta(instance.Service.Meta);
+  if (container === undefined) return true;
+  if (clusterPort !== undefined) return target.port === clusterPort;
+  const isFixedPort = target.port < dynamicPortMin || target.port === containerPort;
   return isFixedPort && target.address === instance.Node.Address;
 }

@@ -1,6 +1,7 @@
 /** Keeps the routes of one name current: with the catalog's instances on other hosts, and the local state's on this one. */
 import { type DnsOptions, endpointsOf, type VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
+import { belongsTo } from '../../lib/index.ts';
 import { type CheckServiceNode, serfHealthCheckId, type VirtualInstance } from '../../model/index.ts';
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
@@ -10,7 +11,7 @@ import type { AddressBook, Entry } from './address-book.ts';
 import type { CatalogWatches, FirstRead, ServiceWatch } from './catalog-watches.ts';
 import type { OwnServices } from './own-services.ts';
 import { inheritedCandidates, select } from './selection.ts';
-import { belongsTo, type Candidate, candidatesOf, type HostFacts, isOwn } from './targets.ts';
+import { type Candidate, candidatesOf, type HostFacts, isOwn } from './targets.ts';
 
 /** The service that the leader registers for each server. It is not in the local state. */
 const serverServiceId = 'consul';

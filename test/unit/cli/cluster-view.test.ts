@@ -150,7 +150,12 @@ test('doctor NAME explains instances whose HEALTHCHECK may be waiting for each o
 });
 
 test('doctor NAME connects to the target of the virtual address, and follows a name without its port suffix', async () => {
-  const queue = instance('h2', 'queue-5672', {}, { Meta: { [callMetaKeys.baseName]: 'queue' } });
+  const queue = instance(
+    'h2',
+    'queue-5672',
+    {},
+    { Meta: { [callMetaKeys.baseName]: 'queue', 'portolan-port': '5672/tcp' } },
+  );
   const route = { node: 'h2', id: queue.Service.ID, address: '127.0.0.1', port: openPort, excluded: '' };
   const name = { name: 'queue.virtual.consul', service: 'queue', tag: '', datacenter: 'dc1', address: '240.0.0.1' };
   const target = `${closedAddress}:${openPort}`;

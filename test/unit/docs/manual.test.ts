@@ -3,7 +3,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { problemKinds } from '../../../src/agent/problems/kinds.ts';
+import { problemKinds } from '../../../src/interfaces/index.ts';
+import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
@@ -87,11 +88,6 @@ const flagNames = new Set([
   ...completionNodes().flatMap(({ flags }) => flags.map(({ name }) => name)),
 ]);
 
-/** The codes of the findings of `doctor`, which are the only strings of this form in these folders. */
-const findingCodes = ['src/views/findings', 'src/cli/cluster-view']
-  .flatMap((folder) => readdirSync(join(root, folder)).map((name) => readFileSync(join(root, folder, name), 'utf8')))
-  .flatMap((source) => source.match(/(?<=')[a-z]+(?:_[a-z]+)+(?=')/g) ?? []);
-
 /**
  * Names in the manual that look like configuration keys, but are problem codes or subjects, a TLS listener name, entries of
  * `connect.ca_config`, setting values, a gossip tag or fields of `portolan info`.
@@ -115,6 +111,18 @@ const values = new Set([
   'verify_container',
 ]);
 
+test('every problem has an alert rule and a row in the runbook', () => {
+  const texts = ['deploy/alerts.yaml', 'docs/operations/runbook.md'].map((path) =>
+    readFileSync(join(root, path), 'utf8'),
+  );
+  expect(Object.keys(problemKinds).filter((code) => texts.some((text) => !text.includes(code)))).toEqual([]);
+});
+
+test('the troubleshooting page explains every finding', () => {
+  const text = readFileSync(join(root, 'docs/operations/troubleshooting.md'), 'utf8');
+  expect(findingCodes.filter((code) => !text.includes(`\`${code}\``))).toEqual([]);
+});
+
 describe('inline code in the manual', () => {
   const manual = pages.filter(({ name }) => !name.startsWith('ecs/'));
 
@@ -125,7 +133,7 @@ describe('inline code in the manual', () => {
 
   test.each(manual)('the configuration keys in $name exist', ({ text }) => {
     const keys = inlineCode(text).flatMap((code) => /^([a-z]+(?:[._][a-z]+)*_[a-z_.]+)(?: =|$)/.exec(code)?.[1] ?? []);
-    const others = /^(?:consul|process)[._]/;
+    const others = /^(?:consul|net|process)[._]/;
     expect(keys.filter((key) => !others.test(key) && !values.has(key) && !keyNames.has(key))).toEqual([]);
   });
 });

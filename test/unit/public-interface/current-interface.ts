@@ -1,5 +1,7 @@
 // Lists the names that users' programs and files depend on, as the source defines them today.
 import { commands } from '../../../src/cli/command-table.ts';
+import { problemKinds } from '../../../src/interfaces/index.ts';
+import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { captures, sourceText, textOf } from '../docs/source-text.ts';
 import { sourceAndManualNames, tables } from '../docs/tables.ts';
 import { parametersOf } from './route-parameters.ts';
@@ -26,6 +28,7 @@ export async function currentInterface(): Promise<string[]> {
     alert: captures(textOf(['deploy/alerts.yaml']), /^ +- alert: (\w+)/gm),
     command: commands.map(({ name }) => name),
     environment: firstColumnOf('environment variables'),
+    finding: findingCodes,
     flag: commands.flatMap(({ name, flags }) => flags.map((flag) => `${name} -${flag.name}`)),
     key: keysOf('agent keys', 'keys without effect'),
     'key-of-check': keysOf('check keys'),
@@ -36,6 +39,7 @@ export async function currentInterface(): Promise<string[]> {
     metric: firstColumnOf('metrics', 'process metrics'),
     // This list also has the parameters that a route reads only for some results, such as `raw` for an existing key.
     parameter: captures(sourceText, /\bquery\.(?:get|has|all|bytes)\('([\w-]+)'\)/g),
+    problem: Object.keys(problemKinds),
     route: routes.flatMap((route) => [route, ...parameters.get(route)!.map((name) => `${route} ?${name}`)]),
     'template-output': templateNamesOf('Outputs'),
     'template-parameter': templateNamesOf('Parameters'),

@@ -1,4 +1,5 @@
 /** Accessors for a service instance in the catalog. */
+import { readServiceMeta } from '../../../lib/index.ts';
 import type { CheckServiceNode, NodeService } from '../../../model/index.ts';
 import { useLive } from '../../data/live-query.ts';
 import { inDatacenter, pageUrl } from '../../router.ts';
@@ -13,13 +14,13 @@ export const instanceUrl = (service: string, node: string, id: string): string =
   pageUrl('services', service, 'instances', node, id);
 
 /** Returns the full ID of the container from which the service was registered. */
-export const containerIdOf = ({ Meta }: NodeService): string | undefined => Meta?.['portolan-container'];
+export const containerIdOf = ({ Meta }: NodeService): string | undefined => readServiceMeta(Meta).container;
 
 /** Returns the container's name if the service has a default ID, which is `host:container:port`. */
 export function containerNameOf(service: NodeService): string | undefined {
   if (containerIdOf(service) === undefined) return undefined;
   const [, name, port] = /^[^:]+:([A-Za-z0-9][\w.-]*):(\d+)(?::udp)?$/.exec(service.ID) ?? [];
-  return service.Meta?.['portolan-port']?.startsWith(`${port}/`) === true ? name : undefined;
+  return port !== '0' && readServiceMeta(service.Meta).containerPort === Number(port) ? name : undefined;
 }
 
 export const instanceName = (service: NodeService): string => containerNameOf(service) ?? service.ID;

@@ -2,6 +2,7 @@
  * Suggests the URL of a service. The catalog has no protocol field, so the scheme is inferred from the service's
  * checks, tags and port, and is omitted if they do not reveal it.
  */
+import { readServiceMeta } from '../../../lib/index.ts';
 import type { CheckServiceNode } from '../../../model/index.ts';
 
 const schemesByPort: ReadonlyMap<number, string> = new Map([
@@ -22,8 +23,8 @@ type Instance = Pick<CheckServiceNode, 'Service' | 'Checks'>;
 
 function schemeOf({ Service, Checks }: Instance): string | undefined {
   const tags = Service.Tags ?? [];
-  const containerPort = Service.Meta?.['portolan-port'] ?? '';
-  if (containerPort.includes('/udp') || tags.includes('udp')) return undefined;
+  const { containerPort, protocol } = readServiceMeta(Service.Meta);
+  if (protocol === 'udp' || tags.includes('udp')) return undefined;
   for (const { Output } of Checks) {
     // The scheme of an HTTP check is used only if the check targets the service's own port and not, for example, an
     // admin port.
@@ -33,7 +34,7 @@ function schemeOf({ Service, Checks }: Instance): string | undefined {
   if (tags.some((tag) => /^traefik\.http\..*\.scheme=https$/.test(tag))) return 'https';
   if (tags.some((tag) => tag.startsWith('traefik.http.'))) return 'http';
   const tagged = ['https', 'http'].find((scheme) => tags.includes(scheme));
-  return tagged ?? schemesByPort.get(Number.parseInt(containerPort, 10) || Service.Port);
+  return tagged ?? schemesByPort.get(containerPort || Service.Port);
 }
 
 /**

@@ -3,6 +3,7 @@ import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
+import { readServiceMeta } from '../../../lib/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../model/index.ts';
 import { exitFindings, hostView, type HostView } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
@@ -66,7 +67,7 @@ function useHost(): Live<Host> {
     const listedEngines = new Set<string | undefined>(
       engines.flatMap(({ status, error }) => (error === undefined ? status.engineId : [])),
     );
-    const others = Object.values(services.data).filter(({ Meta }) => !listedEngines.has(Meta?.['portolan-engine']));
+    const others = Object.values(services.data).filter(({ Meta }) => !listedEngines.has(readServiceMeta(Meta).engine));
     const view = hostView({
       containers,
       services: others,

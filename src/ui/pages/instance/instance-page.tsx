@@ -1,6 +1,7 @@
 /** The page for one service instance on any node, with its checks, tags, metadata and maintenance controls. */
 import type { JSX } from 'preact';
 import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
+import { readServiceMeta } from '../../../lib/index.ts';
 import type { CheckServiceNode } from '../../../model/index.ts';
 import {
   containerOfInstance,
@@ -215,6 +216,7 @@ function registrationOf(
   const containerId = containerIdOf(service)?.slice(0, shortIdLength);
   const name = containerNameOf(service);
   const { Passing = 1, Warning = 1 } = service.Weights ?? {};
+  const { containerPort, protocol, clusterPort } = readServiceMeta(service.Meta);
   const pairs: readonly (readonly [string, JSX.Element | string | undefined])[] = [
     ['Address', <CopyButton key="address" text={service.SocketPath || hostPort(addressOf(instance), service.Port)} />],
     ...Object.entries(service.TaggedAddresses ?? {})
@@ -223,8 +225,8 @@ function registrationOf(
     ['Service ID', <CopyButton key="id" text={service.ID} />],
     ['Kind', service.Kind],
     ['Container', containerId && (name === undefined ? containerId : `${name} (${containerId})`)],
-    ['Container port', portText(service.Meta?.['portolan-port'] ?? '')],
-    ['Cluster port', service.Meta?.['portolan-cluster-port']],
+    ['Container port', containerPort === 0 ? '' : portText(`${containerPort}/${protocol}`)],
+    ['Cluster port', clusterPort?.toString()],
     ['Image', image],
     ['DNS weights', Passing === 1 && Warning === 1 ? '' : `passing ${Passing}, warning ${Warning}`],
   ];

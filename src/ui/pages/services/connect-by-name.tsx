@@ -1,5 +1,6 @@
 /** Shows the name at which programs connect to a service, if this agent has virtual addresses. */
 import type { JSX } from 'preact';
+import { readServiceMeta } from '../../../lib/index.ts';
 import type { CheckServiceNode, VirtualAddressesView } from '../../../model/index.ts';
 import { describeVirtualAddress, virtualNameOf } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
@@ -18,7 +19,7 @@ export function ConnectByName(props: {
   // Virtual addresses carry only TCP.
   const isUdp =
     props.instances.length > 0 &&
-    props.instances.every(({ Service }) => Service.Meta?.['portolan-port']?.includes('/udp'));
+    props.instances.every(({ Service }) => readServiceMeta(Service.Meta).protocol === 'udp');
   if (data?.enabled !== true || virtualName === undefined || isUdp) return null;
   const lines = data.addresses.filter((each) => each.datacenter === datacenter.value).flatMap(describeVirtualAddress);
   return (

@@ -1,5 +1,6 @@
 // Tests how variables and labels determine names, IDs, tags and metadata.
 import { describe, expect, test } from 'vitest';
+import { ownershipMetaKeys } from '../../../../src/lib/index.ts';
 import {
   ownershipOf,
   type RegistratorOptions,
@@ -8,7 +9,7 @@ import {
   validateRegistratorOptions,
 } from '../../../../src/registrator/index.ts';
 import { splitTags } from '../../../../src/registrator/mapping/tag-parsing.ts';
-import { leftoverContainer, metaKeys } from '../../../../src/registrator/reconcile/ownership-metadata.ts';
+import { leftoverContainer } from '../../../../src/registrator/reconcile/ownership-metadata.ts';
 import { type ContainerSpec, idOf, map, optionsOf } from '../../../helpers/components/registrator.ts';
 
 const publish = { '80': ['8080'] };
@@ -19,7 +20,7 @@ const ids = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): st
   map(spec, options).services.map(({ id }) => id);
 /** Returns the metadata of the first service without the ownership keys. */
 function meta(spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): Record<string, string> {
-  const ownershipKeys = new Set<string>(Object.values(metaKeys));
+  const ownershipKeys = new Set<string>(Object.values(ownershipMetaKeys));
   const all = map(spec, options).services[0]?.definition.meta ?? {};
   return Object.fromEntries(Object.entries(all).filter(([key]) => !ownershipKeys.has(key)));
 }

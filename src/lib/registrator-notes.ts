@@ -1,0 +1,16 @@
+/**
+ * The parts of the registrator's notes that other programs recognize. The notes reach them in checks and host reports,
+ * also from agents of other versions, so these parts must not change.
+ */
+
+/** The first words of the output of the check that reports a container's state. */
+export const stateNotePrefixes = {
+  restartLoop: 'restart loop',
+  stopping: 'the container is stopping',
+} as const;
+
+/** Returns the end of a note about a misspelled label. */
+export const labelSuggestion = (label: string): string => `did you mean ${label}?`;
+
+/** Returns whether a note suggests a label that sets the service's name. */
+export const suggestsNameLabel = (note: string): boolean => /[._]name\?/i.test(note);

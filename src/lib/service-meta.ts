@@ -1,0 +1,72 @@
+/** The keys of a service's metadata, and their one reader. They are not in `model/`, because the web UI can import only its types. */
+import { portMax } from './host-port.ts';
+
+/** Keys in a service's metadata. An instance without them is called at its registered address and port. */
+export const callMetaKeys = {
+  /** The host port that the agent's table translates to the container. Unlike Docker's, it identifies the service. */
+  clusterPort: 'portolan-cluster-port',
+  /** A `ClusterPortAccess`. It is omitted if the container also publishes the port. */
+  access: 'portolan-cluster-access',
+  /** The service's name without its port suffix, such as `queue` for `queue-5672`. It is omitted if there is no suffix. */
+  baseName: 'portolan-base-name',
+  /** The container's Compose project. */
+  project: 'portolan-project',
+  /** The name of the container's Compose service, if the project's containers on other hosts may call it by that name. */
+  shortName: 'portolan-short-name',
+  /** It is `true` if `SERVICE_SHARED_NAME` declares that other projects use the service's name on purpose. */
+  sharedName: 'portolan-shared-name',
+} as const;
+
+/** The keys that mark a service as a container's. `registrator/reconcile/ownership-metadata.ts` describes them. */
+export const ownershipMetaKeys = {
+  source: 'external-source',
+  engine: 'portolan-engine',
+  container: 'portolan-container',
+  port: 'portolan-port',
+  digest: 'portolan-digest',
+  networkOwner: 'portolan-network',
+} as const;
+
+/** A field is undefined if the service lacks its key, or if the value is invalid. */
+interface ServiceMeta {
+  readonly engine: string | undefined;
+  /** The container's full ID. */
+  readonly container: string | undefined;
+  /** The port in the container, or 0 if there is none. */
+  readonly containerPort: number;
+  /** A service without a container port counts as TCP. */
+  readonly protocol: string;
+  readonly clusterPort: number | undefined;
+  readonly access: string | undefined;
+  readonly baseName: string | undefined;
+  readonly project: string | undefined;
+  readonly shortName: string | undefined;
+  readonly isNameShared: boolean;
+}
+
+export function readServiceMeta(meta: Readonly<Record<string, string>> | null | undefined): ServiceMeta {
+  const { port, protocol } = parseContainerPort(meta?.[ownershipMetaKeys.port] ?? '');
+  return {
+    engine: meta?.[ownershipMetaKeys.engine],
+    container: meta?.[ownershipMetaKeys.container] || undefined,
+    containerPort: port,
+    protocol,
+    clusterPort: portOf(meta?.[callMetaKeys.clusterPort]),
+    access: meta?.[callMetaKeys.access],
+    baseName: meta?.[callMetaKeys.baseName],
+    project: meta?.[callMetaKeys.project],
+    shortName: meta?.[callMetaKeys.shortName],
+    isNameShared: meta?.[callMetaKeys.sharedName] === 'true',
+  };
+}
+
+/** Splits a text such as `53/udp@5353`. Any other text gives port 0 and TCP. */
+export function parseContainerPort(text: string): { readonly port: number; readonly protocol: string } {
+  const [, port, protocol = 'tcp'] = /^(\d+)\/([a-z]+)/.exec(text) ?? [];
+  return { port: portOf(port) ?? 0, protocol };
+}
+
+function portOf(text: string | undefined): number | undefined {
+  const port = Number(text);
+  return Number.isInteger(port) && port >= 1 && port <= portMax ? port : undefined;
+}
