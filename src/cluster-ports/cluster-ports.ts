@@ -4,10 +4,10 @@
  */
 import { createHash } from 'node:crypto';
 import type { FileStore, Logger, StreamNetwork } from '../interfaces/index.ts';
-import { messageOf } from '../lib/index.ts';
-import { AssignmentFile } from './assignment-file.ts';
+import { messageOf, type StateFile } from '../lib/index.ts';
+import { assignmentFile } from './assignment-file.ts';
 import type { ContainerPortList } from './container-port-list.ts';
-import { PortAssignments, type PortRange } from './port-assignments.ts';
+import { type Assignment, PortAssignments, type PortRange } from './port-assignments.ts';
 import { PortReservations } from './port-reservations.ts';
 
 /** The number of free ports that stay reserved for outdated callers. Each takes a file descriptor. */
@@ -55,7 +55,7 @@ interface ClusterPortsDeps {
 export class ClusterPorts {
   readonly #deps: ClusterPortsDeps;
   readonly #assignments: PortAssignments;
-  readonly #file: AssignmentFile;
+  readonly #file: StateFile<readonly Assignment[]>;
   readonly #reservations: PortReservations;
   /** The ports of each container, by the key of their request. */
   readonly #held = new Map<string, Map<string, HeldPort>>();
@@ -71,7 +71,7 @@ export class ClusterPorts {
   constructor(deps: ClusterPortsDeps) {
     this.#deps = deps;
     this.#assignments = new PortAssignments(deps.range);
-    this.#file = new AssignmentFile(deps.files, deps.logger);
+    this.#file = assignmentFile(deps.files, deps.logger);
     this.#reservations = new PortReservations(deps.network);
   }
 
@@ -143,7 +143,7 @@ export class ClusterPorts {
 
   #restore(): Promise<void> {
     this.#restoring ??= this.#file.read().then(async (stored) => {
-      this.#assignments.restore(stored, this.#deps.registeredPorts());
+      this.#assignments.restore(stored.value ?? [], this.#deps.registeredPorts());
       void this.#deps.list.completed().then(() => this.#assignments.endRestore());
       await this.#updateReservations();
     });
@@ -188,7 +188,7 @@ export class ClusterPorts {
   async #save(): Promise<string | undefined> {
     const saving = [...this.#unsaved].map((port) => [port, this.#assignments.serviceOf(port)] as const);
     try {
-      await this.#file.write(() => this.#assignments.list());
+      await this.#file.write(() => ({ ports: this.#assignments.list() }));
     } catch (error) {
       return messageOf(error);
     }

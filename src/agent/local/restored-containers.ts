@@ -9,9 +9,8 @@
  * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
  * makes the leader wait, and removes the tag after its first sync.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { waitAtMost } from '../../lib/index.ts';
+import { fieldsOf, StateFile, waitAtMost } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   emptyCheckDefinition,
@@ -24,8 +23,6 @@ import { ownershipOf } from '../../registrator/index.ts';
 import type { AntiEntropy, SyncObserver } from './anti-entropy.ts';
 import type { LocalState } from './local-state.ts';
 
-/** The file with the {@link EngineRun} of each engine's last comparison, by engine ID. */
-const path = 'compared-engines.json';
 /** How long a returning server waits for its first sync before it serves lookups, in ms. A sole server needs far less. */
 const firstSyncWaitMs = 2_000;
 const checkOutput =
@@ -37,6 +34,9 @@ export interface EngineRun {
   readonly bootId?: string | undefined;
   readonly socketCreatedMs?: number | undefined;
 }
+
+/** The run of each engine at its last comparison, by engine ID. */
+type EngineRuns = Readonly<Record<string, EngineRun>>;
 
 interface RestoredContainersDeps {
   readonly state: LocalState;
@@ -54,21 +54,28 @@ interface RestoredContainersDeps {
 
 export class RestoredContainers implements SyncObserver {
   readonly #deps: RestoredContainersDeps;
-  #runs: Readonly<Record<string, EngineRun>> = {};
+  readonly #file: StateFile<EngineRuns>;
+  #runs: EngineRuns = {};
   /** The engines that have restarted since their last comparison. */
   readonly #restarted = new Set<string>();
   /** The engine ID of each restored service that has not been compared yet. */
   readonly #uncompared = new Map<string, string>();
   #isRestoring = false;
-  #saving = Promise.resolve();
 
   constructor(deps: RestoredContainersDeps) {
     this.#deps = deps;
+    this.#file = new StateFile({
+      files: deps.files,
+      logger: deps.logger,
+      path: 'compared-engines.json',
+      consequence: 'this start does not recognize a restart of the host or of Docker',
+      decode: decodeRuns,
+    });
   }
 
   /** Must be called before gossip starts. */
   async prepare(): Promise<void> {
-    this.#runs = await this.#read();
+    this.#runs = (await this.#file.read()).value ?? {};
     for (const [engine, before] of Object.entries(this.#runs)) {
       const now = await this.#deps.currentRun(before.endpoint);
       const differs = (key: keyof EngineRun): boolean =>
@@ -121,7 +128,7 @@ export class RestoredContainers implements SyncObserver {
       for (const id of checkIds) state.removeCheck(id);
       void sync.syncChanges();
     }
-    await (this.#saving = this.#saving.then(() => this.#save(engine, endpoint)));
+    await this.#save(engine, endpoint);
   }
 
   /** Returns the IDs of the restored checks that have connected to another address, so that their results are void. */
@@ -163,30 +170,20 @@ export class RestoredContainers implements SyncObserver {
     this.#deps.setRestoring(isRestoring);
   }
 
-  async #read(): Promise<Record<string, EngineRun>> {
-    try {
-      const stored = JSON.parse((await this.#deps.files?.read(path)) ?? '{}') as Record<string, EngineRun | null>;
-      return Object.fromEntries(
-        Object.entries(stored).filter((entry): entry is [string, EngineRun] => typeof entry[1]?.endpoint === 'string'),
-      );
-    } catch (error) {
-      this.#deps.logger.warn('ignoring a damaged file', { file: path, error });
-      return {};
-    }
-  }
-
+  /** After a failed write, the next reconciliation writes again. */
   async #save(engine: string, endpoint: string): Promise<void> {
-    const { files, currentRun, logger } = this.#deps;
-    if (files === undefined) return;
-    const others = Object.entries(this.#runs).filter(([, run]) => run.endpoint !== endpoint);
-    const runs = { ...Object.fromEntries(others), [engine]: await currentRun(endpoint) };
-    if (isDeepStrictEqual(runs, this.#runs)) return;
-    try {
-      await files.write(path, `${JSON.stringify(runs)}\n`, { sync: true });
-      this.#runs = runs;
-    } catch (error) {
-      // The file store reports the disk as a problem, and the next reconciliation repeats the write.
-      logger.debug('failed to write a file', { file: path, error });
-    }
+    if (this.#deps.files === undefined) return;
+    const run = await this.#deps.currentRun(endpoint);
+    // The order of the engines is kept, so that an unchanged run causes no write.
+    const kept = Object.entries(this.#runs).filter(([id, other]) => id === engine || other.endpoint !== endpoint);
+    this.#runs = { ...Object.fromEntries(kept), [engine]: run };
+    await this.#file.tryWrite(() => this.#runs);
   }
+}
+
+function decodeRuns(document: unknown): EngineRuns | undefined {
+  const stored = fieldsOf(document);
+  const isRun = (entry: [string, unknown]): entry is [string, EngineRun] =>
+    typeof fieldsOf(entry[1])?.['endpoint'] === 'string';
+  return stored && Object.fromEntries(Object.entries(stored).filter(isRun));
 }

@@ -4,13 +4,11 @@
  * after a restart.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { encodeGoJson, parseGoJson } from '../../codec/index.ts';
 import { type AgentTokenName, agentTokenNames } from '../../http/index.ts';
 import type { FileStore, Logger } from '../../interfaces/index.ts';
+import { fieldsOf, StateFile } from '../../lib/index.ts';
 
 export type AgentTokenSet = Readonly<Record<AgentTokenName, string>>;
-
-const fileName = 'acl-tokens.json';
 
 /**
  * Compares two secrets by their SHA-256 digests, so that the comparison time reveals neither a matching prefix nor the
@@ -22,12 +20,11 @@ export function isSameSecret(a: string, b: string): boolean {
 }
 
 export class AgentTokens {
-  readonly #files: FileStore | undefined;
+  readonly #file: StateFile<Readonly<Record<string, unknown>>>;
   readonly #logger: Logger;
   readonly #onChange: () => void;
   readonly #setByApi: Partial<Record<AgentTokenName, string>> = {};
   #configured: AgentTokenSet;
-  #writing: Promise<void> = Promise.resolve();
 
   constructor(dependencies: {
     readonly configured: AgentTokenSet;
@@ -37,24 +34,22 @@ export class AgentTokens {
     readonly onChange?: () => void;
   }) {
     this.#configured = dependencies.configured;
-    this.#files = dependencies.files;
+    this.#file = new StateFile({
+      files: dependencies.files,
+      logger: dependencies.logger,
+      path: 'acl-tokens.json',
+      consequence: 'set the tokens again',
+      decode: fieldsOf,
+    });
     this.#logger = dependencies.logger;
     this.#onChange = dependencies.onChange ?? (() => undefined);
   }
 
   /** Loads the tokens that were set through the API before a restart. */
   async load(): Promise<void> {
-    let saved: unknown;
-    try {
-      const text = await this.#files?.read(fileName);
-      if (text === undefined) return;
-      saved = parseGoJson(text);
-    } catch (error) {
-      this.#logger.warn(`cannot read ${fileName} in the data directory; set the tokens again`, { error });
-      return;
-    }
+    const saved = await this.#file.read();
     for (const name of agentTokenNames) {
-      const secret = (saved as Readonly<Record<string, unknown>> | null)?.[name];
+      const secret = saved.value?.[name];
       if (typeof secret !== 'string' || secret === '') continue;
       this.#setByApi[name] = secret;
       if (this.#configured[name] !== '' && this.#configured[name] !== secret) {
@@ -116,14 +111,9 @@ export class AgentTokens {
     this.#setByApi[name] = secret;
     this.#onChange();
     this.#logger.info("Updated agent's ACL token", { token: name });
-    const files = this.#files;
-    if (files === undefined) return;
-    const text = encodeGoJson(
+    await this.#file.write(() =>
       Object.fromEntries(agentTokenNames.map((each) => [each, this.#setByApi[each] || undefined])),
     );
-    const write = (): Promise<void> => files.write(fileName, text, { sync: true });
-    this.#writing = this.#writing.then(write, write);
-    await this.#writing;
   }
 
   #token(name: AgentTokenName): string {

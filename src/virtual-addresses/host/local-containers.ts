@@ -1,7 +1,7 @@
 /** Makes this host's containers reachable: for its own callers, and through cluster ports for other hosts. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerPort, ContainerPortSource, SocketAddress, FileStore, Logger } from '../../interfaces/index.ts';
-import { waitAtMost } from '../../lib/index.ts';
+import { type StateFile, waitAtMost } from '../../lib/index.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { reportLimit } from '../limits.ts';
 import { clusterPortElements, localTargetElements, memberElements } from '../table/elements.ts';
@@ -10,7 +10,7 @@ import { endpointText } from '../table/routes.ts';
 import { BridgePorts, type BridgePortsOptions } from './bridge-ports.ts';
 import { DockerFilter } from './docker-filter.ts';
 import { memberAddressesOf } from './members.ts';
-import { isValidPort, SavedStateFile } from './saved-state.ts';
+import { isValidPort, type SavedState, savedStateFile } from './saved-state.ts';
 
 /** How long the registration of the first unpublished port waits for the list of members, in ms. */
 const membersWaitMs = 1000;
@@ -45,7 +45,7 @@ export class LocalContainers {
   readonly #onChange: () => void;
   readonly #filter: DockerFilter;
   readonly #bridgePorts: BridgePorts;
-  readonly #file: SavedStateFile;
+  readonly #file: StateFile<SavedState>;
   /** The ports by service ID, and by their own address and port. */
   #ports = new Map<string, ContainerPort>();
   #byEndpoint = new Map<string, ContainerPort>();
@@ -72,7 +72,7 @@ export class LocalContainers {
     this.#onChange = parts.onChange;
     this.#filter = new DockerFilter(options.programs);
     this.#bridgePorts = new BridgePorts(options);
-    this.#file = new SavedStateFile(options.files, options.logger);
+    this.#file = savedStateFile(options.files, options.logger);
   }
 
   get hasPorts(): boolean {
@@ -81,7 +81,7 @@ export class LocalContainers {
 
   /** @param hasTable whether the kernel has a table. After a restart of the host, the saved containers are gone. */
   async start(hasTable: boolean): Promise<void> {
-    const saved = await this.#file.load();
+    const saved = (await this.#file.read()).value ?? { ports: [], members: [] };
     this.#setMembers(saved.members);
     if (hasTable) this.#setPorts(saved.ports);
     this.#kernel.onRewrite(() => {
@@ -203,7 +203,7 @@ export class LocalContainers {
   }
 
   #save(): void {
-    this.#file.save({ ports: [...this.#ports.values()], members: this.#members });
+    void this.#file.tryWrite((): SavedState => ({ ports: [...this.#ports.values()], members: this.#members }));
   }
 
   /** A published port that Docker's proxy serves still works, so it is no problem. */

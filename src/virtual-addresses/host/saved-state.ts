@@ -3,9 +3,8 @@
  * the servers have responded.
  */
 import type { ContainerPort, FileStore, Logger } from '../../interfaces/index.ts';
+import { fieldsOf, StateFile } from '../../lib/index.ts';
 import { ipv4Of, isPort } from '../ipv4.ts';
-
-const fileName = 'cluster-port-rules.json';
 
 export interface SavedState {
   readonly ports: readonly ContainerPort[];
@@ -23,38 +22,19 @@ export function isValidPort({ address, port, hardwareAddress, clusterPort, publi
   );
 }
 
-export class SavedStateFile {
-  readonly #files: FileStore | undefined;
-  readonly #logger: Logger;
-  #text = JSON.stringify({ ports: [], members: [] });
-  #saving: Promise<void> = Promise.resolve();
-
-  constructor(files: FileStore | undefined, logger: Logger) {
-    this.#files = files;
-    this.#logger = logger;
-  }
-
-  async load(): Promise<SavedState> {
-    try {
-      this.#text = (await this.#files?.read(fileName)) ?? this.#text;
-      const { ports, members } = JSON.parse(this.#text) as SavedState;
-      return { ports: ports.filter(isValidPort), members: members.filter((address) => ipv4Of(address) === address) };
-    } catch (error) {
-      this.#logger.warn('cannot read the saved cluster port rules; waiting for Docker and the servers', {
-        file: fileName,
-        error,
-      });
-      return { ports: [], members: [] };
-    }
-  }
-
-  /** Writes the state if it has changed. After a failure, which the file store reports, the next call tries again. */
-  save(state: SavedState): void {
-    const text = JSON.stringify(state);
-    if (text === this.#text) return;
-    this.#text = text;
-    this.#saving = this.#saving.then(async () => {
-      if (text === this.#text) await this.#files?.write(fileName, text, { sync: true }).catch(() => (this.#text = ''));
-    });
-  }
+export function savedStateFile(files: FileStore | undefined, logger: Logger): StateFile<SavedState> {
+  return new StateFile({
+    files,
+    logger,
+    path: 'cluster-port-rules.json',
+    consequence: 'waiting for Docker and the servers',
+    decode: (document) => {
+      const { ports, members } = fieldsOf(document) ?? {};
+      if (!Array.isArray(ports) || !Array.isArray(members)) return undefined;
+      return {
+        ports: (ports as ContainerPort[]).filter(isValidPort),
+        members: (members as string[]).filter((address) => ipv4Of(address) === address),
+      };
+    },
+  });
 }

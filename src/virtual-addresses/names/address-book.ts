@@ -6,10 +6,9 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { VirtualName } from '../../dns/index.ts';
 import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { type Cidr, cidrContains, formatIp, parseIp } from '../../lib/index.ts';
+import { type Cidr, cidrContains, fieldsOf, formatIp, parseIp, StateFile } from '../../lib/index.ts';
 import { addressText } from '../ipv4.ts';
 
-const fileName = 'virtual-addresses.json';
 const dayMs = 86_400_000;
 /** A name may lose its address after this long without an instance, a lookup or a connection, in ms. */
 const unusedMsMin = 30 * dayMs;
@@ -43,11 +42,20 @@ export class AddressBook {
   readonly #options: AddressBookOptions;
   /** The entries by address. */
   readonly #entries = new Map<string, Entry>();
+  readonly #file: StateFile<readonly Entry[]>;
+  /** Avoids encoding all entries when nothing has changed. */
   #isSaved = true;
   #saving: Promise<void> = Promise.resolve();
 
   constructor(options: AddressBookOptions) {
     this.#options = options;
+    this.#file = new StateFile({
+      files: options.files,
+      logger: options.logger,
+      path: 'virtual-addresses.json',
+      consequence: 'names get an address at their next lookup',
+      decode: (document) => (Array.isArray(document) ? document.flatMap((stored) => entryOf(stored) ?? []) : undefined),
+    });
   }
 
   get entries(): readonly Entry[] {
@@ -56,26 +64,9 @@ export class AddressBook {
 
   /** Reads the stored names. Those outside the range are dropped, because the operator has changed the range. */
   async load(): Promise<void> {
-    const { files, range, logger } = this.#options;
-    try {
-      const stored = JSON.parse((await files?.read(fileName)) ?? '[]') as readonly Record<string, unknown>[];
-      for (const { datacenter, service, tag, short, address, usedAtMs, wasCalled, acceptedIds } of stored) {
-        const ip = parseIp(String(address));
-        if (ip === undefined || !cidrContains(range, ip) || this.#entries.has(formatIp(ip))) continue;
-        const name = { datacenter: String(datacenter), service: String(service) };
-        this.#entries.set(formatIp(ip), {
-          name: typeof short === 'string' ? { ...name, tag: '', project: short } : { ...name, tag: String(tag) },
-          address: formatIp(ip),
-          usedAtMs: Number(usedAtMs),
-          wasCalled: wasCalled !== false,
-          acceptedIds: Array.isArray(acceptedIds) ? acceptedIds.map(String) : undefined,
-        });
-      }
-    } catch (error) {
-      logger.error('cannot read the saved virtual addresses; names get an address at their next lookup', {
-        file: fileName,
-        error,
-      });
+    for (const entry of (await this.#file.read()).value ?? []) {
+      const isInRange = cidrContains(this.#options.range, parseIp(entry.address)!);
+      if (isInRange && !this.#entries.has(entry.address)) this.#entries.set(entry.address, entry);
     }
   }
 
@@ -135,15 +126,27 @@ export class AddressBook {
 
   /** Writes the changes, if there are any. After a failure, which the file store reports, the next call tries again. */
   save(): Promise<void> {
-    return (this.#saving = this.#saving.then(async () => {
-      if (this.#isSaved) return;
-      this.#isSaved = true;
-      const stored = this.entries.map(({ name, ...fields }) => ({ ...storedName(name), ...fields }));
-      await this.#options.files?.write(fileName, JSON.stringify(stored), { sync: true }).catch(() => {
-        this.#isSaved = false;
-      });
+    if (this.#isSaved) return this.#saving;
+    this.#isSaved = true;
+    const document = (): unknown => this.entries.map(({ name, ...fields }) => ({ ...storedName(name), ...fields }));
+    return (this.#saving = this.#file.write(document).catch(() => {
+      this.#isSaved = false;
     }));
   }
+}
+
+function entryOf(stored: unknown): Entry | undefined {
+  const { datacenter, service, tag, short, address, usedAtMs, wasCalled, acceptedIds } = fieldsOf(stored) ?? {};
+  const ip = parseIp(String(address));
+  if (ip === undefined) return undefined;
+  const name = { datacenter: String(datacenter), service: String(service) };
+  return {
+    name: typeof short === 'string' ? { ...name, tag: '', project: short } : { ...name, tag: String(tag) },
+    address: formatIp(ip),
+    usedAtMs: Number(usedAtMs),
+    wasCalled: wasCalled !== false,
+    acceptedIds: Array.isArray(acceptedIds) ? acceptedIds.map(String) : undefined,
+  };
 }
 
 /** Version 0.2.0 knows no projects. The tag makes it refuse a short name's address instead of reaching another project. */
