@@ -47,8 +47,7 @@ export interface PortRef {
 
 export const variablePrefix = 'SERVICE_';
 
-/** The keys that control the registrator and are not published as metadata. */
-export const controlKeys: readonly string[] = [
+const controlKeyNames = [
   'id',
   'name',
   'tags',
@@ -67,7 +66,13 @@ export const controlKeys: readonly string[] = [
   'enable_tag_override',
   'weights_passing',
   'weights_warning',
-];
+] as const;
+
+/** The keys that control the registrator and are not published as metadata. */
+export const controlKeys: readonly string[] = controlKeyNames;
+
+/** The keys that the mapping may look up. Any other key is metadata, so a new label must be added to the list above. */
+export type SettingKey = (typeof controlKeyNames)[number] | `check_${string}` | `template_${string}`;
 
 /**
  * The keys with a lower length limit, because their values are repeated in the IDs, checks and explanations of every
@@ -247,18 +252,18 @@ export class EffectiveVariables {
     this.#byKey = byKey;
   }
 
-  get(key: string): Variable | undefined {
+  get(key: SettingKey): Variable | undefined {
     return this.#byKey.get(key);
   }
 
   /** Returns the variable unless its value is empty. For most keys, an empty value means unset. */
-  nonEmpty(key: string): Variable | undefined {
+  nonEmpty(key: SettingKey): Variable | undefined {
     const variable = this.#byKey.get(key);
     return variable === undefined || variable.value === '' ? undefined : variable;
   }
 
   /** Returns a variable parsed as a boolean, or undefined if it is not set. */
-  flag(key: string): { readonly value: boolean; readonly name: string; readonly source: string } | undefined {
+  flag(key: SettingKey): { readonly value: boolean; readonly name: string; readonly source: string } | undefined {
     const variable = this.#byKey.get(key);
     return variable && { value: isTrue(variable.value), name: variable.name, source: variable.source };
   }

@@ -267,7 +267,7 @@ function numbersOf(applied: EffectiveVariables): string[] {
   return ['', ...[...numbers].sort((a, b) => Number(a) - Number(b))];
 }
 
-function keyOf(number: string, key: string): string {
+function keyOf(number: string, key: string): `check_${string}` {
   return number === '' ? `check_${key}` : `check_${number}_${key}`;
 }
 

@@ -1,7 +1,7 @@
 /** Builds the complete definition of one service from its draft. */
 import type { ServiceDefinition } from '../../../model/index.ts';
 import { lintVariables } from '../../labels/lint.ts';
-import type { EffectiveVariables } from '../../labels/parse.ts';
+import type { EffectiveVariables, SettingKey } from '../../labels/parse.ts';
 import { withDigest } from '../../reconcile/ownership-metadata.ts';
 import { chooseNetwork } from '../addresses/network-selection.ts';
 import { checkTargetOf, type ServiceEndpoint } from '../checks/check-target.ts';
@@ -94,7 +94,7 @@ function serviceChecks(
 
 /** Reads the weights, tag override and token. */
 function readOptions({ settings, notes }: ContainerContext, applied: EffectiveVariables): Partial<ServiceDefinition> {
-  const weight = (key: string, min: number): number | undefined => {
+  const weight = (key: SettingKey, min: number): number | undefined => {
     const variable = applied.nonEmpty(key);
     if (variable === undefined) return undefined;
     const value = /^\d{1,5}$/.test(variable.value) ? Number(variable.value) : -1;
