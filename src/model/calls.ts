@@ -5,6 +5,7 @@
 import type { ByteString } from '../lib/index.ts';
 import type { AclCalls } from './acl-calls.ts';
 import type { CheckServiceNode, HealthCheck, Node, NodeInfo, NodeService, RaftIndex, ServiceNode } from './catalog.ts';
+import type { CatalogListCalls } from './catalog-lists.ts';
 import type { ConfigEntry, ConfigEntryCalls } from './config-entry.ts';
 import type { ConnectCaCalls } from './connect-ca.ts';
 import type { CoordinateCalls } from './coordinate.ts';
@@ -80,6 +81,7 @@ export type TagsByService = ByName<readonly string[]>;
 export interface Calls
   extends
     AclCalls,
+    CatalogListCalls,
     ConfigEntryCalls,
     ConnectCaCalls,
     DiscoveryChainCalls,

@@ -17,6 +17,7 @@ export type * from './federation-state.ts';
 export * from './field-limits.ts';
 export * from './filter-fields.ts';
 export type * from './gateway.ts';
+export * from './catalog-lists.ts';
 export * from './catalog-summary.ts';
 export * from './host-report.ts';
 export * from './replication-status.ts';

@@ -22,6 +22,7 @@ import { intentionHandlers } from './endpoints/intention.ts';
 import { internalHandlers } from './endpoints/internal.ts';
 import { keyringHandlers, noKeyring } from './endpoints/keyring.ts';
 import { kvsHandlers } from './endpoints/kvs.ts';
+import { listChangeHandlers } from './endpoints/list-changes.ts';
 import { operatorHandlers } from './endpoints/operator.ts';
 import { preparedQueryHandlers } from './endpoints/prepared-query.ts';
 import type { OtherDatacenters } from './endpoints/query-failover.ts';
@@ -92,6 +93,7 @@ function unguardedHandlers(options: ServerOptions, deps: HandlerTableDeps): Hand
     ...aclHandlers(endpoint),
     ...statusHandlers(endpoint),
     ...catalogHandlers(endpoint),
+    ...listChangeHandlers(endpoint),
     ...healthHandlers(endpoint),
     ...kvsHandlers(endpoint),
     ...txnHandlers(endpoint),

@@ -11,6 +11,7 @@
 import { type ByteString, invariant, runSync } from '../lib/index.ts';
 import {
   type ByName,
+  type CatalogListName,
   type CheckServiceNode,
   type DirEntry,
   type FederationState,
@@ -53,6 +54,7 @@ import type { Tombstone } from './tables/kv-tombstones.ts';
 import type { KvTable } from './tables/kv.ts';
 import { applyPreparedQuery, type PreparedQueryTable } from './tables/prepared-query.ts';
 import type { SessionTable } from './tables/session.ts';
+import type { TrackedList } from './tables/tracked-list.ts';
 
 /** The state at one index, for a snapshot. Later commands do not affect it. */
 export interface StateSnapshot {
@@ -247,6 +249,7 @@ export class StateStore {
     const before = this.#sessions.list;
     this.#onChange();
     this.#tables = tables;
+    for (const list of Object.values(tables.lists)) list.startHistoryAt(restoredIndex);
     const formerIndex = this.#lastIndex;
     this.#lastIndex = lastIndex;
     this.#replacements++;
@@ -338,6 +341,11 @@ export class StateStore {
   services(watch?: WatchList): IndexedResult<TagsByService> {
     watch?.push(watchKeys.services);
     return this.#indexed(this.#rows.get('services'), this.#catalog.tagsByService);
+  }
+
+  /** Returns the service names or the members, with their latest changes. */
+  list(name: CatalogListName): TrackedList {
+    return this.#tables.lists[name];
   }
 
   /** Returns all nodes with their services, for callers that filter services by node. */

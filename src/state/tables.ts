@@ -1,4 +1,5 @@
 /** All tables that commands can change. A restore creates a new set. */
+import type { CatalogListName } from '../model/index.ts';
 import { IndexRows } from './storage/index-rows.ts';
 import { AclTables } from './tables/acl.ts';
 import { AutopilotRow } from './tables/autopilot.ts';
@@ -11,10 +12,12 @@ import { IntentionTable } from './tables/intention.ts';
 import { KvTable } from './tables/kv.ts';
 import { PreparedQueryTable } from './tables/prepared-query.ts';
 import { SessionTable } from './tables/session.ts';
+import { TrackedList } from './tables/tracked-list.ts';
 
 export interface Tables {
   readonly acl: AclTables;
   readonly catalog: Catalog;
+  readonly lists: Readonly<Record<CatalogListName, TrackedList>>;
   readonly kv: KvTable;
   readonly sessions: SessionTable;
   readonly coordinates: CoordinateTable;
@@ -32,6 +35,7 @@ export function newTables(): Tables {
   return {
     acl: new AclTables(rows),
     catalog: new Catalog(),
+    lists: { services: new TrackedList('services'), members: new TrackedList('members') },
     kv: new KvTable(),
     sessions: new SessionTable(),
     coordinates: new CoordinateTable(rows),

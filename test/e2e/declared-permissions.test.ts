@@ -328,7 +328,7 @@ describe('RPC methods', () => {
 
   const entry = { Kind: 'service-defaults', Name: name };
   /** The request fields that are sent to every RPC method. `samples` adds the fields that a specific method needs. */
-  const common = { Node: name, ServiceName: name, Name: name };
+  const common = { Node: name, ServiceName: name, Name: name, Since: 0, Checksum: 0 };
   const samples = (): Readonly<Record<string, object>> => ({
     'Catalog.Register': { Address: '10.0.0.2' },
     'Health.ChecksInState': { State: 'any' },

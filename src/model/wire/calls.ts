@@ -10,6 +10,7 @@ import type { AutoEncryptReply, CARoots, ServerCallName, ServerCalls } from '../
 import type { EventFireRequest } from '../user-event.ts';
 import * as acl from './acl.ts';
 import * as catalog from './catalog.ts';
+import { listChanges, listChangesRequest } from './catalog-lists.ts';
 import * as configEntry from './config-entry.ts';
 import * as connect from './connect.ts';
 import * as gateway from './gateway-and-federation.ts';
@@ -172,6 +173,8 @@ export const callShapes: { readonly [M in CallName]: CallShape<CallRequest<M>, C
     reply: replyOf('Dump', rows(gateway.serviceInfo)),
   },
   'Internal.Summary': { kind: 'read', request: dcSpecific, reply: gateway.summary },
+  'Internal.ServiceChanges': { kind: 'read', request: listChangesRequest, reply: listChanges },
+  'Internal.MemberChanges': { kind: 'read', request: listChangesRequest, reply: listChanges },
   'Internal.ReportHost': { kind: 'leader', request: hosts.reportHostRequest, reply: empty },
   'Internal.HostReports': { kind: 'leader', request: hosts.hostReportsRequest, reply: hosts.hostReportsReply },
   'Internal.Copies': { kind: 'leader', request: dcRequest, reply: replicationStatusReply },

@@ -2,20 +2,22 @@
  * Low-level catalog writes inside a transaction. Each one changes a row, raises the affected indexes and notifies
  * watchers. The commands decide whether a write is needed.
  */
-import type { HealthCheck, Node, NodeService } from '../../model/index.ts';
+import { type HealthCheck, memberEntryOf, type Node, type NodeService, serviceEntryOf } from '../../model/index.ts';
 import { type IndexRows, kindRow, serviceLastExtinction, serviceRow } from '../storage/index-rows.ts';
 import type { Transaction } from '../storage/transaction.ts';
 import { watchKeys } from '../storage/watches.ts';
+import type { Tables } from '../tables.ts';
 import { connectTargetOf, type Catalog, type Instance, type NodeEntry } from '../tables/catalog.ts';
 import type { CoordinateTable } from '../tables/coordinates.ts';
 import { endSessionsOfCheck, endSessionsOfNode, type SessionTables } from './session-writes.ts';
 
 export interface CatalogTables extends SessionTables {
   readonly catalog: Catalog;
+  readonly lists: Tables['lists'];
   readonly coordinates: CoordinateTable;
 }
 
-export function writeNode({ catalog, rows }: CatalogTables, tx: Transaction, node: Node): void {
+export function writeNode({ catalog, lists, rows }: CatalogTables, tx: Transaction, node: Node): void {
   const existing = catalog.node(node.Node);
   const before = existing?.node;
   const entry = catalog.putNode(node);
@@ -25,6 +27,7 @@ export function writeNode({ catalog, rows }: CatalogTables, tx: Transaction, nod
     if (before === undefined) catalog.dropNode(catalog.node(node.Node)!);
     else catalog.putNode(before);
   });
+  lists.members.replace(tx, before && memberEntryOf(before), memberEntryOf(node));
   rows.bump(tx, 'nodes');
   tx.touch(watchKeys.nodes);
   tx.touch(watchKeys.node(node.Node));
@@ -42,6 +45,7 @@ export function deleteNode(tables: CatalogTables, tx: Transaction, entry: NodeEn
   tx.onRollback(() => {
     tables.catalog.putNode(node);
   });
+  tables.lists.members.replace(tx, memberEntryOf(node), undefined);
   tables.rows.bump(tx, 'nodes');
   tx.touch(watchKeys.nodes);
   tx.touch(watchKeys.node(node.Node));
@@ -49,7 +53,7 @@ export function deleteNode(tables: CatalogTables, tx: Transaction, entry: NodeEn
 }
 
 export function writeService(tables: CatalogTables, tx: Transaction, nodeName: string, service: NodeService): void {
-  const { catalog, rows } = tables;
+  const { catalog, lists, rows } = tables;
   const entry = catalog.node(nodeName)!;
   const before = entry.services.get(service.ID.toLowerCase());
   catalog.putService(entry, service);
@@ -57,6 +61,7 @@ export function writeService(tables: CatalogTables, tx: Transaction, nodeName: s
     if (before === undefined) catalog.dropService(catalog.node(nodeName)!.services.get(service.ID.toLowerCase())!);
     else catalog.putService(catalog.node(nodeName)!, before.service);
   });
+  lists.services.replace(tx, before && serviceEntryOf(before.service.Service), serviceEntryOf(service.Service));
   rows.bump(tx, 'services');
   bumpService(rows, tx, service);
   // If the service name or the proxy's destination changed, the instance disappears from the results for the old name,
@@ -72,12 +77,13 @@ export function writeService(tables: CatalogTables, tx: Transaction, nodeName: s
 
 /** Deletes the service and its checks. Deleting the last instance of a service also deletes its index row. */
 export function deleteService(tables: CatalogTables, tx: Transaction, instance: Instance): void {
-  const { catalog, rows } = tables;
+  const { catalog, lists, rows } = tables;
   const { nodeEntry, service } = instance;
   for (const check of instance.checks.list) deleteCheck(tables, tx, nodeEntry, check);
   const nodeName = nodeEntry.node.Node;
   catalog.dropService(instance);
   tx.onRollback(() => catalog.putService(catalog.node(nodeName)!, service));
+  lists.services.replace(tx, serviceEntryOf(service.Service), undefined);
   // As in Consul, the index of the checks table is raised even if the service had no checks. Clients can observe that
   // index in responses.
   rows.bump(tx, 'checks');

@@ -181,6 +181,12 @@ export class AclTables {
     return { index: this.tokensIndex(watch), result: this.#byAccessors.snapshotValues() };
   }
 
+  /** Adds the watch keys of the records that decide what one token may do. */
+  watchPermissionsOf(secret: string, watch: WatchList): void {
+    watch?.push(this.#tokens.rowWatchKey(secret));
+    this.#watchRoles(watch);
+  }
+
   /** Returns the index of the token table, for callers that read only some tokens. */
   tokensIndex(watch?: WatchList): number {
     this.#watchTokens(watch);

@@ -13,6 +13,7 @@ import {
   type CheckServiceNode,
   type ConfigEntryBody,
   isConfigEntryKind,
+  type ListChanges,
   type NodeInfo,
   type PreparedQuery,
   type ServerCallName,
@@ -151,6 +152,24 @@ const filterDump = async <R extends { readonly Dump: readonly NodeInfo[] }>(
   const wasFiltered = reply.Dump.some((info, at) => info !== Dump[at]);
   return flagIf(wasFiltered, { ...reply, Dump });
 };
+
+/**
+ * Creates the guard of a list's changes. The handler has already omitted the hidden names, so this filter removes one only
+ * if the permissions have changed meanwhile. The index 0 then makes the caller ask for the full list.
+ */
+function readableChanges(right: 'service:read' | 'node:read') {
+  const filterResponse = async ({ authorizer, resolver }: Caller, reply: ListChanges): Promise<ListChanges> => {
+    const mayRead = (name: string): boolean => authorizer.may(right, name);
+    const Entries = await runSliced(
+      resolver.clock,
+      filterSliced(reply.Entries, ({ Name }) => mayRead(Name)),
+    );
+    const Removed = reply.Removed.filter(mayRead);
+    const wasFiltered = Entries.length < reply.Entries.length || Removed.length < reply.Removed.length;
+    return wasFiltered ? flagIf(true, { ...reply, Entries, Removed, Index: 0 }) : reply;
+  };
+  return { permission: filteredBy(right), filterResponse };
+}
 
 /** Removes the limit from a prepared query request, so that hidden instances do not count towards it. */
 const withoutLimit = <R extends object>(request: R): R => ({ ...request, Limit: 0 });
@@ -483,6 +502,8 @@ export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
     permission: requires(['node:read', 'service:read'], 'all names'),
     allows: ({ authorizer }) => authorizer.mayAll('service:read') && authorizer.mayAll('node:read'),
   },
+  'Internal.ServiceChanges': readableChanges('service:read'),
+  'Internal.MemberChanges': readableChanges('node:read'),
   'Internal.ReportHost': {
     permission: requires('node:write', 'the node'),
     allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node),

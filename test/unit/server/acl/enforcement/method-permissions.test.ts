@@ -94,6 +94,12 @@ const nodeDump = [
   reveals(readWeb, dumpOf([], [{ ...webCheck, ...n2 }]), dumpOf([], [])),
 ];
 
+const listChanges = (permissions: readonly string[], Name: string): Rule[] =>
+  [
+    { Entries: [{ Name }], Removed: [] },
+    { Removed: [Name], Entries: [] },
+  ].map((reply) => reveals(permissions, reply, { Entries: [], Removed: [], Index: 0 }));
+
 const entryOf = (Kind: string, fields: object = {}) => ({ Entry: { Kind, Name: 'web', ...fields } });
 const configEntryWrites = [
   needs('service:write web', entryOf('service-defaults')),
@@ -258,6 +264,8 @@ const rules: Readonly<Record<CallName, readonly Rule[]>> = {
   ],
   'Internal.ServiceDump': [instances],
   'Internal.Summary': [needs(['service:read (all)', 'node:read (all)'])],
+  'Internal.ServiceChanges': listChanges(readWeb, 'web'),
+  'Internal.MemberChanges': listChanges(readNode, 'n1'),
   'Internal.ReportHost': [needs('node:write n1', { Node: 'n1' })],
   'Internal.HostReports': [revealsRow(['agent:read n1'], 'Reports', { Node: 'n1', Report: { changes: [] } })],
   'Internal.Copies': [isPublic],
