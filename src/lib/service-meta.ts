@@ -7,6 +7,8 @@ export const callMetaKeys = {
   clusterPort: 'portolan-cluster-port',
   /** A `ClusterPortAccess`. It is omitted if the container also publishes the port. */
   access: 'portolan-cluster-access',
+  /** Whether the published port is `dynamic` or `fixed`. It is omitted if its number or its cluster port shows that. */
+  hostPort: 'portolan-host-port',
   /** The service's name without its port suffix, such as `queue` for `queue-5672`. It is omitted if there is no suffix. */
   baseName: 'portolan-base-name',
   /** The container's Compose project. */
@@ -38,6 +40,7 @@ interface ServiceMeta {
   readonly protocol: string;
   readonly clusterPort: number | undefined;
   readonly access: string | undefined;
+  readonly hostPort: string | undefined;
   readonly baseName: string | undefined;
   readonly project: string | undefined;
   readonly shortName: string | undefined;
@@ -53,6 +56,7 @@ export function readServiceMeta(meta: Readonly<Record<string, string>> | null | 
     protocol,
     clusterPort: portOf(meta?.[callMetaKeys.clusterPort]),
     access: meta?.[callMetaKeys.access],
+    hostPort: meta?.[callMetaKeys.hostPort],
     baseName: meta?.[callMetaKeys.baseName],
     project: meta?.[callMetaKeys.project],
     shortName: meta?.[callMetaKeys.shortName],

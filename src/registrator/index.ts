@@ -8,6 +8,7 @@ export { type ContainerFacts, shortId } from './engine/container-facts.ts';
 export { requestedNames } from './labels/requested-names.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';
+export { hasReusableHostPort } from './mapping/ports/host-port-reuse.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {
   type HostAddress,

@@ -105,9 +105,10 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   }
   const labelTags = new LabelTags(inspect, settings.tagsFromLabels, notes);
   const bridge = bridgeEndpointOf(facts, settings.engine);
+  const clusterLabel = readClusterPortLabel(variables, notes);
   const portSettings: PortSettings = {
     declared: general.nonEmpty('port'),
-    clusterLabel: readClusterPortLabel(variables, notes),
+    clusterLabel,
     bridge,
     hasClusterPorts: settings.clusterPortAccess !== undefined,
     internal: internalOf(general, settings).value,
@@ -170,7 +171,7 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   if (serviceCount > 0 || ignored.isIgnored === undefined) {
     labelTags.distribute(() => registeredPorts({ facts, settings, variables, candidates, wanted, isPortless }));
   }
-  const builder = new ServiceBuilder({ facts, settings, notes, labelTags, bridge });
+  const builder = new ServiceBuilder({ facts, settings, notes, labelTags, bridge, clusterLabel });
   for (const candidate of wanted) {
     if (builder.isFull) break;
     const applied = variables.for(candidate);

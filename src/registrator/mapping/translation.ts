@@ -1,13 +1,12 @@
 /** Decides whether the agent's table translates a service straight to its container, and with which cluster port. */
 import { isIPv4 } from 'node:net';
 import { isUnspecified } from '../../lib/index.ts';
-import type { ContainerFacts } from '../engine/container-facts.ts';
 import { internalOf } from './addresses/address-selection.ts';
 import type { BridgeEndpoint } from './addresses/bridge-endpoint.ts';
 import { isLoopbackHost } from './addresses/unusable-ips.ts';
 import { type Decision, labelSetting } from './decisions.ts';
 import type { ContainerContext, ServiceDraft } from './definition/definition-inputs.ts';
-import { parsePorts } from './ports/container-port.ts';
+import { isReusableHostPort } from './ports/host-port-reuse.ts';
 
 export interface Translation extends BridgeEndpoint {
   /** The container's port. */
@@ -31,7 +30,7 @@ export function translationOf(context: ContainerContext, draft: ServiceDraft): T
     // A port that is published on one address must not become reachable on another.
     if (!isUnspecified(bound.address) && bound.address !== located.address) return undefined;
   }
-  const isFixed = isPublished && isRequestedHostPort(facts, candidate.text, bound!.port);
+  const isFixed = isPublished && !isReusableHostPort(context, candidate, bound!.port);
   const requestKey = isFixed ? undefined : portKey.split('#', 1)[0]!;
   const grant = requestKey === undefined ? undefined : facts.clusterPorts?.get(requestKey);
   const clusterPort = grant !== undefined && 'port' in grant ? grant.port : undefined;
@@ -40,16 +39,6 @@ export function translationOf(context: ContainerContext, draft: ServiceDraft): T
 
 export function isInRoutingMesh({ facts, settings }: ContainerContext, { candidate, applied }: ServiceDraft): boolean {
   return facts.mesh?.some(({ text }) => text === candidate?.text) === true && !internalOf(applied, settings).value;
-}
-
-/** Returns whether the user chose the host port. Docker chooses it for `-P`, `-p 80` and `-p 21000-21009:80`. */
-function isRequestedHostPort({ inspect, owner }: ContainerFacts, portText: string, hostPort: number): boolean {
-  const requested = (owner ?? inspect).HostConfig?.PortBindings ?? {};
-  const bindings = requested[portText] ?? requested[portText.replace('/tcp', '')] ?? [];
-  return bindings.some(({ HostPort = '' }) => {
-    const [first, second] = HostPort.includes('-') ? parsePorts(HostPort) : [{ port: Number(HostPort) }];
-    return first?.port === hostPort && second === undefined;
-  });
 }
 
 /** Explains the cluster port of a published port, and adds a note if one was refused or moved. */
@@ -61,7 +50,7 @@ export function explainClusterPort(
   if (grant === undefined) return [];
   const { port, isPublished } = translation!;
   if ('reason' in grant) {
-    notes.add(`port ${port} is called at the host port that Docker chose, because ${grant.reason}; ${grant.hint}`);
+    notes.add(`port ${port} is called at its dynamic host port, because ${grant.reason}; ${grant.hint}`);
     return [];
   }
   if (grant.movedFrom !== undefined) {
@@ -70,7 +59,7 @@ export function explainClusterPort(
     );
   }
   if (!isPublished) return [];
-  const because = 'calls by name use it, because Docker may give the published port to another container';
+  const because = 'calls by name use it, because the published port may be given to another container';
   const set = [labelSetting('SERVICE_CLUSTER_PORTS', String(port), 'replaces the published port')];
   return [{ what: 'cluster port', value: String(grant.port), because, set }];
 }

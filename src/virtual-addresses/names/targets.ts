@@ -13,6 +13,7 @@ import {
   readServiceMeta,
 } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
+import { hasReusableHostPort } from '../../registrator/index.ts';
 import type { LocalPath } from '../host/local-containers.ts';
 import { isPort } from '../ipv4.ts';
 import { endpointText } from '../table/routes.ts';
@@ -49,8 +50,6 @@ const reservedNetworks = Object.entries({
   '169.254.0.0/16': 'link-local',
   '224.0.0.0/3': 'multicast or reserved',
 }).map(([text, kind]) => ({ network: parseCidr(text)!, kind }));
-/** Docker chooses host ports from this one upward. */
-const dynamicPortMin = 32_768;
 
 export const isOwn = ({ Node }: CheckServiceNode, name: VirtualName, host: HostFacts): boolean =>
   name.datacenter === host.datacenter && Node.Node.toLowerCase() === host.nodeName.toLowerCase();
@@ -134,9 +133,9 @@ function mayBeLastResort(
   host: HostFacts,
 ): boolean {
   if (!host.usesLastResort || name.tag !== '' || host.isDead(target.address)) return false;
-  const { container, clusterPort, containerPort } = readServiceMeta(instance.Service.Meta);
+  const { Meta, Port } = instance.Service;
+  const { container, clusterPort } = readServiceMeta(Meta);
   if (container === undefined) return true;
   if (clusterPort !== undefined) return target.port === clusterPort;
-  const isFixedPort = target.port < dynamicPortMin || target.port === containerPort;
-  return isFixedPort && target.address === instance.Node.Address;
+  return !hasReusableHostPort({ meta: Meta ?? {}, port: Port }) && target.address === instance.Node.Address;
 }

@@ -32,6 +32,12 @@ describe('the last resort', () => {
     ['a fixed port', { Port: 8080, Meta: containerMeta('a', 80) }, ['10.0.0.1:8080']],
     ['a high fixed port', { Port: 50_051, Meta: containerMeta('a', 50_051) }, ['10.0.0.1:50051']],
     ['a port that Docker chose', { Port: 32_768, Meta: containerMeta('a', 80) }, []],
+    [
+      'a fixed port in the dynamic range',
+      { Port: 40_000, Meta: containerMeta('a', 80, { 'portolan-host-port': 'fixed' }) },
+      ['10.0.0.1:40000'],
+    ],
+    ['a low dynamic port', { Port: 21_000, Meta: containerMeta('a', 80, { 'portolan-host-port': 'dynamic' }) }, []],
     ["a container's own address", { Port: 80, NodeAddress: '10.0.0.9', Meta: containerMeta('a', 80) }, []],
     ['a failing check of its own', { status: 'critical' }, []],
   ])('an instance with %s', async (_, fields, targets) => {

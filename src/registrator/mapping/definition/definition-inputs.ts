@@ -8,6 +8,7 @@ import type { BridgeResult } from '../addresses/bridge-endpoint.ts';
 import type { Decision } from '../decisions.ts';
 import type { LabelTags } from '../label-tags.ts';
 import type { ContainerNotes } from '../container-notes.ts';
+import type { ClusterPortLabel } from '../ports/cluster-port-label.ts';
 import type { Origin } from '../ports/service-candidate.ts';
 
 /** The inputs that all services of one container share. */
@@ -18,6 +19,7 @@ export interface ContainerContext {
   readonly templates: ContainerTemplates;
   readonly labelTags: LabelTags;
   readonly bridge: BridgeResult;
+  readonly clusterLabel: ClusterPortLabel | undefined;
 }
 
 /** The choices that are made for one service before its tags, metadata and checks are built. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { RegistratorOptions } from '../../../../../src/registrator/index.ts';
+import { hasReusableHostPort, type RegistratorOptions } from '../../../../../src/registrator/index.ts';
 import { type ContainerSpec, endpointsOf, hostAddress, map } from '../../../../helpers/components/registrator.ts';
 
 const compose = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'db' };
@@ -29,6 +29,28 @@ describe('published ports', () => {
     const { definition } = mapped({ publish: { 80: ['21000'] }, requested }).services[0]!;
     expect([definition.port, definition.meta!['portolan-cluster-port']]).toEqual([21_000, clusterPort]);
     expect(definition.meta).not.toHaveProperty('portolan-cluster-access');
+  });
+
+  const task = { 'com.amazonaws.ecs.task-arn': 'arn:aws:ecs:us-east-1:123456789012:task/main/1' };
+  const withoutClusterPorts = { clusterPorts: new Map() };
+  test.each<[string, ContainerSpec, boolean]>([
+    ['a port that Docker chose', chosen, true],
+    ['a port that Docker chose from a low range', { ...chosen, publish: { 80: ['21000'] } }, true],
+    ["an ECS task's port in the dynamic range", { publish: { 80: ['32768'] }, labels: task }, true],
+    ["an ECS task's port below the dynamic range", { publish: { 80: ['8080'] }, labels: task }, false],
+    ['-p 40000:80', { publish: { 80: ['40000'] } }, false],
+    ['-p 40000:80 with SERVICE_CLUSTER_PORTS=80', { publish: { 80: ['40000'] }, ...listing('80') }, true],
+    ['-p 25000:80 with SERVICE_CLUSTER_PORTS=80', { publish: { 80: ['25000'] }, ...listing('80') }, true],
+    ['-p 40000:80 with SERVICE_CLUSTER_PORTS=5432', { publish: { 80: ['40000'] }, ...listing('5432') }, false],
+    ['-p 80:80 with SERVICE_CLUSTER_PORTS=80', { publish: { 80: ['80'] }, ...listing('80') }, false],
+  ])('%s gets a cluster port only if it may be reused, and other hosts can tell', (_, spec, isReusable) => {
+    const [assigned, unassigned] = [{}, withoutClusterPorts].map((more) => {
+      const { port, meta } = mapped(spec, {}, more).services[0]!.definition;
+      return { port: port!, meta: meta! };
+    });
+    expect(assigned!.port).toBe(Number(spec.publish![80]![0]));
+    expect(assigned!.meta['portolan-cluster-port']).toBe(isReusable ? '56080' : undefined);
+    expect([hasReusableHostPort(assigned!), hasReusableHostPort(unassigned!)]).toEqual([isReusable, isReusable]);
   });
 
   test.each<[string, ...Parameters<typeof mapped>]>([
@@ -163,7 +185,7 @@ describe('metadata', () => {
     expect([name, meta!['portolan-project'], meta!['portolan-short-name']]).toEqual(['one', 'shop', undefined]);
   });
 
-  test.each(['cluster-port', 'cluster-access', 'base-name', 'project', 'short-name', 'shared-name'])(
+  test.each(['cluster-port', 'cluster-access', 'host-port', 'base-name', 'project', 'short-name', 'shared-name'])(
     'no label sets portolan-%s',
     (key) => {
       const labels = { [`SERVICE_portolan-${key}`]: '1', [`SERVICE_TEMPLATE_META_portolan-${key}`]: '1' };

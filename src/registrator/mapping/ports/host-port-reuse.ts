@@ -1,0 +1,57 @@
+/**
+ * Decides whether a host port may be given to another service once its container has stopped. An outdated registration
+ * with such a port could reach that service, so the port gets a cluster port and is not trusted without its agent.
+ */
+import { readServiceMeta } from '../../../lib/index.ts';
+import type { RegisteredService } from '../../backend-interface.ts';
+import { type ContainerFacts, ecsLabels, labelsOf } from '../../engine/container-facts.ts';
+import type { ContainerContext } from '../definition/definition-inputs.ts';
+import { type ContainerPort, parsePorts } from './container-port.ts';
+
+/** Docker and the ECS agent choose host ports from Linux's ephemeral range, which starts here by default. */
+const dynamicPortMin = 32_768;
+
+/** Returns whether the host port on which a container's port is published may be reused by another service. */
+export function isReusableHostPort(
+  { facts, clusterLabel }: Pick<ContainerContext, 'facts' | 'clusterLabel'>,
+  port: ContainerPort,
+  hostPort: number,
+): boolean {
+  if (!isRequestedHostPort(facts, port.text, hostPort)) return true;
+  // The ECS agent chooses a dynamic port itself, and requests it from Docker as if it were fixed.
+  if (ecsLabels.task in labelsOf(facts.inspect) && hostPort >= dynamicPortMin) return true;
+  // Other schedulers do the same, but only the user can tell. No scheduler chooses the container's own port number.
+  return hostPort !== port.port && clusterLabel?.ports.some(({ text }) => text === port.text) === true;
+}
+
+/**
+ * Returns the decision of {@link isReusableHostPort} for a registered service, on any host. The metadata states it only
+ * where the port's number suggests the opposite. Releases before 0.4.0 never state it.
+ */
+export function hasReusableHostPort({ meta, port }: Pick<RegisteredService, 'meta' | 'port'>): boolean {
+  const { container, containerPort, clusterPort, hostPort } = readServiceMeta(meta);
+  if (container === undefined) return false;
+  if (hostPort !== undefined) return hostPort !== 'fixed';
+  return clusterPort === undefined ? looksReusable(port, containerPort) : port !== clusterPort;
+}
+
+/** Returns the value of `callMetaKeys.hostPort` for a published port without a cluster port, if it needs one. */
+export function hostPortMeta(context: ContainerContext, port: ContainerPort, hostPort: number): string | undefined {
+  const isReusable = isReusableHostPort(context, port, hostPort);
+  if (isReusable === looksReusable(hostPort, port.port)) return undefined;
+  return isReusable ? 'dynamic' : 'fixed';
+}
+
+function looksReusable(hostPort: number, containerPort: number): boolean {
+  return hostPort >= dynamicPortMin && hostPort !== containerPort;
+}
+
+/** Returns whether the container was created with this number. Docker chooses it for `-P`, `-p 80` and `-p 21000-21009:80`. */
+function isRequestedHostPort({ inspect, owner }: ContainerFacts, portText: string, hostPort: number): boolean {
+  const requested = (owner ?? inspect).HostConfig?.PortBindings ?? {};
+  const bindings = requested[portText] ?? requested[portText.replace('/tcp', '')] ?? [];
+  return bindings.some(({ HostPort = '' }) => {
+    const [first, second] = HostPort.includes('-') ? parsePorts(HostPort) : [{ port: Number(HostPort) }];
+    return first?.port === hostPort && second === undefined;
+  });
+}
