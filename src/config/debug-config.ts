@@ -1,7 +1,7 @@
 /**
  * Renders the configuration for `/v1/agent/self` with secrets redacted. Each setting appears under two names:
- * - Consul's capitalized field name, for Consul's tools. Only `HTTPAllowedOrigins` and `Registrator` do not exist in
- *   Consul.
+ * - Consul's capitalized field name, for Consul's tools. Only `AddressDetection`, `HTTPAllowedOrigins` and
+ *   `Registrator` do not exist in Consul.
  * - Its path in {@link Config}, such as `acl.enabled`. Portolan's users may rely on these paths.
  */
 import { formatGoDuration } from '../codec/index.ts';
@@ -15,6 +15,8 @@ export interface DetectedAddresses {
   readonly advertise: string;
   readonly advertiseWan: string;
   readonly tagged: Readonly<Record<string, string>>;
+  /** How the addresses were chosen, for `portolan doctor`. */
+  readonly detection?: object;
 }
 
 /**
@@ -43,6 +45,7 @@ export function* debugConfigSliced(
     ACLTokenReplication: acl.enableTokenReplication,
     ACLTokenTTL: duration(acl.tokenTtlMs),
     ACLsEnabled: acl.enabled,
+    AddressDetection: detected.detection,
     AdvertiseAddrLAN: detected.advertise,
     AdvertiseAddrWAN: detected.advertiseWan,
     AllowWriteHTTPFrom: http.allowWriteFrom,

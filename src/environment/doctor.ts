@@ -1,11 +1,13 @@
 /**
  * Implements `portolan doctor`, which reports the agent's environment on one page and suggests a fix for each problem.
- * It uses the same probes and decisions as agent startup, so the report matches the agent's behaviour.
+ * The addresses, role and ports are those of the running agent. Without one, it makes the decisions of agent startup.
  */
-import { type AdvertiseDecision, type AdvertiseSettings, decideAdvertise } from './address/advertise.ts';
+import { isUnspecified } from '../lib/index.ts';
+import { type AdvertiseDecision, decideAdvertise, isOwnAddress, sourceWarnings } from './address/advertise.ts';
 import type { AddressCandidate } from './address/candidate-selection.ts';
 import { decideHostAddress, type HostAddressDecision } from './address/host-address.ts';
 import {
+  type AgentPorts,
   checkPublishedPorts,
   type EnvironmentWarning,
   type PortCheck,
@@ -16,6 +18,7 @@ import type { EnvironmentFacts, Finding } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat, type NetworkModeVerdict } from './network-mode.ts';
 import type { ProbeDeps } from './probe-dependencies.ts';
 import { collectFacts } from './probes.ts';
+import { defaultAgentPorts, type RunningAgent } from './running-agent.ts';
 
 /**
  * The recommended minimum of the open file limit. With a lower limit, connections, log files and the pipes of script
@@ -24,7 +27,14 @@ import { collectFacts } from './probes.ts';
 const recommendedFileDescriptors = 4096;
 
 export interface DoctorSettings {
-  readonly advertise: AdvertiseSettings;
+  /** The values of the command's flags. They replace those of the running agent. */
+  readonly flags: {
+    readonly advertiseAddr?: string | undefined;
+    readonly bindAddr?: string | undefined;
+    readonly ports?: { readonly [Name in keyof AgentPorts]?: number | undefined };
+  };
+  /** The agent that has responded, with the URL of its API. `self` is undefined if it has not described itself. */
+  readonly agent?: { readonly endpoint: string; readonly self: RunningAgent | undefined };
   readonly metadata: 'auto' | 'always' | 'never';
   /** The member addresses that the local agent reports. Omitted if no local agent responds. */
   readonly pool?: { readonly agent: string; readonly members: readonly string[] };
@@ -36,9 +46,15 @@ export interface DoctorReport {
   readonly versions: Readonly<Record<string, string>>;
   readonly facts: EnvironmentFacts;
   readonly network: NetworkModeVerdict;
+  /** The role and ports of the running agent, or null if no agent has described itself. */
+  readonly runningAgent: Pick<RunningAgent, 'role' | 'ports'> | null;
+  /** Whether the command has detected the addresses itself, so that a running agent may have others. */
+  readonly isDetected: boolean;
   readonly advertise: AdvertiseDecision;
   /** The address of the host's published ports. */
   readonly hostAddress: HostAddressDecision;
+  /** It is false if the running agent registers no service with that address. */
+  readonly usesHostAddress: boolean;
   /**
    * Whether the agent runs as an ECS task sidecar, which reads its containers from the task metadata. Such a task has
    * no published ports.
@@ -59,53 +75,115 @@ export interface DoctorReport {
 
 /** Runs every probe, with a timeout long enough for a busy engine. Never rejects. */
 export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSettings): Promise<DoctorReport> {
+  const { flags, agent } = settings;
+  const agentPorts = agent?.self?.ports ?? defaultAgentPorts;
+  const ports: AgentPorts = {
+    serfLan: flags.ports?.serfLan ?? agentPorts.serfLan,
+    serfWan: flags.ports?.serfWan ?? agentPorts.serfWan,
+    server: flags.ports?.server ?? agentPorts.server,
+  };
   const [facts, cgroup, resolvConf, limits] = await Promise.all([
     collectFacts(deps, {
       decided: false,
       metadata: settings.metadata,
       thorough: true,
       waitLonger: true,
-      gossipPort: settings.advertise.ports.serfLan,
+      gossipPort: ports.serfLan,
     }),
     readCgroup(deps.readFile),
     deps.readFile('/etc/resolv.conf'),
     deps.readFile('/proc/self/limits'),
   ]);
   const network = detectNetworkMode(facts);
-  const published = isBehindNat(network.mode) ? publishedPorts(facts) : null;
-  const advertise = decideAdvertise(facts, settings.advertise);
-  const { advertiseAddr, bindAddr, ports: bound } = settings.advertise;
-  const hostAddress = decideHostAddress(facts, { advertiseAddr, bindAddr, gossipPort: bound.serfLan });
+  const hasAddressFlag = flags.advertiseAddr !== undefined || flags.bindAddr !== undefined;
+  const described = hasAddressFlag ? undefined : agent?.self;
+  const { advertise, hostAddress } =
+    described === undefined ? detectAddresses(facts, flags, ports) : addressesOf(described, facts, ports);
+  // This container's network says nothing about an agent that runs elsewhere, or whose address and role are unknown.
+  const judgesNetwork =
+    agent === undefined ||
+    hasAddressFlag ||
+    (described !== undefined && (!isBehindNat(network.mode) || isOwnEndpoint(agent.endpoint, facts)));
+  const published = judgesNetwork && isBehindNat(network.mode) ? publishedPorts(facts) : null;
+  const mayHaveOtherHosts = judgesNetwork && !isSingleHostPool(settings.pool, facts);
+  const usesHostAddress = described?.detection?.hostAddress !== null;
   const isTaskSidecar = deps.docker?.ecsTask !== undefined;
-  const members = settings.pool?.members ?? [];
-  const reach = poolReachWarning(members, facts, advertise, hostAddress);
+  const members = judgesNetwork ? (settings.pool?.members ?? []) : [];
+  const reach = poolReachWarning(members, facts, advertise, usesHostAddress ? hostAddress : undefined);
   const dns = parseResolvConf(resolvConf ?? '');
   const fileDescriptors = parseOpenFiles(limits ?? '');
   return {
     versions: Object.fromEntries(settings.versions),
     facts,
     network,
+    runningAgent: agent?.self === undefined ? null : { role: agent.self.role, ports: agent.self.ports },
+    isDetected: described === undefined,
     advertise,
     hostAddress,
+    usesHostAddress,
     isTaskSidecar,
     pool: settings.pool ?? null,
-    ports: published === null ? null : checkPublishedPorts(published, settings.advertise.ports),
+    ports: published === null ? null : checkPublishedPorts(published, ports),
     cgroup,
     dns,
     fileDescriptors,
     warnings: [
       ...(reach === undefined ? [] : [reach]),
-      ...(isSingleHostPool(settings.pool, facts)
-        ? advertise.warnings.filter((each) => !each.forOthers)
-        : advertise.warnings),
+      ...advertise.warnings.filter(({ forOthers }) => !forOthers || mayHaveOtherHosts),
       ...(advertise.error === null ? [] : [{ text: advertise.error, fix: 'set -advertise, or -bind to one address' }]),
-      ...(isTaskSidecar ? await taskWarnings(deps) : missingWarnings(hostAddress)),
+      ...(isTaskSidecar ? await taskWarnings(deps) : usesHostAddress ? missingWarnings(hostAddress) : []),
       ...engineWarnings(facts),
       // A running agent has already bound its ports.
-      ...(settings.pool === undefined ? dnsWarnings(dns.nameservers, network) : []),
+      ...(agent === undefined ? dnsWarnings(dns.nameservers, network) : []),
       ...descriptorWarnings(fileDescriptors.soft, facts),
     ],
   };
+}
+
+/** Returns the addresses of a running agent, with the warnings that apply to them in this environment. */
+function addressesOf(
+  { address, detection }: RunningAgent,
+  facts: EnvironmentFacts,
+  ports: AgentPorts,
+): Pick<DoctorReport, 'advertise' | 'hostAddress'> {
+  const checked = detectAddresses(facts, { advertiseAddr: address }, ports);
+  const source = 'the running agent';
+  const { warnings: _atStartup, ...decision } = detection?.advertise ?? {
+    ...checked.advertise,
+    source,
+    why: [],
+    alternatives: [],
+    candidates: [{ source, verdict: 'chosen', address, detail: 'this version does not report the source' }] as const,
+  };
+  // The agent skips probes that it does not need, so the published ports are checked with the command's own facts.
+  const warnings = [
+    ...sourceWarnings(facts, decision.candidates),
+    ...checked.advertise.warnings.filter(({ forOthers }) => forOthers),
+  ];
+  return {
+    advertise: { ...decision, mode: checked.advertise.mode, warnings },
+    hostAddress: detection?.hostAddress ?? checked.hostAddress,
+  };
+}
+
+/** Returns the addresses that an agent would choose if it started now with these flags. */
+function detectAddresses(
+  facts: EnvironmentFacts,
+  flags: DoctorSettings['flags'],
+  ports: AgentPorts,
+): Pick<DoctorReport, 'advertise' | 'hostAddress'> {
+  const addresses = { advertiseAddr: flags.advertiseAddr ?? null, bindAddr: flags.bindAddr ?? '0.0.0.0' };
+  return {
+    advertise: decideAdvertise(facts, { ...addresses, ports }),
+    hostAddress: decideHostAddress(facts, { ...addresses, gossipPort: ports.serfLan }),
+  };
+}
+
+/** Returns whether the API is in this network namespace, so that its interfaces and published ports are the agent's. */
+function isOwnEndpoint(endpoint: string, { interfaces }: EnvironmentFacts): boolean {
+  if (endpoint.startsWith('unix:') || !URL.canParse(endpoint)) return true;
+  const host = new URL(endpoint).hostname.replaceAll(/[[\]]/g, '');
+  return host === 'localhost' || isUnspecified(host) || isOwnAddress(interfaces, host);
 }
 
 /** Returns whether a local agent responds and all members of its pool are on this host. */
@@ -245,6 +323,7 @@ export function formatDoctor(
     ...table([
       ...Object.entries(report.versions),
       ...(report.pool === null ? [] : [['Local agent', poolText(report.pool, facts)]]),
+      ...(report.runningAgent === null ? [] : [['Role', roleText(report.runningAgent)]]),
       ['Container', containerText(facts)],
       ['Network mode', `${report.network.mode} (${report.network.why})`],
       [
@@ -292,13 +371,18 @@ export function formatDoctor(
       candidates.map(({ source, verdict, address, detail }) => [source, address ?? '-', verdict, detail]),
       candidates.map(({ verdict }) => marks[verdict]),
     );
-  blocks.push([title(`Advertise address: ${advertise.address ?? 'none'}`), ...candidateTable(advertise.candidates)]);
+  const origin =
+    report.isDetected && report.pool !== null ? ' (detected by this command, not read from the agent)' : '';
+  blocks.push([
+    title(`Advertise address: ${advertise.address ?? 'none'}${origin}`),
+    ...candidateTable(advertise.candidates),
+  ]);
 
   const { hostAddress } = report;
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
   // The address of published ports gets its own section only if it differs from the advertise address. Outside a
   // container, or with -advertise, they are the same.
-  if (published !== advertise.address && !report.isTaskSidecar) {
+  if (published !== advertise.address && report.usesHostAddress && !report.isTaskSidecar) {
     const inside = hostAddress.reach === 'this-host' ? ' (reachable only from this host and its containers)' : '';
     blocks.push([
       title(`Address of published ports: ${published}${inside}`),
@@ -346,6 +430,12 @@ function findingText<T>(finding: Finding<T>, show: (value: T) => string): string
 function poolText({ agent, members }: NonNullable<DoctorSettings['pool']>, facts: EnvironmentFacts): string {
   const count = members.length === 1 ? '1 member' : `${members.length} members`;
   return `running at ${agent}; ${count} in the cluster, ${onOtherHosts(members, facts).length} on other hosts`;
+}
+
+function roleText({ role, ports }: NonNullable<DoctorReport['runningAgent']>): string {
+  const named = { 'LAN gossip': ports.serfLan, 'WAN gossip': ports.serfWan, 'server RPC': ports.server };
+  const listening = Object.entries(named).flatMap(([name, port]) => (port > 0 ? `${name} port ${port}` : []));
+  return [role, ...listening].join(', ');
 }
 
 function containerText({ container, docker }: EnvironmentFacts): string {

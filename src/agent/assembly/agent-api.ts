@@ -1,11 +1,13 @@
 /** Gives the HTTP API access to the agent's components, for the endpoints that work without a server. */
 import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
+import type { AddressDetection } from '../../environment/index.ts';
 import { type AgentApi, AgentRequestError } from '../../http/index.ts';
 import { messageOf, multiErrorText, runSliced } from '../../lib/index.ts';
 import { describeAgent } from '../agent-self.ts';
 import { taggedAddresses } from '../component-options.ts';
 import { ContainerLogReader } from '../local/container-logs.ts';
 import { agentAcl } from '../security/acl-settings.ts';
+import { registersPorts } from '../startup/addresses.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 import type { LocalComponents } from './local.ts';
@@ -56,6 +58,10 @@ export function assembleAgentApi(
         advertise: addresses.nodeAddress,
         advertiseWan: config.addresses.advertiseWan ?? addresses.nodeAddress,
         tagged: taggedAddresses(config, addresses.nodeAddress),
+        detection: {
+          advertise: addresses.advertise,
+          hostAddress: registersPorts(config) ? addresses.hostAddress.current : null,
+        } satisfies AddressDetection,
       });
       const current = { debugConfig, nodeMeta: nodeMeta.current, clusterStats: role.stats() };
       return await runSliced(clock, describeAgent({ config, nodeId, state, membership, ...current }));

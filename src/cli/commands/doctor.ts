@@ -1,4 +1,10 @@
-import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../environment/index.ts';
+import {
+  type AgentSelfBody,
+  collectDoctorReport,
+  type DoctorReport,
+  formatDoctor,
+  runningAgentOf,
+} from '../../environment/index.ts';
 import { memberStatus } from '../../model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
@@ -17,8 +23,8 @@ import { listAgentServices } from '../shared/container-service-lookup.ts';
 import { findSharedNames } from '../shared/shared-names.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
-/** The agent's default ports. */
-const portDefaults = { serfLan: 8301, serfWan: 8302, server: 8300 } as const;
+/** The time that the agent gets to describe itself, in ms. Without servers, it needs seconds to check a token. */
+const selfTimeoutMs = 10_000;
 
 const metadataModes = ['auto', 'always', 'never'] as const;
 
@@ -28,7 +34,7 @@ export const doctor = command({
   summary: 'Diagnose this host, the whole cluster, or the calls to a name',
   description: [
     'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
-    'It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata, as the agent does at startup. It prints the address that the agent would advertise, the address of published ports, the agent ports that are not published, and the virtual addresses. This part needs no running agent.',
+    'It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.',
     'With NAME, it follows a call from this host instead. It resolves the name, reads each instance and its checks, and opens a TCP connection to each without sending data. It prints the cause of a failure first, such as a crashed container on another host. NAME is a service, a DNS name such as primary.db.virtual.consul:5432, or a URL. The exit code is 1 if calls can fail.',
     'With -cluster, it lists the failed containers, failing checks and problems of all hosts. A failure is only a warning while its service has another healthy instance. A new container gets two minutes to pass its checks, and a drain five minutes, so a rollout is not reported.',
   ],
@@ -36,18 +42,30 @@ export const doctor = command({
     ...clientFlags,
     ...formatFlag,
     cluster: { kind: 'bool', help: 'Diagnose all hosts of the datacenter.' },
-    advertise: { kind: 'string', value: 'ADDR', help: "The agent's -advertise address." },
-    bind: { kind: 'string', value: 'ADDR', help: "The agent's -bind address. Default: 0.0.0.0." },
-    'serf-lan-port': { kind: 'int', value: 'PORT', help: "The agent's LAN gossip port. Default: 8301." },
+    advertise: {
+      kind: 'string',
+      value: 'ADDR',
+      help: 'Detect the addresses for an agent with this -advertise address.',
+    },
+    bind: {
+      kind: 'string',
+      value: 'ADDR',
+      help: 'Detect the addresses for an agent with this -bind address, such as 0.0.0.0.',
+    },
+    'serf-lan-port': {
+      kind: 'int',
+      value: 'PORT',
+      help: "The agent's LAN gossip port. Default: that of the running agent, or 8301.",
+    },
     'serf-wan-port': {
       kind: 'int',
       value: 'PORT',
-      help: "The agent's WAN gossip port, or 0 for a client agent. Default: 8302.",
+      help: "The agent's WAN gossip port, or 0 for a client agent. Default: that of the running agent, or 8302.",
     },
     'server-port': {
       kind: 'int',
       value: 'PORT',
-      help: "The agent's server RPC port, or 0 for a client agent. Default: 8300.",
+      help: "The agent's server RPC port, or 0 for a client agent. Default: that of the running agent, or 8300.",
     },
     metadata: {
       kind: 'string',
@@ -81,19 +99,22 @@ export const doctor = command({
       metrics: noMetrics,
     });
     const { endpoint } = client();
-    const findings = await examineAgent(client());
+    const [findings, self] = await Promise.all([
+      examineAgent(client()),
+      // The findings say why an agent cannot be read, and the report says that its addresses are then only detected.
+      client()
+        .json<AgentSelfBody | null>('GET', '/v1/agent/self', { timeoutMs: selfTimeoutMs })
+        .then(runningAgentOf, () => undefined),
+    ]);
     const { state, problems, members, virtualAddresses } = findings;
     const alive = members.filter(({ Status }) => Status === memberStatus.alive);
     const report = await collectDoctorReport(createProbeDeps(clock, engine), {
-      advertise: {
-        advertiseAddr: values.advertise ?? null,
-        bindAddr: values.bind ?? '0.0.0.0',
-        ports: {
-          serfLan: values['serf-lan-port'] ?? portDefaults.serfLan,
-          serfWan: values['serf-wan-port'] ?? portDefaults.serfWan,
-          server: values['server-port'] ?? portDefaults.server,
-        },
+      flags: {
+        advertiseAddr: values.advertise,
+        bindAddr: values.bind,
+        ports: { serfLan: values['serf-lan-port'], serfWan: values['serf-wan-port'], server: values['server-port'] },
       },
+      ...(state !== 'unreachable' && { agent: { endpoint, self } }),
       metadata: oneOf('metadata', values.metadata, metadataModes) ?? 'auto',
       ...(alive.length > 0 && { pool: { agent: endpoint, members: alive.map(({ Addr }) => Addr) } }),
       versions: [

@@ -1,17 +1,20 @@
 import { describe, expect, test } from 'vitest';
 import {
   collectDoctorReport,
+  decideAdvertise,
+  decideHostAddress,
   type DoctorReport,
   type DoctorSettings,
   formatDoctor,
   type ProbeDeps,
+  runningAgentOf,
 } from '../../../src/environment/index.ts';
 import { type DockerEngine, EngineError, sleep } from '../../../src/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { address, settings } from './fixtures.ts';
+import { address, host, settings } from './fixtures.ts';
 
 const doctorSettings: DoctorSettings = {
-  advertise: settings,
+  flags: { ports: settings.ports },
   metadata: 'never',
   versions: [
     ['Portolan', '0.1.0'],
@@ -208,6 +211,77 @@ describe('an agent in a container', () => {
     const [first] = (await reportFor(['10.2.3.4', '10.9.9.9'])).warnings;
     expect(first!.text).toContain('published ports are registered at 10.2.3.1');
     expect(first!.fix).toContain('-advertise');
+  });
+});
+
+describe('a running agent', () => {
+  const hostIp = '10.0.0.13';
+  const publishing = (...ports: string[]): DockerEngine => ({
+    ...bridgeEngine,
+    inspectNetwork: () => Promise.resolve({ Driver: 'bridge' }),
+    inspectContainer: (Id) =>
+      Promise.resolve({
+        Id,
+        HostConfig: { NetworkMode: 'bridge' },
+        NetworkSettings: {
+          Networks: { bridge: { IPAddress: '10.2.3.4', Gateway: '10.2.3.1' } },
+          Ports: Object.fromEntries(ports.map((port) => [port, [{ HostIp: '', HostPort: port.split('/')[0]! }]])),
+        },
+      }),
+  });
+  const bridged = depsOf(inContainer, publishing('8301/tcp', '8301/udp'));
+  const configured = { ...settings, advertiseAddr: hostIp, gossipPort: 8301 };
+  const AddressDetection = {
+    advertise: decideAdvertise(host, configured),
+    hostAddress: decideHostAddress(host, configured),
+  };
+  function reportOn(deps: ProbeDeps, body: object, more: Partial<DoctorSettings> = {}, endpoint = 'http://[::1]:8500') {
+    const self = runningAgentOf({ Member: { Addr: hostIp }, DebugConfig: { AddressDetection }, ...body });
+    const pool = { agent: endpoint, members: [hostIp, '10.0.0.11'] };
+    return collectDoctorReport(deps, { ...doctorSettings, flags: {}, agent: { endpoint, self }, pool, ...more });
+  }
+  const textOf = (report: DoctorReport) => formatDoctor(report, { color: false, format: 'table' });
+
+  test.each([
+    ['reports the source', {}, 'advertise_addr'],
+    ['does not report the source', { DebugConfig: {} }, 'the running agent'],
+  ])('a bridged client agent that %s of its address has no warning', async (_, body, source) => {
+    const text = textOf(await reportOn(bridged, body));
+    expect(text).toMatch(/^No problems found\.\n[^]*Role +client agent, LAN gossip port 8301\n/);
+    expect(text).toContain(`\nAdvertise address: ${hostIp}\n-> ${source} `);
+  });
+
+  test('on the host network, the address is that of the agent and not the one that would be detected', async () => {
+    expect(await reportOn(depsOf(hostFiles), {})).toMatchObject({ advertise: { address: hostIp }, warnings: [] });
+  });
+
+  test('a bridged server must publish the ports on which it listens', async () => {
+    const server = { Config: { Server: true }, DebugConfig: { AddressDetection, SerfPortWAN: -1, ServerPort: 9300 } };
+    expect((await reportOn(bridged, server)).warnings).toMatchObject([
+      { text: expect.stringContaining('server RPC port 9300 is not published') },
+    ]);
+    const complete = depsOf(inContainer, publishing('8301/tcp', '8301/udp', '9300/tcp'));
+    expect((await reportOn(complete, server)).warnings).toEqual([]);
+  });
+
+  test("an agent that advertises its container's address to other hosts has a warning", async () => {
+    const { warnings } = await reportOn(bridged, { Member: { Addr: '10.2.3.4' }, DebugConfig: {} });
+    expect(warnings[0]!.text).toContain('this agent advertises 10.2.3.4');
+  });
+
+  test("the command's own container is not taken for that of an agent that is elsewhere or unreadable", async () => {
+    const unpublished = depsOf(inContainer, publishing());
+    expect((await reportOn(unpublished, {})).warnings).toHaveLength(1);
+    expect((await reportOn(unpublished, {}, {}, `http://${hostIp}:8500`)).warnings).toEqual([]);
+    const unreadable = await reportOn(unpublished, { Member: undefined });
+    expect(unreadable.warnings).toEqual([]);
+    expect(textOf(unreadable)).toContain('10.2.3.4 (detected by this command');
+  });
+
+  test("an address flag asks for detection, with the agent's ports", async () => {
+    const report = await reportOn(bridged, {}, { flags: { advertiseAddr: '10.0.0.99' } });
+    expect(report).toMatchObject({ advertise: { address: '10.0.0.99' }, warnings: [] });
+    expect(textOf(report)).toContain('10.0.0.99 (detected by this command');
   });
 });
 
