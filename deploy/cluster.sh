@@ -17,7 +17,7 @@ Usage: cluster.sh COMMAND [ARGUMENT...]
   rollout FILE SERVICE [HOST...]  Deploy a Compose service, one host at a time
   backup FILE                     Save a snapshot of the cluster's data. A failure leaves the file as it was
   rotate deploy|viewer            Replace a token, and revoke the previous one
-  cli [-host=HOST] ARGUMENT...    Run a portolan command, by default on the first host
+  cli [-host=HOST] ARGUMENT...    Run a portolan command, by default on the first server that responds
 
 HOST is an SSH destination, such as 10.0.0.11 or admin@10.0.0.11. Environment variables:
 
@@ -32,10 +32,13 @@ repository=$(cd "$(dirname "$0")/.." && pwd)
 directory=${PORTOLAN_CLUSTER_DIR:-$HOME/cluster}
 # Each line has a host and the name of its secret.
 inventory=$directory/hosts
-image=${PORTOLAN_IMAGE:-portolan}
+# The build does not use the tag `portolan`, because the workstation may be a host whose agent runs that image.
+image=${PORTOLAN_IMAGE:-portolan:next}
 timeout_s=${PORTOLAN_TIMEOUT:-120}
 drain_wait_s=${PORTOLAN_DRAIN_WAIT:-10}
 built_architecture=''
+# This comment marks the lines of a host's .env that fix its address.
+address_mark='# chosen by cluster.sh'
 
 say() { echo "==> $*" >&2; }
 die() {
@@ -48,10 +51,10 @@ on() { docker -H "ssh://$1" "${@:2}"; }
 
 # Usage: hosts [SECRET]
 hosts() { awk -v secret="${1:-}" 'NF && (secret == "" || $2 == secret) { print $1 }' "$inventory"; }
-first_host() { hosts | sed -n 1p; }
 secret_of() { awk -v host="$1" '$1 == host { print $2; found = 1 } END { exit !found }' "$inventory"; }
 forget() { awk -v host="$1" '$1 != host' "$inventory" >"$inventory.new" && mv "$inventory.new" "$inventory"; }
 remember() { secret_of "$1" >/dev/null || echo "$1 $2" >>"$inventory"; }
+is_server() { [ "$(secret_of "$1")" = server ]; }
 require_member() { secret_of "$1" >/dev/null || die "$1 is not listed in $inventory"; }
 
 require_docker() {
@@ -59,12 +62,45 @@ require_docker() {
   ssh -n "$1" docker compose ls >/dev/null || die "cannot run 'docker compose' on $1 over SSH"
 }
 
+# Runs a shell script on a host, with arguments that need no quoting. Usage: shell_on HOST SCRIPT [ARGUMENT...]
+shell_on() { ssh -n "$1" "PATH=\$PATH:/usr/sbin:/sbin; set -- ${*:3}; $2"; }
+
 # Usage: agent HOST TOKEN_NAME PORTOLAN_ARGUMENT...
 # The token is passed in the environment, because every user of a machine can read command lines.
 agent() {
   CONSUL_HTTP_TOKEN=$(cat "$directory/secrets/$2.token") on "$1" exec -e CONSUL_HTTP_TOKEN portolan portolan "${@:3}"
 }
+is_running() { on "$1" exec portolan portolan health >/dev/null 2>&1; }
 has_leader() { on "$1" exec portolan portolan health -leader >/dev/null 2>&1; }
+
+# Prints the first server that has a leader, or else the first one whose agent runs. Usage: first_server [EXCEPT_HOST]
+first_server() {
+  local condition host
+  for condition in has_leader is_running; do
+    for host in $(hosts server); do
+      if [ "$host" != "${1:-}" ] && "$condition" "$host"; then echo "$host" && return; fi
+    done
+  done
+  die "none of the servers in $inventory responds"
+}
+
+# Usage: node_name HOST TOKEN_NAME
+node_name() {
+  CONSUL_HTTP_TOKEN=$(cat "$directory/secrets/$2.token") on "$1" exec -e CONSUL_HTTP_TOKEN portolan node -e '
+    fetch("http://127.0.0.1:8500/v1/agent/self", { headers: { "X-Consul-Token": process.env.CONSUL_HTTP_TOKEN } })
+      .then((response) => response.json()).then((self) => console.log(self.Config.NodeName))'
+}
+
+# Prints the name, address, status and type of each member that a server knows. Usage: members SERVER TOKEN_NAME
+members() { agent "$1" "$2" members | awk 'NR > 1 { print $1, $2, $3, $4 }'; }
+
+# Prints the names of the alive members that the list of hosts lacks. Usage: unlisted_members TOKEN_NAME
+unlisted_members() {
+  local server host names=' '
+  server=$(first_server) || exit
+  for host in $(hosts); do names+="$(node_name "$host" "$1" 2>/dev/null || true) "; done
+  members "$server" "$1" | awk -v names="$names" '$3 == "alive" && !index(names, " " $1 " ") { print $1 }'
+}
 
 # Runs the CLI on the workstation, in the cluster's directory. Usage: local_cli DOCKER_OPTION... IMAGE ARGUMENT...
 local_cli() { docker run --rm --network none -u "$(id -u):$(id -g)" -v "$(cd "$directory" && pwd):/work" -w /work "$@"; }
@@ -93,134 +129,311 @@ build_image() {
   built_architecture=$architecture
 }
 
-# Writes standard input to a private file in a host's directory ~/agent. An interrupted copy leaves the file as it was.
-# shellcheck disable=SC2029
-copy_to() { ssh "$1" "umask 077 && mkdir -p agent && cat >agent/incoming && mv agent/incoming agent/$2"; }
+# Prints the directory from which Compose has started a host's agent, "none" if the agent was started in another way,
+# and nothing if the host has no agent. The filter also matches a container that Compose is replacing.
+container_directory() {
+  on "$1" ps --all --filter 'name=^/?([0-9a-f]{12}_)?portolan$' \
+    --format '{{or (.Label "com.docker.compose.project.working_dir") "none"}}' | sed -n 1p
+}
 
-# Usage: install_agent HOST SECRET
-install_agent() {
-  local host=$1 id path settings=''
-  ssh -n "$host" '[ ! -e agent/compose.yaml ] || [ -e agent/cluster.secret ]' ||
-    die "the directory ~/agent on $host belongs to another application"
+# Runs a shell script in the directory of a host's agent, once any replacement of that agent has ended. Another user may
+# have installed the agent, so its container knows the directory. Usage: in_agent_directory HOST SCRIPT
+# shellcheck disable=SC2029
+in_agent_directory() {
+  local path
+  path=$(container_directory "$1" </dev/null) || die "cannot run 'docker' on $1 over SSH"
+  [ "$path" != none ] || die "Compose did not start the container portolan on $1. Remove that container first."
+  ssh "$1" "set -e; umask 077; directory=$(printf %q "${path:-agent}")
+    if ! { mkdir -p \"\$directory\" && cd \"\$directory\" && [ -w . ]; } 2>/dev/null; then
+      echo \"cluster.sh: the agent on $1 is installed in \$directory. Log in as the owner of that directory.\" >&2
+      exit 1
+    elif [ -e compose.yaml ] && [ ! -e cluster.secret ]; then
+      echo \"cluster.sh: the directory \$PWD on $1 belongs to another application\" >&2
+      exit 1
+    fi
+    flock . true
+    $2"
+}
+
+# Fails unless this user can manage the agent of a host.
+require_agent_directory() { require_docker "$1" && in_agent_directory "$1" : </dev/null; }
+
+# Fails if a host has an agent whose secret differs from a file, which need not exist. Usage: require_secret HOST FILE
+require_secret() {
+  local installed
+  installed=$(in_agent_directory "$1" '[ ! -e cluster.secret ] || cksum <cluster.secret' </dev/null)
+  [ -n "$installed" ] || return 0
+  [ -e "$2" ] || die "$1 already has an agent, but $2 is missing. Restore that directory, or set PORTOLAN_CLUSTER_DIR."
+  [ "$installed" = "$(cksum <"$2")" ] ||
+    die "$1 has an agent with another secret than $2. If it is a member, add it to $inventory. Otherwise, uninstall it."
+}
+
+is_private() {
+  [[ $1 =~ ^(10\.|192\.168\.|172\.(1[6-9]|2[0-9]|3[01])\.|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7])\.|f[cd]) ]]
+}
+
+# The scripts of the next functions are expanded on the host.
+# shellcheck disable=SC2016
+{
+  # Prints the address that a host's name has on another host, or else the one at which the workstation has logged in.
+  # A host's own name often stands for a loopback address, which is omitted. Usage: resolve ON_HOST HOST
+  resolve() {
+    local usable='!/^(127\.|::1)/ && !seen++ { print $1 }' address
+    address=$(shell_on "$1" 'getent ahostsv4 "$1" || getent ahosts "$1" || echo "$1" | grep -xE "[0-9.]+"' "${2#*@}" |
+      awk "$usable") || true
+    if [ -n "$address" ]; then echo "$address"; else shell_on "$2" 'echo "$SSH_CONNECTION"' | cut -d' ' -f3 | awk "$usable"; fi
+  }
+
+  is_own_address() { [[ $(shell_on "$1" 'ip route get "$1" 2>/dev/null' "$2") == local* ]]; }
+
+  # Prints the address from which a host sends to another address. Usage: source_address HOST ADDRESS
+  source_address() { shell_on "$1" 'ip route get "$1"' "$2" | sed -n 's/.* src \([^ ]*\).*/\1/p'; }
+
+  # Succeeds if one host finds the SSH server of another at an address. Usage: reaches FROM_HOST HOST ADDRESS
+  reaches() {
+    local keys='ssh-keyscan -T 3 -p "$1" "$2" 2>/dev/null | grep -v "^#" | cut -d" " -f2- | sort' port own
+    port=$(shell_on "$2" 'echo "${SSH_CONNECTION##* }"')
+    own=$(shell_on "$2" "$keys" "$port" "$(source_address "$2" "$3")")
+    [ -n "$own" ] && [ "$own" = "$(shell_on "$1" "$keys" "$port" "$3")" ]
+  }
+}
+
+# Prints the settings of a host from the workstation's files. It fails if there is no such file.
+workstation_settings() {
+  local path status=1
+  for path in "$directory/agent.env" "$directory/$1.env"; do
+    [ ! -e "$path" ] || { cat "$path" && echo && status=0; }
+  done
+  return $status
+}
+
+# Prints the settings of a host without the lines that fix its address. Usage: user_settings HOST INSTALLED_SETTINGS
+user_settings() { workstation_settings "$1" || sed "/$address_mark\$/d" <<<"$2"; }
+installed_settings() { in_agent_directory "$1" '[ ! -e .env ] || cat .env' </dev/null; }
+advertised_in() { sed -nE "s/^(export +)?PORTOLAN_ADVERTISE_ADDR=[\"']?([0-9a-fA-F.:]*).*/\2/p" <<<"$1" | tail -n 1; }
+
+# Prints the lines that make an agent advertise one address and listen on one. Usage: address_lines ADVERTISE BIND
+address_lines() { printf '%s\n' "PORTOLAN_ADVERTISE_ADDR=$1 $address_mark" "PORTOLAN_BIND_ADDR=$2 $address_mark"; }
+
+# Prints the lines that fix a host's address to the one at which a server reaches it. With the word `named`, the others
+# join the host through its name. Usage: choose_address HOST SERVER [named]
+choose_address() {
+  local host=$1 server=$2 installed address named server_address source
+  local remedy="If the network is a VPN, start it. Otherwise, write PORTOLAN_ADVERTISE_ADDR=ADDRESS to $directory/$host.env."
+  installed=$(installed_settings "$host") || exit
+  address=$(advertised_in "$(user_settings "$host" "$installed")")
+  server_address=$(resolve "$host" "$server")
+  # A single server whose name is `localhost` detects its address itself.
+  [ -n "$address$server_address" ] || return 0
+  source=$(source_address "$host" "${server_address:-$address}") || die "$host has no route to $server. $remedy"
+
+  if [ -z "$address" ]; then
+    address=$source
+    named=$(resolve "$server" "$host")
+    if [ -z "$named" ] || [ "$named" = "$source" ]; then
+      :
+    elif [ -n "${3:-}" ] && is_own_address "$host" "$named"; then
+      address=$named
+    elif ! reaches "$server" "$host" "$source"; then
+      # The host is behind NAT, or a firewall blocks SSH between the hosts.
+      if ! is_private "$server_address" || { is_private "$named" && reaches "$server" "$host" "$named"; }; then
+        address=$named
+      elif [ -n "${3:-}" ]; then
+        die "$host does not have the address $named, and $server does not reach it there. $remedy"
+      fi
+    fi
+    if is_private "$server_address" && ! is_private "$address"; then
+      die "$host would reach $server_address from its public address $address. $remedy"
+    fi
+  fi
+
+  say "$host: the other hosts reach it at $address"
+  is_private "$address" || say "$host: that address is public, and calls are not encrypted. See docs/guides/private-network.md."
+  # Behind NAT, the agent listens on the address to which the router forwards. A private address that is only missing
+  # must not make it listen on a public one.
+  if is_own_address "$host" "$address" || ! is_private "$source"; then source=$address; fi
+  address_lines "$address" "$source"
+}
+
+# Prints a host's new .env. A setting of the user replaces the chosen address. Usage: new_settings HOST [ADDRESS_LINES]
+new_settings() {
+  local installed settings lines=${2:-} address
+  installed=$(installed_settings "$1") || exit
+  settings=$(user_settings "$1" "$installed")
+  if [ $# = 1 ]; then
+    lines=$(sed -n "/$address_mark\$/p" <<<"$installed")
+    address=$(advertised_in "$settings")
+    if [ -n "$lines" ] && [ -n "$address" ] && [ "$address" != "$(advertised_in "$lines")" ]; then
+      lines=$(choose_address "$1" "$(hosts server | sed -n 1p)") || exit
+    fi
+  fi
+  ! grep -qE '^[^#]*(advertise_addr|bind_addr|PORTOLAN_BIND_ADDR)' <<<"$settings" || lines=''
+  [ -z "$lines" ] || echo "$lines"
+  printf '%s\n' "$settings"
+}
+
+# Copies standard input to the folder of a host's next agent. Usage: stage HOST FILE_NAME
+stage() { in_agent_directory "$1" "mkdir -p next && cat >next/$2"; }
+
+# Copies the image and the files of a host's next agent, and leaves the running one as it is.
+# Usage: stage_agent HOST SECRET SETTINGS
+stage_agent() {
+  local host=$1 id
   build_image "$host"
   id=$(docker image inspect --format '{{.Id}}' "$image")
-  if ! on "$host" tag "$id" portolan 2>/dev/null; then
+  if ! on "$host" tag "$id" portolan:next 2>/dev/null; then
     say "$host: copying the image"
     docker save "$image" | on "$host" load --quiet >/dev/null
-    on "$host" tag "$image" portolan
+    on "$host" tag "$image" portolan:next
   fi
-  copy_to "$host" cluster.secret <"$directory/secrets/$2.secret"
-  copy_to "$host" compose.yaml <"$repository/compose/host/compose.yaml"
-  for path in "$directory/agent.env" "$directory/$host.env"; do
-    [ ! -e "$path" ] || settings+=$(cat "$path")$'\n'
-  done
-  [ -z "$settings" ] || copy_to "$host" .env <<<"$settings"
+  stage "$host" cluster.secret <"$directory/secrets/$2.secret"
+  stage "$host" compose.yaml <"$repository/compose/host/compose.yaml"
+  stage "$host" .env <<<"$3"
+  stage "$host" replace-agent.sh <"$repository/deploy/replace-agent.sh"
 }
 
-start_agent() {
+# Starts the staged agent. The host completes that even if the connection ends. Usage: replace_agent HOST [SECONDS]
+replace_agent() {
   say "$1: starting the agent"
-  ssh -n "$1" 'cd agent && docker compose up -d --force-recreate'
+  in_agent_directory "$1" "setsid flock . sh next/replace-agent.sh ${2:-} >replace.log 2>&1 &
+    status=0; wait \$! || status=\$?; cat replace.log >&2; exit \$status" </dev/null ||
+    die "the new agent on $1 did not start. Correct the cause above, and run this command again."
 }
 
-# An agent that already works is left alone, so that the command can be repeated. Usage: join_host HOST SECRET
+# An agent that already works is left alone, so that the command can be repeated.
+# Usage: join_host HOST SECRET SERVER [named]
 join_host() {
+  local lines settings
   ! has_leader "$1" || return 0
-  install_agent "$1" "$2"
-  start_agent "$1"
+  lines=$(choose_address "$1" "${@:3}")
+  settings=$(new_settings "$1" "$lines")
+  stage_agent "$1" "$2" "$settings"
+  replace_agent "$1"
 }
 
 cmd_setup() {
-  local host joins=()
+  local host peer joins=() secret=$directory/secrets/server.secret
   [[ $# =~ ^[135]$ ]] || die 'setup needs 1, 3 or 5 hosts, which become the servers. Add other hosts afterwards.'
-  for host; do
-    require_docker "$host"
-    joins+=("-retry-join=${host#*@}")
-  done
   mkdir -p "$directory"
   touch "$inventory"
   for host; do
-    [ ! -s "$inventory" ] || [ "$(secret_of "$host")" = server ] ||
+    [ ! -s "$inventory" ] || is_server "$host" ||
       die "$directory belongs to a cluster with other servers. Use 'add', or set PORTOLAN_CLUSTER_DIR to a new directory."
+    require_agent_directory "$host"
+    # A listed server may have an older secret, which `cluster renew` has replaced.
+    { [ -e "$secret" ] && is_server "$host"; } || require_secret "$host" "$secret"
+    joins+=("-retry-join=${host#*@}")
   done
-  if [ ! -e "$directory/secrets/server.secret" ]; then
+  if [ ! -e "$secret" ]; then
     build_image "$1"
     say "creating the secrets in $directory/secrets"
     local_cli "$image" cluster init "-servers=$#" "${joins[@]}" secrets >/dev/null
   fi
   for host; do remember "$host" server; done
-  for host; do join_host "$host" server; done
+  peer=${!#}
+  for host; do
+    join_host "$host" server "$peer" named
+    peer=$host
+  done
   for host; do await_doctor "$host"; done
   say "The cluster is ready. Keep $directory private, and back it up."
 }
 
 cmd_add() {
-  local host=$1 secret=${2:-host}
+  local host=$1 secret=${2:-host} listed server
+  listed=$(secret_of "$host") || true
   [ -e "$directory/secrets/$secret.secret" ] || die "$directory/secrets/$secret.secret does not exist"
-  [ "$(secret_of "$host" || echo "$secret")" = "$secret" ] || die "$host has another secret. Retire it first."
+  [ "${listed:-$secret}" = "$secret" ] || die "$host is listed with the secret $listed. Name that secret, or retire it first."
   # The secret of a single server would make the new server create a separate cluster.
   [ "$secret" != server ] || [ "$(hosts server | wc -l)" -gt 1 ] || die 'a cluster with one server cannot get another'
-  require_docker "$host"
-  join_host "$host" "$secret"
+  require_agent_directory "$host"
+  [ -n "$listed" ] || require_secret "$host" "$directory/secrets/$secret.secret"
+  server=$(first_server "$host")
+  join_host "$host" "$secret" "$server"
   remember "$host" "$secret"
   await_doctor "$host"
   say "$host has joined the cluster."
 }
 
-# Fails if stopping a working server could cost the cluster its quorum.
+# Fails if stopping a working server could cost the cluster its quorum. The list of hosts may lack a server, so the
+# members are checked too.
 require_other_servers() {
-  local other
-  [ "$(secret_of "$1")" = server ] && has_leader "$1" || return 0
+  local other failed
+  is_server "$1" && has_leader "$1" || return 0
   for other in $(hosts server); do
     [ "$other" = "$1" ] || has_leader "$other" || die "the server $other is not working. Repair or upgrade it first."
   done
-}
-
-has_leader_or_crashed() { has_leader "$1" || [ "$(on "$1" inspect --format '{{.RestartCount}}' portolan)" -gt 0 ]; }
-
-upgrade_host() {
-  local host=$1
-  require_other_servers "$host"
-  # Only a working agent is saved, so that a repeated upgrade does not return to a broken one.
-  if has_leader "$host"; then
-    ssh -n "$host" 'docker tag "$(docker inspect -f {{.Image}} portolan)" portolan:previous && cd agent &&
-      touch .env && tar -cf previous.tar compose.yaml cluster.secret .env && chmod 600 previous.tar'
-  fi
-  install_agent "$host" "$(secret_of "$host")"
-  if ! { start_agent "$host" && await has_leader_or_crashed "$host" && has_leader "$host"; }; then
-    on "$host" logs --tail=20 portolan >&2 || true
-    ssh -n "$host" 'cd agent && tar -xf previous.tar && docker tag portolan:previous portolan' ||
-      die "the new agent on $host found no leader, and there is no previous agent to return to"
-    start_agent "$host"
-    await has_leader "$host" || die "neither the new nor the previous agent on $host found a leader"
-    die "the new agent on $host found no leader, so the previous one runs again. The log of the new one is above."
-  fi
-  await_doctor "$host"
+  failed=$(members "$1" viewer | awk '$3 == "failed" && $4 == "server" { print $1 }' | xargs)
+  [ -z "$failed" ] || die "the server $failed has failed. Repair it first, or run: cluster.sh cli force-leave -prune NODE"
 }
 
 cmd_upgrade() {
-  local host targets=$*
+  local host settings targets=$* broken='' working='' unlisted
   for host; do require_member "$host"; done
-  for host in ${targets:-$(hosts)}; do upgrade_host "$host"; done
+  for host in ${targets:-$(hosts)}; do
+    require_agent_directory "$host"
+    if has_leader "$host"; then working+=" $host"; else broken+=" $host"; fi
+  done
+  # Broken agents come first, because a working server is not restarted while another one is down.
+  for host in $broken $working; do
+    require_other_servers "$host"
+    settings=$(new_settings "$host")
+    stage_agent "$host" "$(secret_of "$host")" "$settings"
+    replace_agent "$host" "$timeout_s"
+    await_doctor "$host"
+  done
+  if [ $# = 0 ]; then
+    unlisted=$(unlisted_members viewer | xargs)
+    [ -z "$unlisted" ] ||
+      die "these members were not upgraded: $unlisted. Add them to $inventory, or name the hosts to upgrade."
+  fi
   say 'The agents are upgraded.'
+}
+
+has_stopped() { [ "$(on "$1" inspect --format '{{.State.Running}}' portolan)" = false ]; }
+
+retire_server() {
+  say "$1: taking its services out of service"
+  agent "$1" admin maint -enable -reason='The host is being retired'
+  sleep "$drain_wait_s"
+  say "$1: leaving the cluster"
+  # The container ends with its agent, which can kill the command (137) before it has printed the result.
+  agent "$1" admin leave || [ $? = 137 ]
+}
+
+# Only servers receive admin.token, which `maint` and `leave` need. A client agent also leaves when it is interrupted.
+retire_client() {
+  local server node containers
+  server=$(first_server)
+  node=$(node_name "$1" viewer)
+  containers=$(on "$1" ps --format '{{.Names}}' | sed '/^portolan$/d')
+  say "$1: taking its services out of service"
+  # Container names contain no spaces.
+  # shellcheck disable=SC2086
+  [ -z "$containers" ] || agent "$1" deploy drain "-wait=${drain_wait_s}s" -reason='The host is being retired' $containers ||
+    say "$1: the drain has failed, so its services stay in service until it has left"
+  say "$1: leaving the cluster"
+  on "$1" update --restart=no portolan >/dev/null
+  on "$1" kill --signal=INT portolan >/dev/null
+  await has_stopped "$1" || die "the agent on $1 does not stop"
+  # This covers an agent that is configured not to leave, or whose message was lost.
+  agent "$server" admin force-leave "$node"
 }
 
 cmd_retire() {
   local host=$1
   require_member "$host"
-  if [ "$(secret_of "$host")" = server ] && [ "$(hosts server | wc -l)" -le 3 ]; then
+  if is_server "$host" && [ "$(hosts server | wc -l)" -le 3 ]; then
     die "$host is a server. Add its replacement first: cluster.sh add NEW_HOST server"
   fi
-  require_docker "$host"
+  require_agent_directory "$host"
   require_other_servers "$host"
-  if on "$host" exec portolan portolan health >/dev/null 2>&1; then
-    say "$host: taking its services out of service"
-    agent "$host" admin maint -enable -reason='The host is being retired'
-    sleep "$drain_wait_s"
-    say "$host: leaving the cluster"
-    # The container ends with its agent, which can kill the command (137) before it has printed the result.
-    agent "$host" admin leave || [ $? = 137 ]
-  else
+  if ! is_running "$host"; then
     say "$host: the agent is not running. If it is listed as failed, run: cluster.sh cli force-leave -prune NODE"
+  elif is_server "$host"; then
+    retire_server "$host"
+  else
+    retire_client "$host"
   fi
   cmd_uninstall "$host"
 }
@@ -228,16 +441,19 @@ cmd_retire() {
 cmd_uninstall() {
   require_docker "$1"
   say "$1: removing the agent, its data, its secret and its rules"
-  ssh -n "$1" 'set -e
-    [ -e agent/cluster.secret ] || exit 0
-    cd agent
-    docker compose stop
-    docker compose run --rm -T portolan virtual-addresses remove
-    docker compose down --volumes
-    docker rmi portolan:previous portolan >/dev/null 2>&1 || true
-    rm -f compose.yaml .env previous.tar incoming cluster.secret
-    rmdir ../agent 2>/dev/null || true'
-  forget "$1"
+  # shellcheck disable=SC2016
+  in_agent_directory "$1" 'if [ -e cluster.secret ]; then
+      docker compose stop
+      docker compose run --rm -T portolan virtual-addresses remove
+      docker compose down --volumes
+      docker rmi portolan:previous portolan:next portolan:installed portolan >/dev/null 2>&1 || true
+      rm -f compose.yaml .env previous.tar replace.log incoming cluster.secret
+    fi
+    rm -f next/cluster.secret next/compose.yaml next/.env next/replace-agent.sh
+    rmdir next 2>/dev/null || true
+    rmdir "$PWD" 2>/dev/null || true' </dev/null
+  [ -z "$(container_directory "$1")" ] || die "the container portolan still exists on $1, but its files are missing"
+  [ ! -e "$inventory" ] || forget "$1"
   say "$1 is no longer part of the cluster. Its other containers are still running."
 }
 
@@ -344,11 +560,17 @@ cli_with_secrets() (
 )
 
 cmd_cli() {
-  local host terminal=-i
-  host=$(first_host)
-  [[ $1 != -host=* ]] || { host=${1#-host=} && shift; }
+  local host token=admin terminal=-i
+  if [[ $1 == -host=* ]]; then host=${1#-host=} && shift; else host=$(first_server); fi
   require_member "$host"
-  CONSUL_HTTP_TOKEN=${CONSUL_HTTP_TOKEN:-$(cat "$directory/secrets/admin.token")}
+  # Root on a host can read the token, so a client agent never receives admin.token.
+  if ! is_server "$host"; then
+    token=deploy
+    if [ -n "${CONSUL_HTTP_TOKEN:-}" ] && grep -qsxF -f - "$directory/secrets/admin.token" <<<"$CONSUL_HTTP_TOKEN"; then
+      die "$host is not a server, so it must not receive admin.token. Unset CONSUL_HTTP_TOKEN, or omit -host."
+    fi
+  fi
+  CONSUL_HTTP_TOKEN=${CONSUL_HTTP_TOKEN:-$(cat "$directory/secrets/$token.token")}
   export CONSUL_HTTP_TOKEN
   if [ "${1:-}" = cluster ]; then
     build_image "$host"
@@ -360,7 +582,9 @@ cmd_cli() {
 }
 
 cmd_backup() {
-  (umask 077 && agent "$(first_host)" admin snapshot save - >"$1.new") || { rm -f "$1.new" && exit 1; }
+  local host
+  host=$(first_server)
+  (umask 077 && agent "$host" admin snapshot save - >"$1.new") || { rm -f "$1.new" && exit 1; }
   mv "$1.new" "$1"
 }
 
@@ -368,9 +592,9 @@ cmd_backup() {
 cmd_rotate() {
   local token=$directory/secrets/$1 host previous
   [[ $1 == deploy || $1 == viewer ]] || die 'rotate needs the name of a token: deploy or viewer'
-  host=$(first_host)
+  host=$(first_server)
   [ -e "$token-previous.token" ] || mv "$token.token" "$token-previous.token"
-  CONSUL_HTTP_TOKEN='' cmd_cli cluster tokens secrets
+  CONSUL_HTTP_TOKEN='' cmd_cli "-host=$host" cluster tokens secrets
   if previous=$(agent "$host" "$1-previous" acl token read -self 2>&1); then
     agent "$host" admin acl token delete -id "$(awk '$1 == "AccessorID:" { print $2 }' <<<"$previous")"
   elif [[ $previous != *'ACL not found'* ]]; then
@@ -381,8 +605,8 @@ cmd_rotate() {
 }
 
 case ${1:-}:$# in
-  setup:*) ;;
-  add:[23] | upgrade:* | retire:2 | uninstall:2 | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
+  setup:* | uninstall:2) ;;
+  add:[23] | upgrade:* | retire:2 | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
     [ -s "$inventory" ] || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
     ;;
   -h:1 | --help:1 | help:1) usage && exit ;;

@@ -6,8 +6,9 @@
 #   PORTOLAN_BIND_INTERFACE     the network interface for cluster traffic
 #   PORTOLAN_CLIENT_INTERFACE   the network interface for HTTP and DNS, in addition to loopback
 #
-# These variables have no second name. compose/host sets both to `true`.
+# These variables have no second name. compose/host sets the last two to `true`.
 #
+#   PORTOLAN_BIND_ADDR              the address for cluster traffic, which overrides PORTOLAN_BIND_INTERFACE
 #   PORTOLAN_KEEP_LOOPBACK          HTTP stays on loopback when the configuration names other addresses
 #   PORTOLAN_STAY_OUT_AFTER_LEAVE   after `portolan leave`, a restart of the container does not rejoin the cluster
 set -eu
@@ -72,7 +73,9 @@ if [ "${1:-}" = agent ]; then
     # The agent also listens on loopback for CLI commands inside the container, especially the HEALTHCHECK.
     set -- -client "127.0.0.1 $address" "$@"
   fi
-  if [ -n "$bind" ]; then
+  if [ -n "${PORTOLAN_BIND_ADDR:-}" ]; then
+    set -- -bind "$PORTOLAN_BIND_ADDR" "$@"
+  elif [ -n "$bind" ]; then
     address=$(interface_address "$bind" PORTOLAN_BIND_INTERFACE)
     set -- -bind "$address" "$@"
   fi

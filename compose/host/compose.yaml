@@ -8,6 +8,7 @@
 #
 #   PORTOLAN_IMAGE            the image, if it is not the local build `portolan`
 #   PORTOLAN_ADVERTISE_ADDR   the address at which other hosts reach this one, if the agent detects another one
+#   PORTOLAN_BIND_ADDR        the only address on which the agent accepts other agents, and which it then advertises
 #   PORTOLAN_LOCAL_CONFIG     more settings in JSON or HCL, which override those below
 #   DOCKER_SOCKET_DIR         the directory of docker.sock, if it is not /var/run
 #   DOCKER_SOCKET             a socket with another name, such as Podman's
@@ -37,6 +38,7 @@ services:
       PORTOLAN_KEEP_LOOPBACK: "true" # The CLI and the health check keep working if you set addresses.http.
       PORTOLAN_STAY_OUT_AFTER_LEAVE: "true" # The restart policy does not undo `portolan leave`.
       PORTOLAN_ADVERTISE_ADDR:
+      PORTOLAN_BIND_ADDR:
       PORTOLAN_LOCAL_CONFIG:
     secrets: [cluster.secret]
     volumes:

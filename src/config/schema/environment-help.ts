@@ -88,6 +88,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     'PORTOLAN_LOCAL_CONFIG, CONSUL_LOCAL_CONFIG':
       'Agent configuration in JSON or HCL. It is applied after all configuration files.',
     'PORTOLAN_BIND_INTERFACE, CONSUL_BIND_INTERFACE': 'The network interface for cluster traffic, such as `eth0`.',
+    PORTOLAN_BIND_ADDR: 'The address for cluster traffic, as with `-bind`. It overrides `PORTOLAN_BIND_INTERFACE`.',
     'PORTOLAN_CLIENT_INTERFACE, CONSUL_CLIENT_INTERFACE':
       'The network interface for HTTP and DNS, in addition to loopback.',
     PORTOLAN_KEEP_LOOPBACK: 'With `true`, as in `compose/host`, the agent has the setting `addresses.keep_loopback`.',

@@ -1,0 +1,54 @@
+#!/bin/sh
+# Replaces the agent of a host. cluster.sh copies this script and the new files to the folder `next` of the agent's
+# directory, and tags the new image as portolan:next. It runs the script in that directory, detached from its SSH
+# session, so that a lost connection cannot leave the host without an agent.
+#
+# Usage: replace-agent.sh [SECONDS]
+# With SECONDS, the previous agent runs again unless the new one finds a leader within that time.
+set -eu
+
+fail() {
+  echo "$*"
+  exit 1
+}
+start() { docker compose up -d --force-recreate; }
+has_leader() { docker exec portolan portolan health -leader >/dev/null 2>&1; }
+
+await_leader() {
+  deadline=$(($(date +%s) + $1))
+  until has_leader; do
+    [ "$(docker inspect --format '{{.RestartCount}}' portolan)" = 0 ] && [ "$(date +%s)" -lt "$deadline" ] || return 1
+    sleep 1
+  done
+}
+
+# The containerd image store deletes an image when a build takes its last tag, even if a container uses it. No build
+# takes the tag portolan:installed.
+use_image() { docker tag "$1" portolan && docker tag "$1" portolan:installed; }
+
+# Only a working agent is saved, so that a repeated upgrade does not return to a broken one.
+if has_leader; then
+  docker tag "$(docker inspect --format '{{.Image}}' portolan)" portolan:previous || {
+    echo 'The image of the running agent no longer exists, so a failed upgrade can restore only its settings.'
+    docker tag portolan:next portolan:previous
+  }
+  touch .env
+  tar -cf previous.tar compose.yaml cluster.secret .env
+fi
+
+mv next/cluster.secret next/compose.yaml next/.env .
+rm -r next
+use_image portolan:next
+if [ $# = 0 ]; then
+  start
+  exit
+fi
+if start && await_leader "$1"; then exit; fi
+
+docker logs --tail=20 portolan || true
+[ -e previous.tar ] || fail 'The new agent found no leader, and there is no previous agent to return to.'
+tar -xf previous.tar
+use_image portolan:previous
+start
+await_leader "$1" || fail 'Neither the new nor the previous agent found a leader.'
+fail 'The new agent found no leader, so the previous one runs again. The log of the new one is above.'

@@ -1,0 +1,223 @@
+import { once } from 'node:events';
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { waitUntil } from '../../helpers/wait.ts';
+import { FakeHosts, type Network } from './fake-hosts.ts';
+
+const [a, b, c, d] = ['10.0.0.11', '10.0.0.12', '10.0.0.13', '10.0.0.14'] as const;
+const threeServers = { [a]: 'server', [b]: 'server', [c]: 'server' } as const;
+
+// The hosts need the programs setsid and flock of Linux.
+describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh', { timeout: 60_000 }, () => {
+  let fake: FakeHosts;
+  beforeEach(() => void (fake = new FakeHosts()));
+  afterEach(() => fake.close());
+
+  async function succeeds(command: string, variables?: NodeJS.ProcessEnv): Promise<string> {
+    const result = await fake.run(command, variables);
+    expect(result).toMatchObject({ code: 0 });
+    return result.output;
+  }
+  async function fails(command: string, text: string, variables?: NodeJS.ProcessEnv): Promise<void> {
+    expect(await fake.run(command, variables)).toEqual({ code: 1, output: expect.stringContaining(text) });
+  }
+  const restarts = (): readonly string[] => fake.calls(/ compose up /).map((line) => line.split(' ')[0]!);
+  /** Returns the advertise address and the bind address of a host. As in Compose, the last line for a variable counts. */
+  const addressesOf = (host: string): readonly (string | undefined)[] =>
+    ['ADVERTISE', 'BIND'].map(
+      (name) =>
+        [...fake.read(`${host}/home/agent/.env`).matchAll(new RegExp(`^PORTOLAN_${name}_ADDR=(\\S+)`, 'gm'))].at(
+          -1,
+        )?.[1],
+    );
+
+  describe('the address of a new host', () => {
+    const behindNat = { addresses: ['192.168.1.5'] };
+    const withTunnel = { addresses: ['203.0.113.14', d], routes: { '10.0.0.*': d, '*': '203.0.113.14' } };
+
+    test('is the address that the DNS name of a server has on the other servers', async () => {
+      for (const [name, address] of Object.entries({ one: a, two: b, three: c })) {
+        fake.addHost(name, { addresses: ['203.0.113.1', '10.0.0.99', address], routes: { '*': '10.0.0.99' } });
+        fake.append('names', `${name} ${address}\n`);
+      }
+      await succeeds('setup admin@one two three');
+      expect(['one', 'two', 'three'].map(addressesOf)).toEqual([a, b, c].map((address) => [address, address]));
+    });
+
+    test.each<[string, string, string, Network, string[]]>([
+      ['a private network, if the host is named by its public address', a, '203.0.113.14', withTunnel, [d, d]],
+      ['a private network, if only the workstation knows the name', a, 'alias', withTunnel, [d, d]],
+      [
+        'a private network that blocks SSH, although the public one permits it',
+        a,
+        '203.0.113.14',
+        { ...withTunnel, reachable: ['203.0.113.14'] },
+        [d, d],
+      ],
+      [
+        'the NAT router, if the servers reach the host only there',
+        '203.0.113.11',
+        '203.0.113.14',
+        { ...behindNat, reachable: ['203.0.113.14'] },
+        ['203.0.113.14', '192.168.1.5'],
+      ],
+      ['a private NAT router', a, d, { ...behindNat, reachable: [d] }, [d, '192.168.1.5']],
+      [
+        'the network behind NAT, if the servers are on it too',
+        '203.0.113.11',
+        '203.0.113.14',
+        behindNat,
+        ['192.168.1.5', '192.168.1.5'],
+      ],
+    ])('is on %s', async (_, server, host, network, expected) => {
+      fake.addCluster({ [server]: 'server' });
+      fake.addHost(host, network);
+      await succeeds(`add ${host}`);
+      expect(addressesOf(host)).toEqual(expected);
+    });
+
+    test('is not the public one while the tunnel is down', async () => {
+      fake.addCluster({ [a]: 'server' });
+      fake.addHost('alias', { addresses: ['203.0.113.14'] });
+      await fails('add alias', 'from its public address 203.0.113.14. If the network is a VPN, start it.');
+      expect(restarts()).toEqual([]);
+    });
+
+    test('survives upgrades and changed settings, until the user sets another', async () => {
+      fake.addCluster({ [a]: 'server' });
+      fake.addHost(d, { addresses: [d, '10.1.0.14'] });
+      await succeeds(`add ${d}`);
+      fake.write('cluster/agent.env', 'PORTOLAN_LOCAL_CONFIG=ui=true');
+      await succeeds('upgrade');
+      expect(addressesOf(d)).toEqual([d, d]);
+      // The host of an earlier release keeps the address that its agent has.
+      expect(fake.read(`${a}/home/agent/.env`)).toBe('PORTOLAN_LOCAL_CONFIG=ui=true\n');
+
+      fake.write(`cluster/${d}.env`, 'PORTOLAN_ADVERTISE_ADDR="10.1.0.14"');
+      await succeeds(`upgrade ${d}`);
+      expect(addressesOf(d)).toEqual(['"10.1.0.14"', '10.1.0.14']);
+      fake.write(`cluster/${d}.env`, `PORTOLAN_LOCAL_CONFIG='bind_addr = "${d}"'`);
+      await succeeds(`upgrade ${d}`);
+      expect(addressesOf(d)).toEqual([undefined, undefined]);
+    });
+  });
+
+  describe('a workstation that knows less than the hosts', () => {
+    test('does not replace lost secrets, even on a server without a leader', async () => {
+      fake.addCluster(threeServers);
+      fake.remove('cluster');
+      fake.remove(`${a}/leader`);
+      await fails(`setup ${a} ${b} ${c}`, `${a} already has an agent`);
+      expect(fake.has('cluster/secrets')).toBe(false);
+      expect(restarts()).toEqual([]);
+    });
+
+    test('does not list a server as a client agent', async () => {
+      fake.addCluster(threeServers);
+      fake.write('cluster/hosts', `${a} server\n${b} server\n`);
+      await fails(`add ${c}`, 'has an agent with another secret');
+      expect(fake.read('cluster/hosts')).not.toContain(c);
+    });
+
+    test('uninstalls an agent from the directory in which another user has installed it', async () => {
+      fake.addCluster({ [a]: 'server', [d]: 'host' });
+      const directory = join(fake.root, d, "first admin's agent");
+      renameSync(join(fake.root, d, 'home/agent'), directory);
+      fake.write(`${d}/container`, directory);
+      await succeeds(`uninstall ${d}`);
+      expect([fake.has(`${d}/container`), fake.has(`${d}/first admin's agent`)]).toEqual([false, false]);
+    });
+
+    test.each(['uninstall', 'retire', 'upgrade'])('refuses to %s an agent whose files it cannot use', async (name) => {
+      fake.addCluster({ [a]: 'server', [d]: 'host' });
+      fake.write(`${d}/container`, '/dev/null/agent');
+      await fails(`${name} ${d}`, 'is installed in /dev/null/agent. Log in as the owner of that directory.');
+      expect(fake.read('cluster/hosts')).toContain(d);
+      expect(fake.calls(/ (drain|kill|compose (up|stop))/)).toEqual([]);
+    });
+
+    test('uses the next server while the first one is down, and says that it cannot upgrade that one', async () => {
+      fake.addCluster(threeServers);
+      fake.write(`${a}/down`, '');
+      expect(await succeeds('cli members')).toContain(`node-${c}`);
+      await succeeds('backup file');
+      expect(fake.read('file')).toBe(`snapshot of ${b}\n`);
+      await succeeds('rotate deploy');
+      expect(fake.calls(/acl token delete/)).toEqual([expect.stringMatching(`^${b} admin.token`)]);
+      await fails('upgrade', `cannot run 'docker compose' on ${a} over SSH`);
+    });
+
+    test('reports the members that an upgrade has missed', async () => {
+      fake.addCluster({ [a]: 'server', [d]: 'host' });
+      fake.write('cluster/hosts', `${a} server\n`);
+      await fails('upgrade', `these members were not upgraded: node-${d}.`);
+    });
+
+    test('restarts no server while one that it does not list has failed', async () => {
+      fake.addCluster({ [a]: 'server', [b]: 'server' });
+      fake.append('members', `node-${c} ${c}:8301 failed server\n`);
+      await fails('upgrade', `the server node-${c} has failed`);
+      expect(restarts()).toEqual([]);
+    });
+  });
+
+  test('only servers receive admin.token', async () => {
+    fake.addCluster({ [d]: 'host', [a]: 'server' });
+    for (const command of ['cli members', `cli -host=${d} doctor`, 'backup file', 'rotate deploy']) {
+      await succeeds(command);
+    }
+    await fails(`cli -host=${d} doctor`, 'must not receive admin.token', { CONSUL_HTTP_TOKEN: 'admin.token' });
+    await succeeds(`retire ${d}`);
+    expect(fake.calls(new RegExp(`^${d} admin.token |-L .* ${d}$`))).toEqual([]);
+    expect(fake.calls(/ (drain|kill|force-leave|down) /)).toEqual([
+      expect.stringMatching(`^${d} new-deploy.token .* drain .* shop-web-1$`),
+      `${d} - kill --signal=INT portolan`,
+      expect.stringMatching(`^${a} admin.token .* force-leave node-${d}$`),
+      `${d} - compose down --volumes`,
+    ]);
+  });
+
+  describe('upgrade', () => {
+    test('can return to the previous agent on a workstation that is a host with the containerd image store', async () => {
+      fake.addCluster({ [a]: 'server' });
+      const onHost = { FAKE_HOST: a };
+      await succeeds('upgrade', onHost);
+      const working = fake.read(`${a}/image`);
+      expect(fake.read(`${a}/images/portolan:previous`)).toBe('id-released\n');
+      // The user runs `docker build -t portolan` on the host.
+      fake.write(`${a}/images/portolan`, 'id-manual\n');
+      fake.write('cluster/agent.env', 'crash');
+      await fails('upgrade', 'the previous one runs again', onHost);
+      expect(fake.read(`${a}/image`)).toBe(working);
+    });
+
+    test.each([
+      ['SIGINT', ''],
+      ['SIGHUP', 'crash'],
+      ['SIGKILL', ''],
+    ] as const)('leaves a working agent after %s with the settings "%s"', async (signal, settings) => {
+      fake.addCluster({ [a]: 'server' });
+      fake.write('cluster/agent.env', settings);
+      fake.write(`${a}/paused`, '');
+      const child = fake.start(['upgrade']);
+      await waitUntil('Compose to replace the agent', () => fake.has(`${a}/recreating`), 30_000);
+      const exited = once(child, 'exit');
+      process.kill(-child.pid!, signal);
+      child.stdout!.destroy();
+      child.stderr!.destroy();
+      fake.remove(`${a}/paused`);
+      await exited;
+      await waitUntil('a working agent', () => fake.has(`${a}/leader`), 30_000);
+      fake.write('cluster/agent.env', '');
+      await succeeds('upgrade');
+    });
+
+    test('repairs a server without an agent before it restarts the others', async () => {
+      fake.addCluster(threeServers);
+      fake.remove(`${b}/leader`);
+      await succeeds('upgrade');
+      expect(restarts()).toEqual([b, a, c]);
+    });
+  });
+});
