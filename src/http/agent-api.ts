@@ -215,8 +215,14 @@ export interface AgentApi {
   /** Calls `callback` after each change to a local service or check. Returns a function that unsubscribes. */
   onLocalChange(callback: () => void): () => void;
   join(address: string, wan: boolean): Promise<void>;
-  /** With `wan`, only the WAN pool is changed, and `node` may be a server of another datacenter. */
-  forceLeave(node: string, options: { readonly prune: boolean; readonly wan: boolean }): Promise<void>;
+  /**
+   * With `wan`, only the WAN pool is changed, and `node` may be a server of another datacenter. A node that is not a
+   * member is looked up in the catalog with `token`.
+   */
+  forceLeave(
+    node: string,
+    options: { readonly prune: boolean; readonly wan: boolean; readonly token: string },
+  ): Promise<void>;
   /** Resolves once the other members have been notified. The process exits afterwards. */
   leave(): Promise<void>;
   /**

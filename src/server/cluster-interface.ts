@@ -20,8 +20,20 @@ export interface Cluster {
   dialSnapshot(to: RpcServerAddress): Promise<Stream>;
   /** Marks a member as left in the LAN pool and, if it is a server, in the WAN pool. */
   forceLeave(name: string): Promise<void>;
+  /** It is omitted if the pool remembers no former members. */
+  readonly formerMembers?: FormerMembers;
   /** Routes to other datacenters. It is omitted if there is no WAN pool. */
   readonly wan?: Wan;
+}
+
+/** What the LAN pool knows about nodes that are not in its member list. */
+export interface FormerMembers {
+  /** Returns whether the pool remembers the node's gossip address, also from before a restart. */
+  hasAddress(name: string): boolean;
+  /** Returns whether gossip has reported that the node has left, by itself or through `force-leave`. */
+  hasLeft(name: string): boolean;
+  /** Pings the node by name at its remembered address, and joins it if it responds. Resolves to whether it did respond. */
+  reconnect(name: string, timeoutMs: number): Promise<boolean>;
 }
 
 export interface Wan {

@@ -233,6 +233,7 @@ export function createServer(options: ServerOptions): Server {
     endpoint,
     lan,
     members,
+    reconcile,
     callServer,
     connectCa,
     replication,

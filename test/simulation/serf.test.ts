@@ -6,6 +6,7 @@ import { Keyring, type KeyResult } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import type { LinkConditions } from '../helpers/sim/network.ts';
+import { MemoryAppendFile } from '../helpers/sim/memory-append-file.ts';
 import { SerfCluster, type SimMember } from '../helpers/sim/serf-cluster.ts';
 
 const seeds = seedsOf({ quick: 1, soak: 20 });
@@ -180,6 +181,32 @@ describe.each(seeds)('seed %i', (seed) => {
     await cluster.untilAllSee(now, now, memberStatus.alive);
     await cluster.clock.advance(60_000);
     expect(userEvents(restarted)).toEqual([]);
+  });
+
+  test('a restarted member reconnects to a former member only if that member responds under its name', async () => {
+    const cluster = new SerfCluster(seed);
+    const pool = await cluster.startPool(4);
+    const [server, running, dead, replaced] = pool as [SimMember, SimMember, SimMember, SimMember];
+    for (const member of [running, dead, replaced]) cluster.crash(member);
+    // The restart tries no failed member by itself.
+    await cluster.untilAllSee([server], pool.slice(1), memberStatus.failed);
+    cluster.crash(server);
+    await cluster.start(running.name, { snapshotFile: new MemoryAppendFile() });
+    const stranger = await cluster.start('stranger', { address: replaced.address });
+    const { serf } = await cluster.start(server.name);
+    const names = [dead.name, replaced.name, 'unknown', running.name];
+    const responses = await cluster.run(Promise.all(names.map((name) => serf.reconnectTo(name, 2_000))));
+    expect(responses).toEqual([false, false, false, true]);
+    expect(serf.members().map(({ Name }) => Name)).toEqual([server.name, running.name]);
+    expect(stranger.serf.members()).toHaveLength(1);
+  });
+
+  test('the forced leave of a node that no member lists reaches the other members', async () => {
+    const cluster = new SerfCluster(seed);
+    const [first, second] = (await cluster.startPool(2)) as [SimMember, SimMember];
+    await cluster.run(first.serf.removeFailedNode('gone'));
+    await cluster.clock.advance(1_000);
+    expect(['gone', 'other'].map((name) => second.serf.hasLeaveIntent(name))).toEqual([true, false]);
   });
 
   test('after a restart, a member that had left rejoins automatically only if rejoinAfterLeave is set', async () => {

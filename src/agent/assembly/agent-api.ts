@@ -3,6 +3,7 @@ import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
 import type { AddressDetection } from '../../environment/index.ts';
 import { type AgentApi, AgentRequestError } from '../../http/index.ts';
 import { messageOf, multiErrorText, runSliced } from '../../lib/index.ts';
+import { type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
 import { describeAgent } from '../agent-self.ts';
 import { taggedAddresses } from '../component-options.ts';
 import { ContainerLogReader } from '../local/container-logs.ts';
@@ -72,9 +73,21 @@ export function assembleAgentApi(
       });
       if (joined === 0) throw new AgentRequestError(500, multiErrorText(errors));
     },
-    async forceLeave(node, options) {
+    async forceLeave(node, { token, ...options }) {
       if (await membership.forceLeave(node, options)) return;
+      // An agent that has restarted does not list the members that had failed before, but the catalog still may.
+      const isInCatalog = !options.wan && (await hasHadAgent(role.caller, config.datacenter, node, token));
+      if (isInCatalog) return await membership.lan.removeFailedNode(node, options);
       throw new AgentRequestError(500, `agent: No node found with name '${node}'`);
     },
   };
+}
+
+/** Returns whether the catalog lists the node as a gossip member. It returns false if the catalog cannot be read. */
+async function hasHadAgent(caller: NamedCaller, Datacenter: string, Node: string, Token: string): Promise<boolean> {
+  const reply = await caller
+    .call('Health.NodeChecks', { Datacenter, Node, Token, AllowStale: true })
+    .catch(() => undefined);
+  // The catalog ignores letter case, but gossip does not.
+  return reply?.HealthChecks.some((check) => check.CheckID === serfHealthCheckId && check.Node === Node) === true;
 }

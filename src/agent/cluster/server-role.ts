@@ -158,6 +158,11 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
       forceLeave: async (name) => {
         await options.membership()?.forceLeave(name, { prune: false, wan: false });
       },
+      formerMembers: {
+        hasAddress: (name) => options.membership()?.lan.formerAddressOf(name) !== undefined,
+        hasLeft: (name) => options.membership()?.lan.hasLeaveIntent(name) === true,
+        reconnect: async (name, timeoutMs) => (await options.membership()?.lan.reconnectTo(name, timeoutMs)) === true,
+      },
       wan: {
         datacenters: () => wan.datacenters(),
         serversOf: (other) => wan.serversOf(other),

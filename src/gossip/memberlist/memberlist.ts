@@ -240,6 +240,12 @@ class MemberlistNode implements Memberlist {
     return { joined, errors };
   }
 
+  async ping(name: string, address: string, timeoutMs: number): Promise<boolean> {
+    const [to] = await this.#resolve(address).catch(() => []);
+    const request = this.#prober.pingOf(this.#acks.nextSequence(), name);
+    return to !== undefined && (await this.#streamPing(to, request, timeoutMs));
+  }
+
   async leave(timeoutMs: number): Promise<void> {
     if (this.#transitions.isLeaving || this.#isShutDown) return;
     const isAlone = this.numAlive <= 1;

@@ -130,7 +130,7 @@ export class Prober {
         isDirect = false;
         nacksExpected = this.#probeIndirectly(record, sequence);
         if (!profile.streamPings || target.protocol.max < featureVersion.streamPing) return;
-        const request = this.#pingOf(sequence, target.name);
+        const request = this.pingOf(sequence, target.name);
         const remainingMs = Math.max(1, sentMs + deadlineMs - clock.monotonicMs());
         void this.#deps.streamPing(endpoint, request, remainingMs).then((acked) => {
           streamAcked = acked;
@@ -150,7 +150,7 @@ export class Prober {
       }),
     ];
 
-    const message = encodeMessage(messageType.ping, ping, this.#pingOf(sequence, target.name));
+    const message = encodeMessage(messageType.ping, ping, this.pingOf(sequence, target.name));
     if (target.state === 'alive') {
       this.#deps.sendDirect(endpoint, message);
       return;
@@ -182,7 +182,7 @@ export class Prober {
       const wantsNack = intermediary.protocol.max >= featureVersion.nack;
       if (wantsNack) nacks++;
       const message = encodeMessage(messageType.indirectPing, indirectPing, {
-        ...this.#pingOf(sequence, target.name),
+        ...this.pingOf(sequence, target.name),
         Target: target.addressBytes,
         Port: target.port,
         Nack: wantsNack,
@@ -242,10 +242,10 @@ export class Prober {
       if (acked || !request.Nack || this.#stopped) return;
       sendDirect(requester, encodeMessage(messageType.nack, nack, { SeqNo: request.SeqNo }));
     });
-    sendDirect(target, encodeMessage(messageType.ping, ping, this.#pingOf(sequence, request.Node)));
+    sendDirect(target, encodeMessage(messageType.ping, ping, this.pingOf(sequence, request.Node)));
   }
 
-  #pingOf(sequence: number, node: string): Ping {
+  pingOf(sequence: number, node: string): Ping {
     const { member } = this.#deps.self();
     return {
       SeqNo: sequence,

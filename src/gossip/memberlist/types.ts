@@ -162,6 +162,11 @@ export interface Memberlist {
    */
   join(addresses: readonly string[]): Promise<JoinResult>;
   /**
+   * Pings `ip:port` over TCP, and resolves to whether a node with this name responded in time. Unlike a join, a ping
+   * changes the member list of neither side.
+   */
+  ping(name: string, address: string, timeoutMs: number): Promise<boolean>;
+  /**
    * Broadcasts that this member is leaving. The node keeps responding until `shutdown`.
    * @param timeoutMs How long to wait for the broadcast to be transmitted.
    * @throws Error on timeout. The member still counts as leaving.

@@ -115,6 +115,11 @@ export class MemberTable {
     return this.members.some(({ Name, Status }) => Name !== this.#self && Status === memberStatus.alive);
   }
 
+  /** Returns whether the last intent of a node that is not in the table is a leave. */
+  hasLeaveIntent(name: string): boolean {
+    return !this.#entries.has(name) && this.#intents.get(name)?.intent.type === 'leave';
+  }
+
   /** Lamport time of the last intent of each member. */
   statusTimes(): ReadonlyMap<string, number> {
     return new Map([...this.#entries].map(([name, { statusTime }]) => [name, statusTime]));

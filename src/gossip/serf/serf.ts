@@ -15,7 +15,7 @@ import {
   type StreamNetwork,
   type Timer,
 } from '../../interfaces/index.ts';
-import { hostPort, mapSliced, rateLimitedLogger, runSliced } from '../../lib/index.ts';
+import { ConcurrencyLimiter, hostPort, mapSliced, rateLimitedLogger, runSliced } from '../../lib/index.ts';
 import { type Coordinate, type Member, memberStatus } from '../../model/index.ts';
 import {
   createMemberlist,
@@ -157,6 +157,16 @@ export interface Serf {
    * @throws SerfError if the wait for the broadcast times out. The broadcast itself continues.
    */
   removeFailedNode(name: string, options?: { readonly prune?: boolean }): Promise<void>;
+  /** Returns the `ip:port` address that a member had before this node restarted, according to the snapshot. */
+  formerAddressOf(name: string): string | undefined;
+  /**
+   * Pings a member at its former address, and joins it if it responds. Another machine at that address is not joined,
+   * because only a node with this name responds.
+   * @returns Whether the member responded.
+   */
+  reconnectTo(name: string, timeoutMs: number): Promise<boolean>;
+  /** Returns whether gossip has recently reported the leave of a node that is not a member. */
+  hasLeaveIntent(name: string): boolean;
   /** Returns the last known coordinate of a member, which may be the local one. */
   cachedCoordinate(name: string): Coordinate | undefined;
 }
@@ -196,6 +206,9 @@ class SerfNode implements Serf {
   #isResolvingName = false;
   /** Serializes joins, because each join has its own `ignoreOldEvents` setting. */
   #joining: Promise<unknown> = Promise.resolve();
+  #formerAddresses: ReadonlyMap<string, string> = new Map();
+  /** Serializes the joins of {@link reconnectTo}, because the first one usually brings all other members. */
+  readonly #reconnects = new ConcurrencyLimiter(1);
 
   constructor(options: SerfOptions) {
     const { nodeName, clock, random, metrics, settings = serfSettings } = options;
@@ -412,6 +425,25 @@ class SerfNode implements Serf {
 
   async removeFailedNode(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     await this.#intents.broadcastLeave(name, options.prune ?? false);
+  }
+
+  formerAddressOf(name: string): string | undefined {
+    return this.#formerAddresses.get(name);
+  }
+
+  async reconnectTo(name: string, timeoutMs: number): Promise<boolean> {
+    const address = this.formerAddressOf(name);
+    if (address === undefined || !(await this.#memberlist.ping(name, address, timeoutMs))) return false;
+    await this.#reconnects.run(async () => {
+      if (this.#state !== 'alive' || this.member(name) !== undefined) return;
+      const { joined } = await this.#memberlist.join([`${name}/${address}`]);
+      if (joined > 0 && this.#state === 'alive') this.#intents.broadcastJoin();
+    });
+    return true;
+  }
+
+  hasLeaveIntent(name: string): boolean {
+    return this.#table.hasLeaveIntent(name);
   }
 
   cachedCoordinate(name: string): Coordinate | undefined {
@@ -641,6 +673,7 @@ class SerfNode implements Serf {
       rejoinAfterLeave,
       memberClock: () => this.#intents.lamport.time,
     });
+    this.#formerAddresses = state.addresses;
     return state.alive;
   }
 

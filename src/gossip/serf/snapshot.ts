@@ -20,6 +20,8 @@ const compactBytesPerMember = 256;
 export interface SnapshotState {
   /** The `ip:port` address of each member by name, ordered by its latest `alive` line. */
   readonly alive: ReadonlyMap<string, string>;
+  /** The last address of each member, including those that have failed or left since the last compaction. */
+  readonly addresses: ReadonlyMap<string, string>;
   /** The last Lamport times of member intents, user events and queries. Each is 0 if none was recorded. */
   readonly memberTime: number;
   readonly eventTime: number;
@@ -32,6 +34,7 @@ export function replaySnapshot(
   options: { readonly rejoinAfterLeave: boolean; readonly clock: Clock },
 ): SnapshotState {
   const alive = new Map<string, string>();
+  const addresses = new Map<string, string>();
   const times = { clock: 0, 'event-clock': 0, 'query-clock': 0 };
   const timeMax = lamportTimeMax(options.clock);
   // A last line without a newline is skipped, because the process died while writing it.
@@ -44,6 +47,7 @@ export function replaySnapshot(
         const name = value.slice(0, at);
         alive.delete(name);
         alive.set(name, value.slice(at + 1));
+        addresses.set(name, value.slice(at + 1));
         break;
       }
       case 'not-alive':
@@ -57,11 +61,18 @@ export function replaySnapshot(
       case 'leave':
         if (options.rejoinAfterLeave) break;
         alive.clear();
+        addresses.clear();
         times.clock = times['event-clock'] = times['query-clock'] = 0;
         break;
     }
   }
-  return { alive, memberTime: times.clock, eventTime: times['event-clock'], queryTime: times['query-clock'] };
+  return {
+    alive,
+    addresses,
+    memberTime: times.clock,
+    eventTime: times['event-clock'],
+    queryTime: times['query-clock'],
+  };
 }
 
 export class Snapshot {

@@ -85,7 +85,11 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
     put('/v1/agent/join/', (request) => agent.join(request.name, request.query.get('wan') !== '')),
     put('/v1/agent/leave', () => agent.leave()),
     put('/v1/agent/force-leave/', (request) =>
-      agent.forceLeave(request.name, { prune: request.query.has('prune'), wan: isFlagSet(request, 'wan') }),
+      agent.forceLeave(request.name, {
+        prune: request.query.has('prune'),
+        wan: isFlagSet(request, 'wan'),
+        token: request.token,
+      }),
     ),
     { pattern: '/v1/agent/reload', methods: { PUT: () => reload(api) } },
     put('/v1/agent/maintenance', async (request) => {

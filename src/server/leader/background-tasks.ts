@@ -13,22 +13,19 @@ import type { ServerOptions } from '../server-options.ts';
 import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.ts';
 import type { Duties } from './leadership.ts';
 import { type MemberChange, MemberReconciler } from './member-reconciler.ts';
+import { rejoinMs } from './missing-nodes.ts';
 import type { ForeignServerDetection } from './foreign-server-detection.ts';
 import type { ServerStatusOf } from './server-verifier.ts';
 import { SessionTimers } from './session-timers.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
-
-/**
- * How long after an election or a restore the catalog's nodes have to appear in the gossip pool, in ms. A leader that has
- * just started knows no members yet. Agents try to reach a lost server every 30 s.
- */
-const rejoinMs = 60_000;
 
 interface BackgroundTasksDeps {
   readonly endpoint: AclEndpoint;
   readonly lan: LanServers;
   /** Returns the current members of the LAN pool. */
   readonly members: () => readonly Member[];
+  /** Queues the members with these names for reconciliation. */
+  readonly reconcile: (names: readonly string[]) => void;
   readonly callServer: CallServer;
   readonly statusOf: ServerStatusOf;
   readonly connectCa: ConnectCa;
@@ -45,8 +42,8 @@ export class BackgroundTasks implements Duties<MemberChange> {
   readonly tombstoneGc: TombstoneGc;
   readonly #federationState: FederationStatePublisher;
   readonly #reconciler: MemberReconciler;
-  /** When the duties were started after the last election or restore, in monotonic ms. */
-  #establishedMs = Number.POSITIVE_INFINITY;
+  /** When this server started or last restored a snapshot, in monotonic ms. It may not know all members after either. */
+  #restoredMs: number;
 
   constructor(options: ServerOptions, deps: BackgroundTasksDeps) {
     const { datacenter, nodeName, nodeId, store, log, clock, metrics } = options;
@@ -55,6 +52,8 @@ export class BackgroundTasks implements Duties<MemberChange> {
     const common = { datacenter, store, log, clock, logger };
     this.#options = options;
     this.#deps = deps;
+    this.#restoredMs = clock.monotonicMs();
+    store.onReplace(() => (this.#restoredMs = clock.monotonicMs()));
     this.autopilot = createAutopilot(options, deps);
     this.sessionTimers = new SessionTimers({ ...common, metrics });
     this.#tokenReaper = new TokenReaper(endpoint, logger);
@@ -72,7 +71,9 @@ export class BackgroundTasks implements Duties<MemberChange> {
       statusOf: deps.statusOf,
       mayAdd: (server) => deps.foreignServers.mayAdd(server),
       members: deps.members,
-      awaitsRejoins: () => clock.monotonicMs() - this.#establishedMs < rejoinMs,
+      awaitsRejoins: () => clock.monotonicMs() - this.#restoredMs < rejoinMs,
+      formerMembers: options.cluster?.formerMembers,
+      enqueue: (name) => deps.reconcile([name]),
       votersMin: () => this.autopilot.votersMin,
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
@@ -95,7 +96,6 @@ export class BackgroundTasks implements Duties<MemberChange> {
     const { endpoint, connectCa, replication } = this.#deps;
     // Only the primary creates the config entries. A secondary replicates them.
     const isPrimary = endpoint.primary.isLocal;
-    this.#establishedMs = this.#options.clock.monotonicMs();
     if (acl?.enabled === true) this.#tokenReaper.start();
     this.tombstoneGc.start();
     this.sessionTimers.start();
@@ -108,7 +108,6 @@ export class BackgroundTasks implements Duties<MemberChange> {
   }
 
   revoke(): void {
-    this.#establishedMs = Number.POSITIVE_INFINITY;
     this.#deps.replication.stop();
     this.#tokenReaper.stop();
     this.tombstoneGc.stop();

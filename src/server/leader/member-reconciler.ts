@@ -4,14 +4,16 @@
  */
 import { type ConsulServer, clientRole, restoringTag } from '../../gossip/index.ts';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { filterSliced, pacer, runSliced } from '../../lib/index.ts';
+import { filterSliced, pacer, readServiceMeta, runSliced } from '../../lib/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
 import { type Server as RaftServer, votersOf } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
+import type { FormerMembers } from '../cluster-interface.ts';
 import { deregister } from '../endpoints/node-removal.ts';
 import { isAlive, type LanServers, raftAddress, raftId } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 import { reconciledMember, reconcileMember, type ReconciledMember } from './member-to-catalog.ts';
+import { MissingNodes } from './missing-nodes.ts';
 import type { ServerStatusOf } from './server-verifier.ts';
 
 /** A gossip event about a member. */
@@ -36,6 +38,11 @@ export class MemberReconciler {
   readonly #awaitsRejoins: () => boolean;
   readonly #votersMin: () => number;
   readonly #onServerAdded: () => void;
+  readonly #formerMembers: FormerMembers | undefined;
+  readonly #enqueue: (name: string) => void;
+  #missing: MissingNodes | undefined;
+  /** The names of the last member list. Gossip returns the same list until a member changes. */
+  #known: { readonly members: readonly Member[]; readonly names: ReadonlySet<string> } | undefined;
 
   constructor(deps: {
     readonly datacenter: string;
@@ -53,6 +60,9 @@ export class MemberReconciler {
     readonly members: () => readonly Member[];
     /** Returns true while a node that is missing from the pool may just not have been heard of yet. */
     readonly awaitsRejoins: () => boolean;
+    readonly formerMembers: FormerMembers | undefined;
+    /** Queues a member for another reconciliation. */
+    readonly enqueue: (name: string) => void;
     /** Returns the number of voters that autopilot keeps. */
     readonly votersMin: () => number;
     /** Called when a server is added, because it may replace a dead server. */
@@ -70,11 +80,13 @@ export class MemberReconciler {
     this.#logger = deps.logger;
     this.#members = deps.members;
     this.#awaitsRejoins = deps.awaitsRejoins;
+    this.#formerMembers = deps.formerMembers;
+    this.#enqueue = deps.enqueue;
     this.#votersMin = deps.votersMin;
     this.#onServerAdded = deps.onServerAdded;
   }
 
-  /** Reconciles every gossip member, and deregisters the nodes that are no longer members. */
+  /** Reconciles every gossip member, and starts to follow the nodes that are missing from the pool. */
   async reconcileAll(signal: AbortSignal): Promise<void> {
     const yieldIfDue = pacer(this.#clock);
     const all = this.#members();
@@ -85,17 +97,31 @@ export class MemberReconciler {
       );
       await yieldIfDue();
     }
-    if (this.#awaitsRejoins()) return;
-    const formerMembers = await this.#nodesWithout(all);
-    if (formerMembers.length === 0) return;
-    const currentNames = namesOf(this.#members());
-    for (const node of formerMembers) {
-      if (signal.aborted) return;
-      if (currentNames.has(node.Node.toLowerCase())) continue;
-      await this.#removeFormerMember(node.Node, node.Address).catch((error: unknown) =>
-        this.#logger.error('failed to deregister a node that is no longer a member', { node: node.Node, error }),
-      );
-    }
+    const missing = await this.#nodesWithout(all);
+    if (this.#missing?.signal !== signal) this.#missing = this.#createMissingNodes(signal);
+    this.#missing.follow(missing);
+  }
+
+  #createMissingNodes(signal: AbortSignal): MissingNodes {
+    return new MissingNodes(
+      {
+        store: this.#store,
+        clock: this.#clock,
+        logger: this.#logger,
+        formerMembers: this.#formerMembers,
+        awaitsRejoins: this.#awaitsRejoins,
+        isMember: (name) => this.#isMember(name),
+        markFailed: (node) => this.#failFormerMember(node),
+        remove: (node, hasLeft) => this.#removeFormerMember(node, hasLeft),
+      },
+      signal,
+    );
+  }
+
+  #isMember(name: string): boolean {
+    const members = this.#members();
+    if (this.#known?.members !== members) this.#known = { members, names: namesOf(members) };
+    return this.#known.names.has(name.toLowerCase());
   }
 
   /** Returns the catalog nodes that were once gossip members and are not in `members`. */
@@ -145,9 +171,11 @@ export class MemberReconciler {
   #awaitsFirstSync({ Name, Status, Tags }: Member): boolean {
     if (Status !== memberStatus.alive || Tags[restoringTag] === undefined) return false;
     // A node that has changed its ID cannot sync before the leader has updated it.
-    const node = this.#store.node(Name);
-    if (node !== undefined && node.ID !== Tags['id']) return false;
-    return this.#store.nodeCheck(Name, serfHealthCheckId)?.Status !== 'passing';
+    if (this.#store.node(Name)?.ID !== Tags['id']) return false;
+    if (this.#store.nodeCheck(Name, serfHealthCheckId)?.Status === 'passing') return false;
+    // Only the services of containers can be outdated.
+    const services = this.#store.nodeServiceList(Name).result?.list ?? [];
+    return services.some(({ Meta }) => readServiceMeta(Meta).container !== undefined);
   }
 
   /**
@@ -204,16 +232,26 @@ export class MemberReconciler {
     if (command.type === 'Deregister' && member.status === 'alive') await this.#write(member);
   }
 
+  /** Marks a catalog node that is no longer in the gossip pool as failed, unless it is a running server. */
+  async #failFormerMember({ Node: name, Address: address, ID: id }: Node): Promise<void> {
+    if (this.#presentEntryOf(id) !== undefined) return;
+    this.#logger.info('marking a node as failed, because it is not a member and does not respond', { node: name });
+    await this.#write({ name, address, id, status: 'failed' });
+    // If the node has joined during the write, its event found nothing to change.
+    if (this.#isMember(name)) this.#enqueue(name);
+  }
+
   /** Removes a catalog node that is no longer in the gossip pool. */
-  async #removeFormerMember(name: string, address: string): Promise<void> {
+  async #removeFormerMember({ Node: name, Address: address }: Node, hasLeft: boolean): Promise<void> {
     const service = this.#store.nodeService(name, consulServiceId);
     // After a restart of all servers, one that is still switched off is not in the pool either.
-    if (service !== undefined && this.#hasSpareVoter()) {
+    if (service !== undefined && (hasLeft || this.#hasSpareVoter())) {
       const at = raftAddress({ address, port: service.Port });
       const configured = this.#log.configuration.Servers.find(({ Address }) => Address === at);
       if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);
     }
     await this.#deregister(name, address);
+    if (this.#isMember(name)) this.#enqueue(name);
   }
 
   /** Returns false for a server that has only failed, and for the former name of a renamed one. */

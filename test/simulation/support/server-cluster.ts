@@ -2,7 +2,7 @@
 // encoded as on the wire, disks lose unsynced data in a crash, and gossip is replaced by a member list that reports
 // failures after a delay.
 import { consulServerTags } from '../../../src/gossip/index.ts';
-import type { Stream } from '../../../src/interfaces/index.ts';
+import { sleep, type Stream } from '../../../src/interfaces/index.ts';
 import {
   autopilotDefaults,
   CallError,
@@ -63,6 +63,8 @@ export interface Machine {
   readonly disk: FaultyDisk;
   /** The server's `bootstrap_expect`. */
   readonly expect: number;
+  /** The members whose addresses are in the server's Serf snapshot. */
+  readonly remembered: Map<string, string>;
   process: Process | undefined;
 }
 
@@ -109,6 +111,8 @@ export class ServerCluster {
   readonly #expect: number;
   readonly #discoveryMs: ServerClusterOptions['discoveryMs'];
   readonly #members = new Map<string, Member>();
+  /** The client agents that have died before gossip has noticed it. */
+  readonly #deadClients = new Set<Member>();
   failure: Error | undefined;
   /** Called after a fatal error in Raft, after which a real server exits. */
   onFailure: (machine: Machine, error: Error) => void = (_, error) => (this.failure ??= error);
@@ -147,6 +151,7 @@ export class ServerCluster {
       address: given.address ?? `10.0.0.${number}`,
       disk: new FaultyDisk({ clock: this.clock, random: this.random.fork(), latencyMs: diskLatencyMs }),
       expect: given.expect ?? this.#expect,
+      remembered: new Map(),
       process: undefined,
     };
     this.machines.push(machine);
@@ -161,6 +166,7 @@ export class ServerCluster {
     this.rpc.listen({ address: machine.address, clock, handler: process.server.rpc.handler });
     this.announce(machine, memberStatus.alive);
     if (process.known !== undefined) for (const member of this.members) this.#discover(process, member);
+    for (const member of this.members) remember(machine, member);
     await process.server.start();
   }
 
@@ -183,6 +189,7 @@ export class ServerCluster {
       segmentBytes,
     });
     const known = this.#discoveryMs === undefined ? undefined : new Map<string, Member>();
+    const addresses = new Map(machine.remembered);
     const lan = new LanServers('dc1');
     const store = new StateStore();
     const random = this.random.fork();
@@ -234,10 +241,38 @@ export class ServerCluster {
         forceLeave: async (nodeName) => {
           this.publish({ ...this.#members.get(nodeName)!, Status: memberStatus.left });
         },
+        formerMembers: {
+          hasAddress: (member) => addresses.has(member),
+          hasLeft: () => false,
+          reconnect: (member, timeoutMs) => this.#reconnect(machine, member, addresses.get(member), timeoutMs),
+        },
       },
       ...this.#options,
     });
     return { clock, log, server, node, store, known };
+  }
+
+  /** Pings a member. If it responds, the server joins it, and thereby hears of all live members. */
+  async #reconnect(from: Machine, name: string, address: string | undefined, timeoutMs: number): Promise<boolean> {
+    const process = from.process!;
+    const member = this.#members.get(name)!;
+    const isRunning = this.machines.some((each) => each.name === name)
+      ? this.alive.some((each) => each.name === name)
+      : member.Status === memberStatus.alive && !this.#deadClients.has(member);
+    const responds = isRunning && member.Addr === address;
+    // A dead host either refuses the connection or stays silent.
+    await sleep(process.clock, responds || this.random.next() < 0.5 ? delayMs : timeoutMs);
+    if (responds) for (const each of this.members) if (process.known?.has(each.Name) === false) notify(process, each);
+    return responds;
+  }
+
+  /** Kills a client agent. The servers that have heard of it notice that after the usual delay. */
+  killClient(name: string): void {
+    const member = this.#members.get(name)!;
+    this.#deadClients.add(member);
+    this.clock.after(suspicionMs, () => {
+      if (this.#members.get(name) === member) this.publish({ ...member, Status: memberStatus.failed });
+    });
   }
 
   /** Kills the process, which loses its unsynced data. */
@@ -403,6 +438,7 @@ export class ServerCluster {
   publish(member: Member): void {
     this.#members.set(member.Name, member);
     for (const { process } of this.machines) process?.clock.run(() => notify(process, member));
+    for (const machine of this.alive) remember(machine, member);
     this.onMember(member);
   }
 
@@ -421,6 +457,10 @@ export class ServerCluster {
     void serveSnapshot(b, server.rpc.snapshotHandler, { clock: serverClock, logger: silentLogger });
     return a;
   }
+}
+
+function remember({ remembered }: Machine, { Name, Addr, Status }: Member): void {
+  if (Status === memberStatus.alive) remembered.set(Name, Addr);
 }
 
 function notify({ known, server }: Process, member: Member): void {

@@ -41,14 +41,20 @@ export class Clients {
   async rename(): Promise<string> {
     const client = this.#pick();
     const former = client.name;
-    // A running duplicate could rightly take the name while the client is stopped.
-    if (client.duplicate !== undefined) this.#announce(client.duplicate, this.#stoppedStatus());
-    client.duplicate = undefined;
+    this.#stopDuplicate(client);
     this.#announce(client, this.#stoppedStatus());
     await this.#cluster.clock.advance(this.#cluster.random.next() * 2000);
     client.name = former === former.toLowerCase() ? former.toUpperCase() : former.toLowerCase();
     await this.#start(client);
     return `client ${former} restarts as ${client.name}`;
+  }
+
+  /** Kills a client. @returns its name, and a function that starts it again. */
+  kill(): { readonly name: string; readonly restart: () => Promise<void> } {
+    const client = this.#pick();
+    this.#stopDuplicate(client);
+    this.#cluster.killClient(client.name);
+    return { name: client.name, restart: () => this.#start(client) };
   }
 
   /** Starts or stops a second host that claims a client's name. */
@@ -82,6 +88,12 @@ export class Clients {
     await cluster.call(leader, 'Catalog.Register', { Node, ID, Address, Service });
     const Session = { Node, NodeChecks: ['serfHealth'] };
     client.session = await cluster.call(leader, 'Session.Apply', { Op: 'create', Session });
+  }
+
+  /** A running duplicate could rightly take the name while the client is stopped. */
+  #stopDuplicate(client: Client): void {
+    if (client.duplicate !== undefined) this.#announce(client.duplicate, this.#stoppedStatus());
+    client.duplicate = undefined;
   }
 
   #host(name: string): Host {

@@ -1,6 +1,6 @@
 // Runs a random history of routine changes on one to five servers, with the autopilot policy of a secure cluster. After
 // each change, every running server must become a voter, no dead voter may outlast its replacement, and no client may
-// have lost its service or its session.
+// have lost its service or its session. A client that dies together with servers must fail within a limit.
 import { nsPerMs } from '../../../../src/lib/index.ts';
 import { autopilotDefaults } from '../../../../src/model/index.ts';
 import { quorumOf, raftOptions, suffrage } from '../../../../src/raft/index.ts';
@@ -15,6 +15,12 @@ const settleMs = 180_000;
 const cleanupMs = 20_000;
 /** The leader's wait for members to rejoin, and the full reconciliation after it, in ms. */
 const reconciliationMs = 65_000;
+/**
+ * The longest time for which leaders may list a dead client as healthy, in ms. One leader needs up to 7 s, and another
+ * election may interrupt it.
+ */
+const deadClientHealthyMsMax = 14_000;
+const samplingMs = 500;
 /** The longest time until a server that has just started hears of another server, and of a client, in ms. */
 const serverDiscoveryMs = 2_000;
 const clientDiscoveryMs = 45_000;
@@ -23,7 +29,16 @@ const clientDiscoveryMs = 45_000;
 const timing = { ...raftOptions(5), commitTimeoutMs: 900 };
 const autopilot = { ...autopilotDefaults, LastContactThreshold: 2_000 * nsPerMs };
 
-export const changeKinds = ['grow', 'shrink', 'fail', 'replace', 'restart', 'renameClient', 'duplicateName'] as const;
+export const changeKinds = [
+  'grow',
+  'shrink',
+  'fail',
+  'replace',
+  'restart',
+  'powerCut',
+  'renameClient',
+  'duplicateName',
+] as const;
 export type ChangeKind = (typeof changeKinds)[number];
 
 export class MembershipSimulation {
@@ -133,6 +148,34 @@ export class MembershipSimulation {
   async restart(): Promise<boolean> {
     const { alive } = this.#cluster;
     await this.#restart(this.#chance(0.4) ? alive : [this.#pick(alive)]);
+    return true;
+  }
+
+  /** Restarts the leader or all servers, while a client that has died with them stays away. */
+  async powerCut(): Promise<boolean> {
+    const cluster = this.#cluster;
+    const { name, restart } = this.#clients.kill();
+    this.#record(`client ${name} dies`);
+    let healthyMs = 0;
+    const isHealthy = () => cluster.leader?.process!.store.nodeCheck(name, 'serfHealth')?.Status === 'passing';
+    const sample = () => {
+      if (isHealthy()) healthyMs += samplingMs;
+      sampler = cluster.clock.after(samplingMs, sample);
+    };
+    let sampler = cluster.clock.after(samplingMs, sample);
+    await this.#restart(this.#chance(0.7) ? cluster.alive : [cluster.leader!]);
+    await cluster.waitForLeader();
+    if (this.#chance(0.4)) {
+      await this.#pause(5_000);
+      if (cluster.leader !== undefined) await this.#restart([cluster.leader]);
+    }
+    const isDecided = () => healthyMs > deadClientHealthyMsMax || (cluster.leader !== undefined && !isHealthy());
+    await cluster.clock.advanceUntil(isDecided, settleMs);
+    sampler.cancel();
+    if (healthyMs > deadClientHealthyMsMax) throw new Error(`the dead client ${name} stays healthy`);
+    await this.#pause(reconciliationMs);
+    this.#record(`client ${name} starts`);
+    await restart();
     return true;
   }
 

@@ -5,11 +5,18 @@ import { MemoryAppendFile } from '../../../helpers/sim/memory-append-file.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const replay = (text: string, rejoinAfterLeave = false) => {
-  const { alive, ...times } = replaySnapshot(text, { rejoinAfterLeave, clock: new VirtualClock() });
+  const { alive, addresses: _, ...times } = replaySnapshot(text, { rejoinAfterLeave, clock: new VirtualClock() });
   return { alive: Object.fromEntries(alive), ...times };
 };
 
 describe('reading a snapshot', () => {
+  test('the address of a failed member is kept, and all addresses are dropped after this node has left', () => {
+    const addressesOf = (text: string) =>
+      Object.fromEntries(replaySnapshot(text, { rejoinAfterLeave: false, clock: new VirtualClock() }).addresses);
+    const text = 'alive: a 10.0.0.1:7946\nnot-alive: a\n';
+    expect([addressesOf(text), addressesOf(`${text}leave\n`)]).toEqual([{ a: '10.0.0.1:7946' }, {}]);
+  });
+
   test('reading a snapshot returns the alive members and the clocks', () => {
     const text = [
       'alive: a 10.0.0.1:7946',

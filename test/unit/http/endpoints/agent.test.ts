@@ -153,8 +153,8 @@ describe('updates', () => {
     ['/v1/agent/maintenance?enable=t&reason=oil', '', ['setNodeMaintenance', true, 'oil', '', null]],
     ['/v1/agent/service/maintenance/web-1?enable=false', '', ['setServiceMaintenance', 'web-1', false, '', '', null]],
     ['/v1/agent/join/10.0.0.1?wan=1', '', ['join', '10.0.0.1', true]],
-    ['/v1/agent/force-leave/n2?prune', '', ['forceLeave', 'n2', { prune: true, wan: false }]],
-    ['/v1/agent/force-leave/n2.dc2?wan=1', '', ['forceLeave', 'n2.dc2', { prune: false, wan: true }]],
+    ['/v1/agent/force-leave/n2?prune', '', ['forceLeave', 'n2', { prune: true, wan: false, token: '' }]],
+    ['/v1/agent/force-leave/n2.dc2?wan=1', '', ['forceLeave', 'n2.dc2', { prune: false, wan: true, token: '' }]],
     ['/v1/agent/leave', '', ['leave']],
     ['/v1/agent/reload', '', ['reload']],
   ])('PUT %s calls the matching agent method', async (path, body, expected) => {

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { type Member, memberStatus } from '../../../../src/model/index.ts';
+import { restoringTag } from '../../../../src/gossip/index.ts';
+import { emptyService, type Member, memberStatus } from '../../../../src/model/index.ts';
 import { suffrage } from '../../../../src/raft/index.ts';
 import { type Consensus, MemoryLog } from '../../../../src/server/index.ts';
 import { LanServers } from '../../../../src/server/lan-servers.ts';
@@ -22,6 +23,8 @@ let added = 0;
 let votersMin = 0;
 let awaitsRejoins = false;
 let members: () => readonly Member[];
+/** The names that gossip reports as left although it does not list them. */
+let leftNames: string[];
 
 beforeEach(() => {
   store = new StateStore();
@@ -32,6 +35,7 @@ beforeEach(() => {
   votersMin = 0;
   awaitsRejoins = false;
   members = () => [];
+  leftNames = [];
   clock = new BusyClock();
   const memory = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics });
   const log: Consensus = Object.assign(Object.create(memory) as MemoryLog, {
@@ -56,6 +60,12 @@ beforeEach(() => {
     logger: silentLogger,
     members: () => members(),
     awaitsRejoins: () => awaitsRejoins,
+    formerMembers: {
+      hasAddress: () => false,
+      hasLeft: (name) => leftNames.includes(name),
+      reconnect: async () => false,
+    },
+    enqueue: () => undefined,
     votersMin: () => votersMin,
     onServerAdded: () => added++,
   });
@@ -71,9 +81,11 @@ async function reconcile(member: Member, isReaped = false): Promise<void> {
   await reconciler.reconcileOne({ member, isReaped });
 }
 
-function reconcileAll(current: () => readonly Member[]): Promise<void> {
+/** Runs a full reconciliation, and waits for the removal of the missing nodes. */
+async function reconcileAll(current: () => readonly Member[]): Promise<void> {
   members = current;
-  return reconciler.reconcileAll(never);
+  await reconciler.reconcileAll(never);
+  await clock.advance(6_000);
 }
 
 const statusOf = (node: string) => store.nodeCheck(node, 'serfHealth')?.Status;
@@ -150,6 +162,39 @@ describe('the catalog', () => {
     expect(statusOf('c1')).toBe('passing');
   });
 
+  describe('with a member that has not synced since its restart', () => {
+    const client = clientMember(1);
+    const settled = { ...client, Tags: { ...client.Tags, id: idOf(9) } };
+    const restoring = { ...settled, Tags: { ...settled.Tags, [restoringTag]: '1' } };
+
+    async function failWithService(Meta: Record<string, string>): Promise<void> {
+      await reconcile(settled);
+      const Service = { ...emptyService, ID: 'app', Service: 'app', Meta };
+      const request = { Datacenter: 'dc1', Node: 'c1', Address: client.Addr, SkipNodeUpdate: true, Service };
+      store.apply(store.lastIndex + 1, { type: 'Register', request });
+      await reconcile({ ...settled, Status: memberStatus.failed });
+    }
+
+    test('an absent node is created at once', async () => {
+      await reconcile(restoring);
+      expect(statusOf('c1')).toBe('passing');
+    });
+
+    test('a failed node without container services becomes healthy at once', async () => {
+      await failWithService({});
+      await reconcile(restoring);
+      expect(statusOf('c1')).toBe('passing');
+    });
+
+    test('a failed node with container services becomes healthy only after its sync', async () => {
+      await failWithService({ 'portolan-container': 'abc' });
+      await reconcile(restoring);
+      expect(statusOf('c1')).toBe('critical');
+      await reconcile(settled);
+      expect(statusOf('c1')).toBe('passing');
+    });
+  });
+
   test('a server that becomes a client agent loses the consul service', async () => {
     await reconcile(serverMember(2));
     const client = clientMember(2);
@@ -221,8 +266,8 @@ describe('the catalog', () => {
     test('a node that rejoins during a full reconciliation stays in the catalog', async () => {
       await reconcile(clientMember(1));
       await reconcile(clientMember(2));
-      const memberLists = [[], [clientMember(1)]];
-      await reconcileAll(() => memberLists.shift()!);
+      const memberLists: Member[][] = [[]];
+      await reconcileAll(() => memberLists.shift() ?? [clientMember(1)]);
       expect(store.nodes().result.map(({ Node }) => Node)).toEqual(['c1']);
     });
   });
@@ -324,6 +369,14 @@ describe('the Raft configuration', () => {
     await reconcileAll(() => [serverMember(1)]);
     expect(actions).toEqual([]);
     expect(store.node('s2')).toBeUndefined();
+  });
+
+  test('a server that is no longer in the gossip pool loses its vote after force-leave', async () => {
+    [votersMin, awaitsRejoins, leftNames] = [3, true, ['s2']];
+    await reconcile(serverMember(2));
+    lan.remove('s2');
+    await reconcileAll(() => [serverMember(1)]);
+    expect([actions, store.node('s2')]).toEqual([[`remove ${idOf(2)}`], undefined]);
   });
 
   test.each([

@@ -1,0 +1,146 @@
+/**
+ * Decides what happens to the catalog's nodes that are missing from the leader's gossip pool. A server that has
+ * restarted knows no members, and gossip does not probe a member that it has forgotten.
+ *
+ * If this server remembers the node's gossip address, it probes the node, which then either rejoins or fails. Otherwise
+ * silence proves nothing, because the catalog has no gossip port, and a restored node may belong to another cluster.
+ * Such a node gets time to rejoin by itself.
+ */
+import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
+import { ConcurrencyLimiter, pacer } from '../../lib/index.ts';
+import { type Node, serfHealthCheckId } from '../../model/index.ts';
+import type { StateStore } from '../../state/index.ts';
+import type { FormerMembers } from '../cluster-interface.ts';
+
+/** How long a missing node has to rejoin by itself before it is removed, in ms. Agents try to reach a lost server every 30 s. */
+export const rejoinMs = 60_000;
+/** How long a node must be silent before it counts as failed, in ms. It equals gossip's suspicion timeout in a small pool. */
+const silenceMs = 4_000;
+/** The timeout of one probe, in ms. It allows for one lost SYN. */
+const probeTimeoutMs = 2_000;
+/** The interval between reviews of the missing nodes, and between the probes of one node, in ms. */
+const intervalMs = 1_000;
+/** The maximum number of nodes that are probed at once. It bounds the sockets and the kernel's unresolved neighbours. */
+const probesMax = 256;
+
+interface MissingNode {
+  readonly node: Node;
+  /** When this leader first missed the node, in monotonic ms. */
+  readonly sinceMs: number;
+  /** The earliest time at which the node is removed, in monotonic ms. */
+  removableAtMs: number;
+  isProbing: boolean;
+}
+
+interface MissingNodesDeps {
+  readonly store: StateStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** It is undefined if the server has no gossip pool. */
+  readonly formerMembers: FormerMembers | undefined;
+  readonly isMember: (name: string) => boolean;
+  /** Returns true during the first {@link rejoinMs} after the server's start or a restore. */
+  readonly awaitsRejoins: () => boolean;
+  readonly markFailed: (node: Node) => Promise<void>;
+  readonly remove: (node: Node, hasLeft: boolean) => Promise<void>;
+}
+
+/** An instance lasts for one term of leadership. The catalog keeps its results for the next leader. */
+export class MissingNodes {
+  readonly #deps: MissingNodesDeps;
+  readonly signal: AbortSignal;
+  readonly #nodes = new Map<string, MissingNode>();
+  readonly #probes = new ConcurrencyLimiter(probesMax);
+  #isReviewing = false;
+
+  /** @param signal Aborts when the leadership ends. */
+  constructor(deps: MissingNodesDeps, signal: AbortSignal) {
+    this.#deps = deps;
+    this.signal = signal;
+  }
+
+  /** Follows these nodes in the background until each has rejoined or has been removed. */
+  follow(nodes: readonly Node[]): void {
+    const sinceMs = this.#deps.clock.monotonicMs();
+    for (const node of nodes) {
+      if (this.#nodes.has(node.Node)) continue;
+      // The previous leader may have heard of a new member a moment before this one.
+      const removableAtMs = sinceMs + (this.#healthOf(node) === 'passing' ? silenceMs : 0);
+      this.#nodes.set(node.Node, { node, sinceMs, removableAtMs, isProbing: false });
+    }
+    if (!this.#isReviewing) void this.#reviewAll();
+  }
+
+  async #reviewAll(): Promise<void> {
+    const { clock, logger } = this.#deps;
+    this.#isReviewing = true;
+    while (this.#nodes.size > 0 && !this.signal.aborted) {
+      const yieldIfDue = pacer(clock);
+      for (const missing of this.#nodes.values()) {
+        if (this.signal.aborted) break;
+        await this.#review(missing).catch((error: unknown) =>
+          logger.error('failed to deregister a node that is no longer a member', { node: missing.node.Node, error }),
+        );
+        await yieldIfDue();
+      }
+      if (this.#nodes.size > 0) await sleep(clock, intervalMs, this.signal).catch(() => undefined);
+    }
+    this.#isReviewing = false;
+  }
+
+  async #review(missing: MissingNode): Promise<void> {
+    const { clock, formerMembers, awaitsRejoins, remove } = this.#deps;
+    const { node } = missing;
+    if (missing.isProbing) return;
+    if (!this.#isMissing(node)) {
+      this.#nodes.delete(node.Node);
+      return;
+    }
+    if (this.#healthOf(node) === 'passing' && formerMembers?.hasAddress(node.Node) === true) {
+      void this.#probe(missing, formerMembers);
+      return;
+    }
+    const hasLeft = formerMembers?.hasLeft(node.Node) === true;
+    if (!hasLeft && (awaitsRejoins() || clock.monotonicMs() < missing.removableAtMs)) return;
+    // If the removal fails, the next full reconciliation reports the node again.
+    this.#nodes.delete(node.Node);
+    await remove(node, hasLeft);
+  }
+
+  async #probe(missing: MissingNode, formerMembers: FormerMembers): Promise<void> {
+    const { clock, logger, markFailed } = this.#deps;
+    const { node } = missing;
+    missing.isProbing = true;
+    try {
+      const responds = await this.#probes.run(() => this.#responds(node, formerMembers));
+      // An agent that responds but cannot join, such as one that has moved to another datacenter, is not a member either.
+      const isAwaited = responds && clock.monotonicMs() < missing.sinceMs + rejoinMs;
+      if (isAwaited || !this.#isMissing(node)) return;
+      missing.removableAtMs = clock.monotonicMs() + rejoinMs;
+      await markFailed(node);
+    } catch (error) {
+      if (!this.signal.aborted) logger.error('failed to mark a missing node as failed', { node: node.Node, error });
+    } finally {
+      missing.isProbing = false;
+    }
+  }
+
+  async #responds(node: Node, formerMembers: FormerMembers): Promise<boolean> {
+    const { clock } = this.#deps;
+    const deadlineMs = clock.monotonicMs() + silenceMs;
+    while (this.#isMissing(node) && clock.monotonicMs() < deadlineMs) {
+      const nextProbeMs = clock.monotonicMs() + intervalMs;
+      if (await formerMembers.reconnect(node.Node, probeTimeoutMs)) return true;
+      await sleep(clock, Math.max(0, nextProbeMs - clock.monotonicMs()));
+    }
+    return false;
+  }
+
+  #isMissing(node: Node): boolean {
+    return !this.signal.aborted && this.#healthOf(node) !== undefined && !this.#deps.isMember(node.Node);
+  }
+
+  #healthOf({ Node }: Node): string | undefined {
+    return this.#deps.store.nodeCheck(Node, serfHealthCheckId)?.Status;
+  }
+}
