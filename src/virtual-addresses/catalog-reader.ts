@@ -2,7 +2,7 @@
 import type { DnsOptions } from '../dns/index.ts';
 import type { Clock, Logger, ProblemReporter, Random } from '../interfaces/index.ts';
 import { Backoff, followQuery, messageOf } from '../lib/index.ts';
-import type { CallReply, CallRequest, NamedCaller } from '../model/index.ts';
+import type { CallReply, CallRequest, CatalogListCalls, NamedCaller } from '../model/index.ts';
 import { reportLimit } from './limits.ts';
 
 /** The backoff after a failed read, in ms. The last known result stays in use meanwhile. */
@@ -10,20 +10,21 @@ const retryFirstMs = 250;
 const retryMaxMs = 5000;
 /** Another datacenter elects a leader or replaces a server within this time, in ms. */
 const outdatedGraceMs = 30_000;
-/** The pause after a list has changed, in ms: the first value, plus the second for each entry that each member reads. */
-const listPause = { minMs: 250, perEntryMs: 0.05, maxMs: 30_000 } as const;
-/** Smaller clusters pause as long as one of this size, because reading a long list also costs this agent time. */
-const listReadersMin = 50;
 
-type Method = 'Health.ServiceNodes' | 'Catalog.ListServices' | 'Catalog.ListNodes';
+type Method = 'Health.ServiceNodes' | 'Catalog.ListServices' | 'Catalog.ListNodes' | keyof CatalogListCalls;
 type Request<M extends Method> = CallRequest<M> & { readonly Datacenter: string };
+
+export interface ReadResult {
+  readonly index: number;
+  /** The pause before the next read if the index has changed, in ms. */
+  readonly pauseMs?: number;
+}
 
 export interface CatalogReaderOptions {
   readonly caller: NamedCaller;
   /** Returns the token for DNS lookups. */
   readonly token: () => string;
   readonly dns: () => DnsOptions;
-  readonly memberCount: () => number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -37,24 +38,21 @@ export class CatalogReader {
     this.#options = options;
   }
 
-  read<M extends Method>(method: M, request: Request<M>, signal: AbortSignal, index = 0): Promise<CallReply<M>> {
+  /** @throws the signal's reason if it has aborted, even if a reply has arrived. */
+  async read<M extends Method>(method: M, request: Request<M>, signal: AbortSignal, index = 0): Promise<CallReply<M>> {
     const { caller, token, dns } = this.#options;
     const options = { Token: token(), AllowStale: dns().allowStale, ...(index > 0 && { MinQueryIndex: index }) };
-    return caller.call(method, { ...request, ...options }, signal);
+    const reply = await caller.call(method, { ...request, ...options }, signal);
+    signal.throwIfAborted();
+    return reply;
   }
 
   /**
-   * Passes each result to `onReply` until the signal aborts.
-   * @param onReply returns the length of a list that grows with the cluster. Such a list is read less often.
+   * Repeats a blocking read until the signal aborts, with a backoff after failures.
+   * @param read reads and uses a result. An index of 0 asks for a read that does not block.
    * @param firstIndex the index of a result that the caller already has.
    */
-  follow<M extends Method>(
-    method: M,
-    request: Request<M>,
-    signal: AbortSignal,
-    onReply: (reply: CallReply<M>) => number | undefined,
-    firstIndex = 0,
-  ): void {
+  repeat(datacenter: string, signal: AbortSignal, read: (index: number) => Promise<ReadResult>, firstIndex = 0): void {
     const { clock, random, logger } = this.#options;
     const backoff = new Backoff(random, retryFirstMs, retryMaxMs);
     void followQuery({
@@ -62,24 +60,17 @@ export class CatalogReader {
       signal,
       firstIndex,
       read: async (index) => {
-        const reply = await this.read(method, request, signal, index);
-        signal.throwIfAborted();
+        const result = await read(index);
         backoff.reset();
-        this.#reportOutdated(request.Datacenter, undefined);
-        return { index: reply.Index, pauseMs: this.#pauseAfter(onReply(reply)) };
+        this.#reportOutdated(datacenter, undefined);
+        return result;
       },
       onError: (error) => {
-        logger.debug('cannot read the catalog', { method, datacenter: request.Datacenter, error });
-        this.#reportOutdated(request.Datacenter, error);
+        logger.debug('cannot read the catalog', { datacenter, error });
+        this.#reportOutdated(datacenter, error);
         return backoff.next();
       },
     });
-  }
-
-  #pauseAfter(entries: number | undefined): number {
-    if (entries === undefined) return 0;
-    const readers = Math.max(listReadersMin, this.#options.memberCount());
-    return Math.min(listPause.maxMs, listPause.minMs + listPause.perEntryMs * entries * readers);
   }
 
   /** The loss of this datacenter's own servers has problems of its own. */

@@ -73,7 +73,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#options = options;
     this.#kernel = kernel;
     this.#networkRules = new NetworkRules(options, kernel);
-    this.#failedCalls = new FailedCalls(options, kernel);
+    this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
     this.#deadHosts = new DeadHosts(options, kernel, signal, (name) => name.update());
     const onChange = (): void => this.#names.ownServicesChanged();
     this.#containers = new LocalContainers(options, { kernel, catalog, signal, onChange });
@@ -124,7 +124,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     ]);
     await this.#containers.start(inherited !== undefined);
     this.#readHost();
-    this.#names.start(inherited?.routes ?? new Map());
+    this.#names.start(inherited);
     this.#networkRules.inherit(inherited?.interfaces ?? []);
     this.#networkRules.update();
     this.#isStarted = true;
@@ -173,7 +173,8 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     const { metrics, dns } = this.#options;
     metrics.gauge(['virtual', 'names'], this.#names.size);
     for (const watched of this.#names.all) {
-      const { entry, instances } = watched;
+      const { entry, instances, isIdle } = watched;
+      if (isIdle) continue;
       const labels = [
         { name: 'name', value: domainNameOf(entry.name, dns()) },
         { name: 'address', value: entry.address },
@@ -222,6 +223,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     await this.#options.networks.settled();
     if (this.#readHost()) for (const name of this.#names.all) name.update();
     this.#networkRules.update();
+    this.#names.updateIdleNames();
     void this.#names.save();
     // A host that uses neither names nor container ports does not need the table yet.
     const isUsed = this.#names.size > 0 || this.#containers.hasPorts;

@@ -1,7 +1,6 @@
 /** Creates the component that reports this host's containers and problems to the leader. */
-import { portolanVersionTag } from '../../lib/index.ts';
-import { memberStatus } from '../../model/index.ts';
 import type { Registrator } from '../../registrator/index.ts';
+import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
 import { HostReporter } from '../host-report/host-reporter.ts';
@@ -15,12 +14,6 @@ export function assembleHostReporter(
   local: { readonly registrators: readonly Registrator[]; readonly timeline: Timeline; readonly exits: ContainerExits },
 ): HostReporter {
   const { registrators, timeline, exits } = local;
-  // A Consul server logs an error for each unknown method, so no reports are sent while the cluster has one.
-  const hasOnlyPortolanServers = (): boolean =>
-    membership
-      .members({ wan: false })
-      .filter(({ Tags, Status }) => Tags['role'] === 'consul' && Status === memberStatus.alive)
-      .every(({ Tags }) => portolanVersionTag in Tags);
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';
@@ -33,7 +26,7 @@ export function assembleHostReporter(
     version: () =>
       JSON.stringify([timeline.index, exits.index, registrators.map(({ index }) => index), problems.current]),
     isReady: () => role.hasLeader() && registrators.every(hasScanned),
-    isSupported: hasOnlyPortolanServers,
+    isSupported: () => hasOnlyPortolanServers(membership),
     build: () =>
       buildReport({
         registrators,

@@ -6,6 +6,7 @@ import { parseCidr } from '../../lib/index.ts';
 import { TcpNetwork } from '../../platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../platform/net/udp-network.ts';
 import { HostPrograms, VirtualAddresses } from '../../virtual-addresses/index.ts';
+import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 import type { LocalComponents } from './local.ts';
@@ -41,6 +42,7 @@ export function assembleVirtualAddresses(
     caller: role.caller,
     token: () => tokens.dns,
     memberCount: () => membership.memberCount,
+    hasOnlyPortolanServers: () => hasOnlyPortolanServers(membership),
     ownInstances: role.ownInstances,
     localServices: () => [...local.state.services.values()].map(({ service }) => service),
     containerPorts: local.containerPorts,

@@ -254,11 +254,14 @@ export class ServiceView implements NamedCaller {
   async #readBlocking(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
     const startMs = this.#clock.monotonicMs();
     const entry = this.#entries.entryFor(request);
-    const reply = await this.#options.store.block(entry, request, signal, async (hasWaited) => {
+    const read = async (hasWaited: boolean): Promise<ServiceReply> => {
       const current = await this.#readStale(entry, request, hasWaited ? 'blocking' : 'plain');
       if (current.Index <= request.MinQueryIndex!) this.#credit.start(entry);
       return current;
-    });
+    };
+    const reply = await this.#options.store
+      .block(entry, request, signal, read)
+      .finally(() => signal?.aborted === true && this.#credit.recordAbort(entry));
     if (entry.dropReason === undefined || reply.Index !== request.MinQueryIndex) return reply;
     return await this.#readFromServer(withRemainingWait(request, this.#clock.monotonicMs() - startMs), signal);
   }

@@ -27,13 +27,20 @@ export class FailedCalls {
   readonly #options: FailedCallsOptions;
   readonly #kernel: KernelTable;
   readonly #problems: ReportedProblems;
+  readonly #onRefused: (refused: readonly ListedElement[]) => void;
   /** The time of the first known attempt without a reply, by target. */
   #unansweredSinceMs = new Map<string, number>();
   #hasReports = false;
 
-  constructor(options: FailedCallsOptions, kernel: KernelTable) {
+  /** @param onRefused receives each reading of the calls that had no target. */
+  constructor(
+    options: FailedCallsOptions,
+    kernel: KernelTable,
+    onRefused: (refused: readonly ListedElement[]) => void,
+  ) {
     this.#options = options;
     this.#kernel = kernel;
+    this.#onRefused = onRefused;
     this.#problems = new ReportedProblems(options.problems);
   }
 
@@ -45,6 +52,7 @@ export class FailedCalls {
   async update(names: readonly WatchedName[]): Promise<boolean> {
     const { nft } = this.#options;
     const refused = await nft.list('refused');
+    this.#onRefused(refused);
     const attempted = await nft.list('attempted');
     const replied = attempted.length > 0 ? await nft.list('replied') : [];
     const reports = [...this.#refusals(refused, names), ...this.#unreachable(attempted, replied, names)];
@@ -157,7 +165,7 @@ function unknownAddress(address: string): ProblemReport {
   return {
     code: 'virtual_addresses_limited',
     subject: `address ${address}`,
-    cause: `Programs on this host call ${address}, which belongs to no name here. They got it from another host, or the agent has lost virtual-addresses.json.`,
+    cause: `Programs on this host call ${address}, which belongs to no name here. They got it from another host, its service was removed long ago, or the agent has lost virtual-addresses.json.`,
     remedy:
       'Restart those programs, so that they look the name up again. Programs must pass on names, not virtual addresses.',
   };

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerPort, ContainerPortSource, SocketAddress, FileStore, Logger } from '../../interfaces/index.ts';
 import { type StateFile, waitAtMost } from '../../lib/index.ts';
+import { CatalogList, type CatalogListOptions } from '../catalog-list.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { reportLimit } from '../limits.ts';
 import { clusterPortElements, localTargetElements, memberElements } from '../table/elements.ts';
@@ -17,7 +18,7 @@ const membersWaitMs = 1000;
 /** Docker creates its chains within this time after a reload of the firewall, in ms. */
 const closedFilterGraceMs = 10_000;
 
-export interface LocalContainersOptions extends BridgePortsOptions {
+export interface LocalContainersOptions extends BridgePortsOptions, CatalogListOptions {
   readonly containerPorts: ContainerPortSource;
   /** `cluster_ports.docker_accepts_mark`. */
   readonly dockerAcceptsMark: boolean;
@@ -185,13 +186,13 @@ export class LocalContainers {
 
   #followMembers(): Promise<void> {
     const { clock, datacenter } = this.#options;
+    const list = new CatalogList(this.#options, this.#catalog, 'members', datacenter);
     const first = new Promise<void>((resolve) => {
-      this.#catalog.follow('Catalog.ListNodes', { Datacenter: datacenter }, this.#signal, ({ Nodes }) => {
+      list.follow(this.#signal, () => {
         // The catalog of a new or restored cluster is empty until the leader has added the members.
-        if (Nodes.length > 0) this.#setMembers(memberAddressesOf(Nodes));
+        if (list.entries.size > 0) this.#setMembers(memberAddressesOf(list.entries.values()));
         this.#save();
         resolve();
-        return Nodes.length;
       });
     });
     return waitAtMost(clock, membersWaitMs, first);

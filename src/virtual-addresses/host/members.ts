@@ -1,25 +1,12 @@
 /** Determines the addresses from which the members of a datacenter send. Only they may use unpublished cluster ports. */
-import { inRange, isLoopback } from '../../lib/index.ts';
-import { type InterfaceAddress, memberMetaKeys, type Node } from '../../model/index.ts';
+import { inRange } from '../../lib/index.ts';
+import { type InterfaceAddress, type ListEntry, memberMetaKeys, otherAddressesMax } from '../../model/index.ts';
 import { ipv4Of } from '../ipv4.ts';
 
-/** The number of further addresses that a host announces. They fit into the 512 characters of a metadata value. */
-const otherAddressesMax = 32;
-
-/**
- * A failed node stays a member, because its containers may be running without their agent. A node without an ID has no
- * agent: it was registered through the catalog API.
- */
-export function memberAddressesOf(nodes: readonly Node[]): readonly string[] {
-  const addresses = nodes
-    .filter(({ ID, Meta }) => ID !== '' && Meta?.[memberMetaKeys.revoked] !== 'true')
-    .flatMap(({ Address, TaggedAddresses, Meta }) => [
-      Address,
-      TaggedAddresses?.['lan_ipv4'] ?? '',
-      ...(Meta?.[memberMetaKeys.addresses]?.split(',', otherAddressesMax) ?? []),
-    ]);
-  return [...new Set(addresses.flatMap((address) => ipv4Of(address) ?? []))]
-    .filter((address) => !isLoopback(address))
+/** The addresses are validated again, because they come from a server and become part of a command of nft. */
+export function memberAddressesOf(members: Iterable<ListEntry>): readonly string[] {
+  return [...new Set([...members].flatMap(({ Addresses }) => Addresses))]
+    .filter((address) => ipv4Of(address) === address)
     .sort();
 }
 

@@ -1,6 +1,6 @@
 /**
  * Assigns addresses to names and stores them in the data directory. Programs may keep an address for as long as they
- * run, so an address is reused only at the limit, and only if no program is likely to have it.
+ * run, so a name that is released at the limit keeps its address reserved, and gets it again if its service returns.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -10,14 +10,25 @@ import { type Cidr, cidrContains, fieldsOf, formatIp, parseIp, StateFile } from 
 import { addressText } from '../ipv4.ts';
 
 const dayMs = 86_400_000;
-/** A name may lose its address after this long without an instance, a lookup or a connection, in ms. */
-const unusedMsMin = 30 * dayMs;
+/** An address counts as dialed for this long after a refused connection, in ms. It covers a weekly job. */
+const dialedMs = 8 * dayMs;
+/** In a full range, another name may take an address after this long without use, in ms. It outlasts a redeployment. */
+const reuseAfterMs = 600_000;
+/** The number of released names that keep their address, unless more are dialed. Each adds 200 bytes to the file. */
+const releasedMax = 4096;
 
 export interface Entry {
   readonly name: VirtualName;
   readonly address: string;
-  /** Unix time in ms. It is updated once a day, which limits the writes to the file. */
+  /**
+   * An idle name has no instance and is not in use. A released name is not in the kernel's table either, and does not count
+   * toward the limit.
+   */
+  state: 'active' | 'idle' | 'released';
+  /** The last time with an instance, a lookup or a connection, as Unix time in ms. The file may be a day behind. */
   usedAtMs: number;
+  /** The time of the last connection since the name has lost its instances, in the same form. */
+  dialedAtMs: number | undefined;
   /** Whether a program has ever connected to the address. */
   wasCalled: boolean;
   /**
@@ -40,8 +51,9 @@ export const keyOf = ({ datacenter, service, tag, project }: VirtualName): strin
 
 export class AddressBook {
   readonly #options: AddressBookOptions;
-  /** The entries by address. */
+  /** All entries by address, and the released ones by name. */
   readonly #entries = new Map<string, Entry>();
+  readonly #released = new Map<string, Entry>();
   readonly #file: StateFile<readonly Entry[]>;
   /** Avoids encoding all entries when nothing has changed. */
   #isSaved = true;
@@ -58,15 +70,30 @@ export class AddressBook {
     });
   }
 
+  /** The entries that are not released. */
   get entries(): readonly Entry[] {
-    return [...this.#entries.values()];
+    return [...this.#entries.values()].filter(({ state }) => state !== 'released');
+  }
+
+  get released(): readonly Entry[] {
+    return [...this.#released.values()];
+  }
+
+  /** The number of names that must be released before another one gets an address. */
+  get excess(): number {
+    return Math.max(0, this.#entries.size - this.#released.size - this.#options.namesMax + 1);
+  }
+
+  entryAt(address: string): Entry | undefined {
+    return this.#entries.get(address);
   }
 
   /** Reads the stored names. Those outside the range are dropped, because the operator has changed the range. */
   async load(): Promise<void> {
     for (const entry of (await this.#file.read()).value ?? []) {
-      const isInRange = cidrContains(this.#options.range, parseIp(entry.address)!);
-      if (isInRange && !this.#entries.has(entry.address)) this.#entries.set(entry.address, entry);
+      if (!cidrContains(this.#options.range, parseIp(entry.address)!) || this.#entries.has(entry.address)) continue;
+      this.#entries.set(entry.address, entry);
+      if (entry.state === 'released') this.#released.set(keyOf(entry.name), entry);
     }
   }
 
@@ -90,36 +117,57 @@ export class AddressBook {
 
   /** @returns undefined if there is no room. */
   assign(name: VirtualName, realNetworks: readonly Cidr[]): Entry | undefined {
-    const { namesMax, clock } = this.#options;
-    const address = this.#entries.size < namesMax ? this.freeAddressFor(name, realNetworks) : undefined;
+    if (this.excess > 0) return undefined;
+    const former = this.#released.get(keyOf(name));
+    const address = former?.address ?? this.freeAddressFor(name, realNetworks) ?? this.#reclaimAddress(realNetworks);
     if (address === undefined) return undefined;
-    const entry = { name, address, usedAtMs: clock.wallMs(), wasCalled: false, acceptedIds: [] };
+    const entry: Entry = {
+      name,
+      address,
+      state: 'active',
+      usedAtMs: this.#options.clock.wallMs(),
+      dialedAtMs: former?.dialedAtMs,
+      wasCalled: former?.wasCalled ?? false,
+      acceptedIds: [],
+    };
+    this.#released.delete(keyOf(name));
     this.#entries.set(address, entry);
     this.#isSaved = false;
+    for (const surplus of this.#expendable(this.#released.size - releasedMax)) this.#forget(surplus);
     return entry;
   }
 
-  /**
-   * Removes one of the names that have no instance: one that was never called, or else one that has been unused for
-   * long enough.
-   */
-  release(withoutInstance: readonly Entry[]): Entry | undefined {
-    const byAge = withoutInstance.toSorted((a, b) => a.usedAtMs - b.usedAtMs);
-    const isExpired = ({ usedAtMs }: Entry): boolean => this.#options.clock.wallMs() - usedAtMs >= unusedMsMin + dayMs;
-    const released = byAge.find(({ wasCalled }) => !wasCalled) ?? byAge.find(isExpired);
-    if (released === undefined) return undefined;
-    this.#entries.delete(released.address);
-    this.#isSaved = false;
-    return released;
+  /** Orders names for their release: the longest unused first, and those that programs still dial last. */
+  readonly compareUse = (a: Entry, b: Entry): number =>
+    Number(this.#isDialed(a)) - Number(this.#isDialed(b)) || a.usedAtMs - b.usedAtMs;
+
+  /** Returns whether the address of a name without instances may go to another name if no other is free. */
+  isReusable(entry: Entry): boolean {
+    return !this.#isDialed(entry) && this.unusedMs(entry) >= reuseAfterMs;
+  }
+
+  unusedMs({ usedAtMs }: Entry): number {
+    return Math.abs(this.#options.clock.wallMs() - usedAtMs);
+  }
+
+  release(entry: Entry): void {
+    this.change(entry, { state: 'released' });
+    this.#released.set(keyOf(entry.name), entry);
   }
 
   markUsed(entry: Entry): void {
-    const nowMs = this.#options.clock.wallMs();
-    if (Math.abs(nowMs - entry.usedAtMs) >= dayMs) this.change(entry, { usedAtMs: nowMs });
+    this.#setTime(entry, 'usedAtMs');
   }
 
-  change(entry: Entry, fields: Partial<Pick<Entry, 'usedAtMs' | 'wasCalled' | 'acceptedIds'>>): void {
-    if (isDeepStrictEqual(entry, { ...entry, ...fields })) return;
+  /** Records a connection to a name without instances. */
+  markDialed(entry: Entry): void {
+    this.markUsed(entry);
+    this.#setTime(entry, 'dialedAtMs');
+    this.change(entry, { wasCalled: true });
+  }
+
+  change(entry: Entry, fields: Partial<Omit<Entry, 'name' | 'address'>>): void {
+    if (Object.entries(fields).every(([key, value]) => isDeepStrictEqual(entry[key as keyof Entry], value))) return;
     Object.assign(entry, fields);
     this.#isSaved = false;
   }
@@ -128,22 +176,60 @@ export class AddressBook {
   save(): Promise<void> {
     if (this.#isSaved) return this.#saving;
     this.#isSaved = true;
-    const document = (): unknown => this.entries.map(({ name, ...fields }) => ({ ...storedName(name), ...fields }));
+    const document = (): unknown =>
+      [...this.#entries.values()].map(({ name, ...fields }) => Object.assign(storedName(name), fields));
     return (this.#saving = this.#file.write(document).catch(() => {
       this.#isSaved = false;
     }));
   }
+
+  /** Only a new day causes a write of the file. */
+  #setTime(entry: Entry, field: 'usedAtMs' | 'dialedAtMs'): void {
+    const nowMs = this.#options.clock.wallMs();
+    if (Math.floor(nowMs / dayMs) !== Math.floor((entry[field] ?? -dayMs) / dayMs)) this.#isSaved = false;
+    entry[field] = nowMs;
+  }
+
+  #isDialed({ dialedAtMs }: Entry): boolean {
+    return dialedAtMs !== undefined && this.#options.clock.wallMs() - dialedAtMs < dialedMs;
+  }
+
+  /** Returns up to `count` released entries that may be forgotten, first those whose address no program is likely to have. */
+  #expendable(count: number): readonly Entry[] {
+    if (count <= 0) return [];
+    return this.released
+      .filter((entry) => !this.#isDialed(entry))
+      .sort((a, b) => Number(a.wasCalled) - Number(b.wasCalled) || a.usedAtMs - b.usedAtMs)
+      .slice(0, count);
+  }
+
+  /** Takes the address of a released name. */
+  #reclaimAddress(realNetworks: readonly Cidr[]): string | undefined {
+    const isVirtual = ({ address }: Entry): boolean =>
+      !realNetworks.some((network) => cidrContains(network, parseIp(address)!));
+    const entry = this.#expendable(Infinity).find((each) => this.isReusable(each) && isVirtual(each));
+    if (entry !== undefined) this.#forget(entry);
+    return entry?.address;
+  }
+
+  #forget({ name, address }: Entry): void {
+    this.#released.delete(keyOf(name));
+    this.#entries.delete(address);
+  }
 }
 
 function entryOf(stored: unknown): Entry | undefined {
-  const { datacenter, service, tag, short, address, usedAtMs, wasCalled, acceptedIds } = fieldsOf(stored) ?? {};
+  const { datacenter, service, tag, short, address, ...fields } = fieldsOf(stored) ?? {};
+  const { state, usedAtMs, dialedAtMs, wasCalled, acceptedIds } = fields;
   const ip = parseIp(String(address));
   if (ip === undefined) return undefined;
   const name = { datacenter: String(datacenter), service: String(service) };
   return {
     name: typeof short === 'string' ? { ...name, tag: '', project: short } : { ...name, tag: String(tag) },
     address: formatIp(ip),
-    usedAtMs: Number(usedAtMs),
+    state: state === 'idle' || state === 'released' ? state : 'active',
+    usedAtMs: Number(usedAtMs) || 0,
+    dialedAtMs: typeof dialedAtMs === 'number' ? dialedAtMs : undefined,
     wasCalled: wasCalled !== false,
     acceptedIds: Array.isArray(acceptedIds) ? acceptedIds.map(String) : undefined,
   };

@@ -1,6 +1,7 @@
 /** Follows the services that virtual names cover, and the list of all services. Names share one query for each. */
 import type { CheckServiceNode } from '../../model/index.ts';
-import type { CatalogReader } from '../catalog-reader.ts';
+import { CatalogList, type CatalogListOptions, type ListUpdate } from '../catalog-list.ts';
+import type { CatalogReader, ReadResult } from '../catalog-reader.ts';
 import { ServiceNames } from './service-names.ts';
 
 export interface ServiceWatch {
@@ -22,23 +23,25 @@ interface SharedWatch {
 }
 
 interface Directory {
+  /** It is undefined until the first read. */
   names: ServiceNames | undefined;
   readonly firstRead: Promise<void>;
+  readonly list: Pick<CatalogList, 'isDelayed'>;
 }
 
+/** Receives the services, in lower case, that have appeared or disappeared. At the first read, all have appeared. */
+type NamesListener = (datacenter: string, update: ListUpdate, isFirst: boolean) => void;
+
 export class CatalogWatches {
+  readonly #options: CatalogListOptions;
   readonly #catalog: CatalogReader;
   readonly #signal: AbortSignal;
-  readonly #onNames: (datacenter: string, changed: readonly string[] | 'all') => void;
+  readonly #onNames: NamesListener;
   readonly #services = new Map<string, SharedWatch>();
   readonly #directories = new Map<string, Directory>();
 
-  /** @param onNames is called with the services that have appeared or disappeared, or `all` after the first read. */
-  constructor(
-    catalog: CatalogReader,
-    signal: AbortSignal,
-    onNames: (datacenter: string, changed: readonly string[] | 'all') => void,
-  ) {
+  constructor(options: CatalogListOptions, catalog: CatalogReader, signal: AbortSignal, onNames: NamesListener) {
+    this.#options = options;
     this.#catalog = catalog;
     this.#signal = signal;
     this.#onNames = onNames;
@@ -69,33 +72,38 @@ export class CatalogWatches {
     };
   }
 
-  /** Returns the datacenter's list of services, and starts to follow it. The list is undefined until the first read. */
+  /** Returns the datacenter's list of services, and starts to follow it. */
   directoryOf(datacenter: string): Readonly<Directory> {
     const known = this.#directories.get(datacenter);
     if (known !== undefined) return known;
+    const list = new CatalogList(this.#options, this.#catalog, 'services', datacenter);
     let onRead: () => void;
-    const directory: Directory = { names: undefined, firstRead: new Promise((resolve) => (onRead = resolve)) };
+    const directory: Directory = { names: undefined, firstRead: new Promise((resolve) => (onRead = resolve)), list };
     this.#directories.set(datacenter, directory);
-    this.#catalog.follow('Catalog.ListServices', { Datacenter: datacenter }, this.#signal, ({ Services }) => {
-      const before = directory.names?.all;
-      const after = (directory.names = new ServiceNames([...Services].map(([name]) => name))).all;
-      const isChanged = (name: string): boolean => before!.has(name) !== after.has(name);
-      this.#onNames(datacenter, before === undefined ? 'all' : [...before, ...after].filter(isChanged));
+    list.follow(this.#signal, ({ added, removed }) => {
+      const isFirst = directory.names === undefined;
+      const names = (directory.names ??= new ServiceNames());
+      for (const name of added) names.add(name);
+      for (const name of removed) names.delete(name);
+      this.#onNames(datacenter, { added: added.map(lowerCase), removed: removed.map(lowerCase) }, isFirst);
       onRead();
-      return after.size;
     });
     return directory;
   }
 
   #startWatch(datacenter: string, service: string, first: FirstRead | undefined): SharedWatch {
     const watch: SharedWatch = { rows: first?.Nodes, listeners: new Set(), stop: new AbortController() };
-    const onReply = ({ Nodes }: FirstRead): undefined => {
+    const { signal } = watch.stop;
+    const request = { Datacenter: datacenter, ServiceName: service };
+    const read = async (index: number): Promise<ReadResult> => {
+      const { Index, Nodes } = await this.#catalog.read('Health.ServiceNodes', request, signal, index);
       watch.rows = Nodes;
       for (const listener of watch.listeners) listener();
+      return { index: Index };
     };
-    const request = { Datacenter: datacenter, ServiceName: service };
-    if (!this.#signal.aborted)
-      this.#catalog.follow('Health.ServiceNodes', request, watch.stop.signal, onReply, first?.Index);
+    if (!this.#signal.aborted) this.#catalog.repeat(datacenter, signal, read, first?.Index);
     return watch;
   }
 }
+
+const lowerCase = (name: string): string => name.toLowerCase();

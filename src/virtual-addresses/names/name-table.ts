@@ -1,27 +1,32 @@
-/** Gives a name a stable address at its first lookup, and updates the names that a change affects. */
+/**
+ * Gives a name a stable address at its first lookup, and updates the names that a change affects. A name without
+ * instances becomes idle when it is not used, and is released when a new name needs its place.
+ */
 import type { DnsOptions, VirtualName } from '../../dns/index.ts';
 import type { ProblemReporter } from '../../interfaces/index.ts';
-import { baseNameOf, belongsTo, type Cidr, inNetwork, waitAtMost } from '../../lib/index.ts';
+import { belongsTo, type Cidr, inNetwork, waitAtMost } from '../../lib/index.ts';
+import type { CatalogListOptions } from '../catalog-list.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText } from '../ipv4.ts';
 import { reportLimit } from '../limits.ts';
-import { nameElements } from '../table/elements.ts';
-import type { InheritedRoutes } from '../table/inheritance.ts';
-import { noRoutes } from '../table/routes.ts';
+import type { Inheritance } from '../table/inheritance.ts';
+import type { ListedElement, Nft } from '../table/nft.ts';
 import { AddressBook, type AddressBookOptions, type Entry, keyOf } from './address-book.ts';
 import { CatalogWatches, type FirstRead } from './catalog-watches.ts';
+import { coveringServicesOf, Orphans } from './orphans.ts';
 import { OwnServices, type OwnServicesOptions } from './own-services.ts';
-import { domainNameOf, type NameContext, ownerOf, WatchedName } from './watched-name.ts';
+import { Counts } from './service-names.ts';
+import { domainNameOf, type NameContext, WatchedName } from './watched-name.ts';
 
 /** How long a lookup waits for the disk or the catalog if it can succeed without them, in ms. */
 const lookupWaitMs = 1000;
-/**
- * How long an address without a name waits for its service, in ms. Each service that appears meanwhile could have the
- * same hash by chance, so the time is limited.
- */
-const adoptionMs = 600_000;
+/** A name without instances becomes idle after this long without use, in ms. Its only container may be restarting. */
+const idleAfterMs = 30_000;
+/** The number of names without instances that keep their watch while the list of services is delayed. */
+const delayedListWatchesMax = 128;
 
-export interface NameTableOptions extends AddressBookOptions, OwnServicesOptions {
+export interface NameTableOptions extends AddressBookOptions, CatalogListOptions, OwnServicesOptions {
+  readonly nft: Nft;
   readonly dns: () => DnsOptions;
   readonly problems: ProblemReporter;
   /** Is called when a name has lost its address, so that no cached response keeps it. */
@@ -43,12 +48,11 @@ export class NameTable {
   readonly #byService = new Map<string, Set<WatchedName>>();
   /** For each name, the promise that resolves when a response may be sent for the first time. */
   readonly #prepared = new WeakMap<WatchedName, Promise<void>>();
-  /** The short names that have or had an address, without their projects. */
-  readonly #shortNames = new Set<string>();
-  /** The inherited addresses that the address book lacks, because its file was damaged or lost. */
-  readonly #orphans = new Map<string, InheritedRoutes>();
-  #adoptionEndsMs: number | undefined;
+  /** The short names that have an address, without their projects. */
+  readonly #shortNames = new Counts();
+  readonly #orphans: Orphans;
   #connections: ReadonlyMap<string, number> = new Map();
+  #readingRefusals: Promise<void> | undefined;
   #counting: Promise<void> | undefined;
   #isOwnUpdateDue = false;
 
@@ -56,9 +60,11 @@ export class NameTable {
     this.#options = options;
     this.#parts = parts;
     this.#book = new AddressBook(options);
-    const watches = new CatalogWatches(parts.catalog, parts.signal, (datacenter, changed) => {
-      this.#adoptOrphans(datacenter, changed);
-      this.#updateServices(changed === 'all' ? [...this.#byService.keys()] : changed);
+    this.#orphans = new Orphans(options.clock, parts.kernel);
+    const watches = new CatalogWatches(options, parts.catalog, parts.signal, (datacenter, update, isFirst) => {
+      if (datacenter === options.dns().datacenter) this.#adoptOrphans(datacenter, update.added);
+      this.#updateServices(isFirst ? this.#byService.keys() : [...update.added, ...update.removed]);
+      this.#restoreReleased(datacenter, update.added);
     });
     this.#context = { ...parts, book: this.#book, watches, own: new OwnServices(options), dns: options.dns };
   }
@@ -79,19 +85,18 @@ export class NameTable {
     return this.#book.save();
   }
 
-  /** @param inherited the routes in the kernel, by address. */
-  start(inherited: ReadonlyMap<string, InheritedRoutes>): void {
+  /** @param inheritance what the table of an earlier process has. */
+  start(inheritance: Inheritance | undefined): void {
     const { ownInstances, dns, range } = this.#options;
-    const { own, watches, kernel } = this.#context;
+    const { own, watches } = this.#context;
     own.refresh();
     ownInstances.onChange(() => this.ownServicesChanged());
-    const known = new Set(this.#book.entries.map(({ address }) => address));
-    for (const [address, routes] of inherited) {
-      if (known.has(address) || !inNetwork(address, cidrText(range))) continue;
-      this.#orphans.set(address, routes);
-      kernel.set(ownerOf(address), (numberOf) => nameElements(address, { ...noRoutes, ...routes }, numberOf));
+    this.#connections = inheritance?.connections ?? new Map();
+    for (const [address, routes] of inheritance?.routes ?? []) {
+      const isOrphan = this.#book.entryAt(address) === undefined && inNetwork(address, cidrText(range));
+      if (isOrphan) this.#orphans.add(address, routes);
     }
-    for (const entry of this.#book.entries) this.#watch(entry, { inherited: inherited.get(entry.address) });
+    for (const entry of this.#book.entries) this.#watch(entry, { inherited: inheritance?.routes.get(entry.address) });
     // Short names are recognized by this list, so that a name from outside never waits for the catalog.
     watches.directoryOf(dns().datacenter);
   }
@@ -111,6 +116,7 @@ export class NameTable {
     const watched = this.#names.get(keyOf(name)) ?? (await this.#assign(name));
     if (watched === undefined) return undefined;
     this.#book.markUsed(watched.entry);
+    watched.setIdle(false);
     const prepared = this.#prepared.get(watched) ?? this.#prepare(watched, watched.firstRead);
     await prepared;
     await this.#context.kernel.ready(watched.owner);
@@ -142,24 +148,47 @@ export class NameTable {
       const before = this.#connections;
       this.#connections = await kernel.connections();
       for (const watched of this.#names.values()) {
-        const { entry, isRegistered, instances } = watched;
+        const { entry, isRegistered } = watched;
         const count = this.connectionsOf(watched);
         if (count > 0 || !kernel.has('counters')) this.#book.change(entry, { wasCalled: true });
-        if (isRegistered || instances === undefined || count !== (before.get(entry.address) ?? 0))
-          this.#book.markUsed(entry);
+        if (isRegistered || count > (before.get(entry.address) ?? 0)) this.#book.markUsed(entry);
       }
     })().finally(() => (this.#counting = undefined)));
   }
 
+  /** Records the addresses to which the kernel has lately refused connections. Programs still have them. */
+  noteRefusals(refused: readonly ListedElement[]): void {
+    for (const address of new Set(refused.map(({ key }) => key[0]!))) {
+      const entry = this.#book.entryAt(address);
+      if (entry === undefined || this.#names.get(keyOf(entry.name))?.isRegistered === true) continue;
+      this.#book.markDialed(entry);
+      if (entry.state === 'released' && this.mayExist(entry.name)) this.#restore(entry);
+    }
+  }
+
+  /** Ends the watches of the names that have no instance and are not in use, and resumes those of the others. */
+  updateIdleNames(): void {
+    const { watches } = this.#context;
+    const unregistered = this.all.filter(({ isRegistered }) => !isRegistered);
+    const delayed = unregistered.filter(({ entry }) => watches.directoryOf(entry.name.datacenter).list.isDelayed);
+    const kept = new Set(this.#byUse(delayed).slice(-delayedListWatchesMax));
+    for (const watched of unregistered) {
+      if (watched.isEmpty) watched.setIdle(this.#book.unusedMs(watched.entry) >= idleAfterMs && !kept.has(watched));
+    }
+  }
+
   /** @returns undefined if the name has no instance. */
   async #assign(name: VirtualName): Promise<WatchedName | undefined> {
-    const { problems, namesMax, dns } = this.#options;
+    const { problems, dns } = this.#options;
     const reads = await this.#findInstances(name);
-    if (reads !== undefined && this.#names.size >= namesMax) await this.count();
-    const concurrent = this.#names.get(keyOf(name));
-    if (concurrent !== undefined || reads === undefined) return concurrent;
-    if (this.#names.size >= namesMax) this.#releaseOne();
-    const entry = this.#book.assign(name, this.#parts.realNetworks());
+    const concurrent = (): WatchedName | undefined => this.#names.get(keyOf(name));
+    if (reads === undefined || concurrent() !== undefined) return concurrent();
+    let entry = this.#book.assign(name, this.#parts.realNetworks());
+    if (entry === undefined) {
+      await this.#readRefusals();
+      if (concurrent() !== undefined) return concurrent();
+      entry = this.#assignAfterRelease(name);
+    }
     reportLimit(
       problems,
       'max_names',
@@ -209,64 +238,81 @@ export class NameTable {
     const watched = new WatchedName(entry, this.#context, known);
     this.#names.set(keyOf(name), watched);
     this.#byService.set(name.service, (this.#byService.get(name.service) ?? new Set<WatchedName>()).add(watched));
-    if (name.project !== undefined) this.#shortNames.add(domainNameOf(name, this.#options.dns()));
+    if (name.project !== undefined) this.#shortNames.add(domainNameOf(name, this.#options.dns()), 1);
     return watched;
   }
 
-  #releaseOne(): void {
-    const empty = this.all.filter(({ isRegistered, instances }) => !isRegistered && instances !== undefined);
-    const name = this.#book.release(empty.map(({ entry }) => entry))?.name;
-    if (name === undefined) return;
-    const watched = this.#names.get(keyOf(name))!;
+  /** Tells which names are being dialed, so that none of them is released first. Concurrent callers share one run of nft. */
+  #readRefusals(): Promise<void> {
+    return (this.#readingRefusals ??= this.#options.nft
+      .list('refused')
+      .then(
+        (refused) => this.noteRefusals(refused),
+        (error: unknown) => this.#options.logger.debug('cannot read the refused calls', { error }),
+      )
+      .finally(() => (this.#readingRefusals = undefined)));
+  }
+
+  /** Releases names without instances if the limit or the range requires it. @returns undefined if that makes no room. */
+  #assignAfterRelease(name: VirtualName): Entry | undefined {
+    const book = this.#book;
+    const assign = (): Entry | undefined => book.assign(name, this.#parts.realNetworks());
+    const empty = this.#byUse(this.all.filter(({ isEmpty }) => isEmpty));
+    for (const watched of empty.splice(0, book.excess)) this.#release(watched);
+    const entry = assign();
+    if (entry !== undefined || empty.length === 0 || !book.isReusable(empty[0]!.entry)) return entry;
+    this.#release(empty[0]!);
+    return assign();
+  }
+
+  #byUse(names: readonly WatchedName[]): WatchedName[] {
+    return names.toSorted((a, b) => this.#book.compareUse(a.entry, b.entry));
+  }
+
+  #release(watched: WatchedName): void {
+    const { name } = watched.entry;
     const siblings = this.#byService.get(name.service)!;
     watched.release();
+    this.#book.release(watched.entry);
     this.#names.delete(keyOf(name));
     siblings.delete(watched);
     if (siblings.size === 0) this.#byService.delete(name.service);
+    if (name.project !== undefined) this.#shortNames.add(domainNameOf(name, this.#options.dns()), -1);
     this.#options.onReleased();
   }
 
+  /** The list does not tell whether a tag has returned, so a name with a tag waits for a lookup or a connection. */
+  #restoreReleased(datacenter: string, appeared: readonly string[]): void {
+    const services = coveringServicesOf(appeared);
+    for (const entry of this.#book.released) {
+      const { name } = entry;
+      if (services.has(name.service) && name.datacenter === datacenter && name.tag === '') this.#restore(entry);
+    }
+  }
+
+  /** Makes the address of a released name work again, unless it has just gone to another name. */
+  #restore(released: Entry): void {
+    if (this.#book.entryAt(released.address) !== released) return;
+    const entry = this.#assignAfterRelease(released.name);
+    if (entry !== undefined) this.#watch(entry, {});
+  }
+
   #updateServices(services: Iterable<string>): void {
-    const covering = new Set([...services].flatMap((service) => [service, baseNameOf(service) ?? service]));
-    for (const service of covering) for (const watched of this.#byService.get(service) ?? []) watched.update();
+    for (const service of coveringServicesOf(services)) {
+      for (const watched of this.#byService.get(service) ?? []) watched.update();
+    }
   }
 
-  /**
-   * An address is a hash, so the catalog's names reveal the names of most orphans. The others lose their targets, but
-   * are remembered for a while, because the catalog of a new cluster fills gradually.
-   */
-  #adoptOrphans(datacenter: string, changed: readonly string[] | 'all'): void {
-    const { clock, dns } = this.#options;
-    const { watches, kernel } = this.#context;
-    if (this.#orphans.size === 0 || datacenter !== dns().datacenter) return;
-    this.#adoptionEndsMs ??= clock.monotonicMs() + adoptionMs;
-    if (clock.monotonicMs() > this.#adoptionEndsMs) return this.#orphans.clear();
-    const { all } = watches.directoryOf(datacenter).names!;
-    const services = changed === 'all' ? [...all] : changed.filter((service) => all.has(service));
+  #adoptOrphans(datacenter: string, appeared: readonly string[]): void {
     const realNetworks = this.#parts.realNetworks();
-    const claims = new Map<string | undefined, VirtualName[]>();
-    for (const name of untaggedNamesOf(datacenter, services)) {
-      const address = this.#names.has(keyOf(name)) ? undefined : this.#book.freeAddressFor(name, realNetworks);
-      if (address !== undefined) claims.set(address, [...(claims.get(address) ?? []), name]);
-    }
-    for (const [address, inherited] of this.#orphans) {
-      const [name, ...rivals] = claims.get(address) ?? [];
-      const entry = name !== undefined && rivals.length === 0 ? this.#book.assign(name, realNetworks) : undefined;
-      if (entry !== undefined) {
-        this.#watch(entry, { inherited });
-        continue;
-      }
-      kernel.set(ownerOf(address), () => []);
-      this.#orphans.set(address, noRoutes);
-    }
+    this.#orphans.match(datacenter, appeared, {
+      freeAddressFor: (name) =>
+        this.#names.has(keyOf(name)) ? undefined : this.#book.freeAddressFor(name, realNetworks),
+      adopt: (name, inherited) => {
+        const entry = this.#book.assign(name, realNetworks);
+        if (entry !== undefined) this.#watch(entry, { inherited });
+        return entry !== undefined;
+      },
+    });
   }
-}
-
-/** Returns the full names that cover the services, and their short names for each project that they may belong to. */
-function untaggedNamesOf(datacenter: string, services: readonly string[]): readonly VirtualName[] {
-  const covering = new Set(services.flatMap((service) => [service, baseNameOf(service) ?? service]));
-  return [...covering].flatMap((service) => {
-    const name = { datacenter, service, tag: '' };
-    return [name, ...[...service.matchAll(/-/g)].map(({ index }) => ({ ...name, project: service.slice(0, index) }))];
-  });
 }

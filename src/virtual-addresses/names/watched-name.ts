@@ -1,4 +1,7 @@
-/** Keeps the routes of one name current: with the catalog's instances on other hosts, and the local state's on this one. */
+/**
+ * Keeps the routes of one name current: with the catalog's instances on other hosts, and the local state's on this one.
+ * An idle name watches only the services that exist, because the list of services tells when another one returns.
+ */
 import { type DnsOptions, endpointsOf, type VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
 import { belongsTo } from '../../lib/index.ts';
@@ -58,12 +61,32 @@ export class WatchedName {
     this.#context = context;
     this.#inherited = known.inherited;
     this.firstRead = new Promise((resolve) => (this.#onRead = resolve));
+    // The file is outdated if the earlier process has ended just after the name got an instance.
+    if (this.#inherited !== undefined && inheritedCandidates(this.#inherited).length > 0)
+      context.book.change(entry, { state: 'active' });
     this.update(known.reads);
   }
 
   /** The name of its elements in the table. */
   get owner(): string {
     return ownerOf(this.entry.address);
+  }
+
+  get isIdle(): boolean {
+    return this.entry.state === 'idle';
+  }
+
+  /** Whether the name has no instance, and no read is pending that could find one. */
+  get isEmpty(): boolean {
+    if (this.isRegistered || (this.instances === undefined && !this.isIdle)) return false;
+    for (const { rows } of this.#watches.values()) if (rows === undefined) return false;
+    return true;
+  }
+
+  setIdle(isIdle: boolean): void {
+    if (isIdle === this.isIdle) return;
+    this.#context.book.change(this.entry, { state: isIdle ? 'idle' : 'active' });
+    this.update();
   }
 
   release(): void {
@@ -86,6 +109,11 @@ export class WatchedName {
       ...rows.filter((row) => !isFromLocalState(row)),
       ...ownRows.map((row) => withCatalogTags(row, accepted.get(row.Service.ID))),
     ].filter((row) => belongsTo(name, row));
+    if (isComplete) this.#onRead();
+    if (instances.length > 0 || this.isRegistered) book.markUsed(this.entry);
+    if (instances.length > 0) book.change(this.entry, { state: 'active', dialedAtMs: undefined });
+    // Thousands of former tags may share the watch of one service, so a name that stays empty does no further work.
+    else if (!this.isRegistered && this.instances !== undefined) return;
 
     const inherited = this.#inherited === undefined ? [] : inheritedCandidates(this.#inherited);
     const inheritedTargets = new Set(inherited.map(({ target }) => endpointText(target as SocketAddress)));
@@ -102,7 +130,6 @@ export class WatchedName {
     if (nodes.length > 0) this.lastNodes = [...new Set(nodes)];
     kernel.set(this.owner, (numberOf) => nameElements(address, selection.routes, numberOf));
     if (name.datacenter === facts.datacenter) this.#reportNodes(candidates);
-    if (isComplete) this.#onRead();
   }
 
   /** Returns the instances of the name's own service and of those with a port suffix, as far as they are known. */
@@ -113,7 +140,8 @@ export class WatchedName {
     const { watches } = this.#context;
     const { datacenter, service } = this.entry.name;
     const { names } = watches.directoryOf(datacenter);
-    const services = [service, ...(names?.suffixedOf(service) ?? [])];
+    const watchesOwnService = !this.isIdle || names?.has(service) === true;
+    const services = [...(watchesOwnService ? [service] : []), ...(names?.suffixedOf(service) ?? [])];
     for (const [each, watch] of this.#watches) {
       if (services.includes(each)) continue;
       watch.release();
@@ -124,8 +152,8 @@ export class WatchedName {
         this.#watches.set(each, watches.watch(datacenter, each, this.#listener, reads?.get(each)));
     }
     const lists = [...this.#watches.values()].map(({ rows }) => rows);
-    // Only the list of services tells whether the inherited ports still exist.
-    const needsNames = names === undefined && (this.#inherited?.byPort.size ?? 0) > 0;
+    // Only the list of services tells whether an idle name has returned, and whether the inherited ports still exist.
+    const needsNames = names === undefined && (this.isIdle || (this.#inherited?.byPort.size ?? 0) > 0);
     return { rows: lists.flatMap((rows) => rows ?? []), isComplete: !needsNames && !lists.includes(undefined) };
   }
 

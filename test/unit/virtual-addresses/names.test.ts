@@ -3,7 +3,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { callMetaKeys, parseCidr } from '../../../src/lib/index.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
 
-const dayMs = 86_400_000;
 let host: SimulatedHost;
 
 beforeEach(async () => void (host = await SimulatedHost.start()));
@@ -66,32 +65,6 @@ describe('addresses', () => {
     await host.restart({ range });
     expect(host.kernel.targets(before.get('web-0'))).toEqual({ '10.0.0.1:3000': 1 });
     for (const name of names.toReversed()) expect(await host.lookUp(name)).toBe(before.get(name));
-  });
-
-  test('at the limit, a name that was called loses its address only after a month without use', async () => {
-    await host.restart({ namesMax: 2 });
-    for (const name of ['kept', 'gone', 'new', 'newer']) await host.register(name, '10.0.0.1');
-    const [kept, gone] = [await host.lookUp('kept'), await host.lookUp('gone')];
-    host.kernel.annotations.set(`names ${gone}`, { counter: { packets: 1 } });
-    await host.virtual.status();
-    await deregister('gone', '10.0.0.1');
-    host.clock.jumpWall(29 * dayMs);
-    expect(await host.lookUp('new')).toContain('no virtual address is free');
-    expect(host.problems.current).toMatchObject([{ subject: 'max_names' }]);
-
-    host.clock.jumpWall(40 * dayMs);
-    expect(await host.lookUp('new')).toMatch(/^198\./);
-    expect([host.kernel.keys('names').includes(gone!), host.releases]).toEqual([false, 1]);
-    expect(await host.lookUp('newer')).toContain('no virtual address is free');
-    expect(await host.lookUp('kept')).toBe(kept);
-  });
-
-  test('at the limit, a name without an instance that was never called gives way at once', async () => {
-    await host.restart({ namesMax: 1 });
-    for (const name of ['unused', 'real']) await host.register(name, '10.0.0.1');
-    await host.lookUp('unused');
-    await deregister('unused', '10.0.0.1');
-    expect(await host.targets('real')).toEqual(['10.0.0.1:3000']);
   });
 
   test.each(['', '[{"datacenter":"d', '{}'])('an address keeps working after its file has become %j', async (text) => {

@@ -3,6 +3,7 @@ import { defaultDnsOptions, type DnsOptions, type VirtualName } from '../../../s
 import { ContainerNetworks } from '../../../src/environment/index.ts';
 import type { ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
 import { parseCidr } from '../../../src/lib/index.ts';
+import { CallError, methodNotFound } from '../../../src/model/index.ts';
 import type { CheckServiceNode, HealthCheck, InterfaceAddress, NamedCaller } from '../../../src/model/index.ts';
 import { HostPrograms, VirtualAddresses, type VirtualAddressesOptions } from '../../../src/virtual-addresses/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
@@ -40,6 +41,11 @@ export class SimulatedHost {
   procFiles: Record<string, string> = {};
   nodeMeta: Readonly<Record<string, string>> = {};
   releases = 0;
+  memberCount = 3;
+  /** The older ones and Consul's lack the methods for the changes of lists. */
+  servers: 'current' | 'older' | 'Consul' = 'current';
+  /** The services for which a request is open. */
+  readonly watched: string[] = [];
   readonly requests: { method: string; Datacenter: string; AllowStale?: boolean; Token?: string }[] = [];
   /** The addresses that reply to a probe, and all probes so far. */
   responding = new Set<string>();
@@ -82,7 +88,8 @@ export class SimulatedHost {
       caller: { call: this.#call } as NamedCaller,
       token: () => 'dns-token',
       dns: () => this.dns,
-      memberCount: () => 3,
+      memberCount: () => this.memberCount,
+      hasOnlyPortolanServers: () => this.servers !== 'Consul',
       networks: this.containerNetworks,
       interfaces: () => this.interfaces,
       readFile: async (path) => this.procFiles[path],
@@ -167,15 +174,21 @@ export class SimulatedHost {
   }
 
   /** The one server stands in for every datacenter. It would remove a node with `serfHealth`, so that check is renamed. */
-  readonly #call = async (method: never, request: { Datacenter: string }, signal: AbortSignal): Promise<unknown> => {
+  readonly #call = async (
+    method: never,
+    request: { Datacenter: string; ServiceName?: string },
+    signal: AbortSignal,
+  ): Promise<unknown> => {
     this.requests.push({ method, ...request });
     if (this.#connection.signal.aborted) throw this.#connection.signal.reason;
+    if (this.servers !== 'current' && String(method).startsWith('Internal.'))
+      throw new CallError(`${methodNotFound} ${String(method)}`);
+    const { ServiceName } = request;
+    if (ServiceName !== undefined) this.watched.push(ServiceName);
     const local = { ...request, Datacenter: 'dc1', Token: '' } as never;
-    const reply: { Nodes?: CheckServiceNode[] } = await this.single.server.caller.call(
-      method,
-      local,
-      AbortSignal.any([signal, this.#connection.signal]),
-    );
+    const reply: { Nodes?: CheckServiceNode[] } = await this.single.server.caller
+      .call(method, local, AbortSignal.any([signal, this.#connection.signal]))
+      .finally(() => ServiceName !== undefined && this.watched.splice(this.watched.indexOf(ServiceName), 1));
     if (method !== 'Health.ServiceNodes') return reply;
     const renamed = (check: HealthCheck) => (check.CheckID === 'agent' ? { ...check, CheckID: 'serfHealth' } : check);
     return { ...reply, Nodes: reply.Nodes!.map((row) => ({ ...row, Checks: row.Checks.map(renamed) })) };
