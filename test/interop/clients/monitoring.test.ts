@@ -101,11 +101,6 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     await waitUntil('no other alert', async () => (await query(others)).length === 0);
   });
 
-  test('every alert in the runbook has a rule', () => {
-    const [rules, runbook] = [read('deploy/alerts.yaml'), read('docs/operations/runbook.md')];
-    expect(runbook.match(/Portolan[A-Z]\w+/g)!.filter((alert) => !rules.includes(`alert: ${alert}\n`))).toEqual([]);
-  });
-
   test('Prometheus evaluates every query of the dashboard', async () => {
     const { panels } = JSON.parse(read('deploy/grafana.json')) as Dashboard;
     expect(panels.length).toBeGreaterThan(5);

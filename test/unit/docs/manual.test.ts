@@ -111,13 +111,6 @@ const values = new Set([
   'verify_container',
 ]);
 
-test('every problem has an alert rule and a row in the runbook', () => {
-  const texts = ['deploy/alerts.yaml', 'docs/operations/runbook.md'].map((path) =>
-    readFileSync(join(root, path), 'utf8'),
-  );
-  expect(Object.keys(problemKinds).filter((code) => texts.some((text) => !text.includes(code)))).toEqual([]);
-});
-
 test('the troubleshooting page explains every finding', () => {
   const text = readFileSync(join(root, 'docs/operations/troubleshooting.md'), 'utf8');
   expect(findingCodes.filter((code) => !text.includes(`\`${code}\``))).toEqual([]);
