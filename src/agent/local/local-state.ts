@@ -7,11 +7,15 @@ import type { Clock, Random, Timer } from '../../interfaces/index.ts';
 import type { CheckDefinition, HealthCheck, NodeService } from '../../model/index.ts';
 import { OrderedMap } from '../../state/index.ts';
 import { CaseInsensitiveIds } from './case-insensitive-ids.ts';
+import { OutputSyncBudget } from './output-sync-budget.ts';
+
+/** The delay before the new output of a failing check is synced, in ms. Changes within it share one write. */
+const earlySyncDelayMs = 2_000;
 
 export interface LocalStateOptions {
   /**
    * A change that affects only a check's output is synced after 0.5 to 1.5 times this interval, in ms. With 0, it is
-   * synced immediately.
+   * synced immediately. A failing check's output is synced earlier, within its {@link OutputSyncBudget}.
    */
   readonly checkUpdateIntervalMs: number;
   readonly discardCheckOutput: boolean;
@@ -39,7 +43,10 @@ export interface LocalCheck {
   inSync: boolean;
   /** The monotonic time at which the check became critical, in ms. */
   criticalSinceMs: number | undefined;
-  deferred: Timer | undefined;
+  /** The pending sync of an output-only change, with its monotonic time in ms. */
+  deferred: { readonly timer: Timer; readonly dueMs: number } | undefined;
+  /** It is created when the output first changes during a failure. */
+  outputBudget?: OutputSyncBudget;
 }
 
 /** A removed service or check whose removal from the catalog is pending. */
@@ -210,7 +217,7 @@ export class LocalState {
     const { check } = entry;
     const previous = this.#checks.get(check.CheckID);
     if (isUnchangedFileDefinition(previous, entry)) return;
-    previous?.deferred?.cancel();
+    previous?.deferred?.timer.cancel();
     const criticalSinceMs =
       check.Status === 'critical' ? (previous?.criticalSinceMs ?? this.#clock.monotonicMs()) : undefined;
     if (previous && previous.check.ServiceID !== check.ServiceID) {
@@ -243,7 +250,8 @@ export class LocalState {
   /**
    * Records a check result. A status change is synced at once. An output-only change is synced later, because output
    * changes on every run and would constantly wake all blocking queries. The first output is also synced at once,
-   * because a check that starts as critical would otherwise show no reason for minutes.
+   * because a check that starts as critical would otherwise show no reason for minutes. For the same reason, the new
+   * output of a failing check is synced within seconds.
    */
   updateCheck(id: string, status: string, output: string): void {
     const entry = this.#checks.get(id);
@@ -257,23 +265,37 @@ export class LocalState {
     entry.check = { ...before, Status: status, Output };
     this.#checkRecords.set(id, entry.check);
     if (before.Status !== status) this.#onEvent({ kind: 'turned', check: entry.check, before });
-    const interval = this.#options.checkUpdateIntervalMs;
-    if (!change && entry.inSync && interval > 0) {
-      entry.deferred ??= this.#clock.after(interval / 2 + this.#random.next() * interval, () => {
-        entry.deferred = undefined;
-        if (this.#checks.get(id) !== entry) return;
-        entry.inSync = false;
-        this.dirtyChecks.add(id);
-        this.#onDirty();
-      });
+    if (!change && entry.inSync && this.#options.checkUpdateIntervalMs > 0) {
+      this.#deferOutput(entry, before.Output);
       this.#changed(false, before.ServiceID);
       return;
     }
-    entry.deferred?.cancel();
+    entry.deferred?.timer.cancel();
     entry.deferred = undefined;
     entry.inSync = false;
     this.dirtyChecks.add(id);
     this.#changed(true, before.ServiceID);
+  }
+
+  /** Schedules the sync of a check whose output differs from the catalog's. */
+  #deferOutput(entry: LocalCheck, before: string): void {
+    const { CheckID: id, Status: status, Output: after } = entry.check;
+    const intervalMs = this.#options.checkUpdateIntervalMs;
+    const nowMs = this.#clock.monotonicMs();
+    if (entry.deferred !== undefined && entry.deferred.dueMs - nowMs <= earlySyncDelayMs) return;
+    const isEarly =
+      status !== 'passing' &&
+      (entry.outputBudget ??= new OutputSyncBudget()).take({ before, after }, nowMs, intervalMs);
+    if (entry.deferred !== undefined && !isEarly) return;
+    const delayMs = Math.min(intervalMs * (0.5 + this.#random.next()), isEarly ? earlySyncDelayMs : Infinity);
+    entry.deferred?.timer.cancel();
+    const timer = this.#clock.after(delayMs, () => {
+      entry.deferred = undefined;
+      if (this.#checks.get(id) !== entry) return;
+      this.markCheckDirty(id);
+      this.#onDirty();
+    });
+    entry.deferred = { timer, dueMs: nowMs + delayMs };
   }
 
   /** Finds the services with checks that have been critical for longer than their definition allows. */
@@ -295,13 +317,21 @@ export class LocalState {
     this.dirtyServices.delete(id);
   }
 
+  /** @param check The record that the catalog now has. The local one may have changed during the request. */
   markCheckInSync(id: string, check: HealthCheck): void {
     const entry = this.#checks.get(id);
-    if (entry?.check !== check) return;
+    if (entry === undefined || (entry.check !== check && !this.#isDeferrable(check, entry.check))) return;
     entry.inSync = true;
-    entry.deferred?.cancel();
+    entry.deferred?.timer.cancel();
     entry.deferred = undefined;
     this.dirtyChecks.delete(id);
+    // An output that changes faster than the servers respond would otherwise be sent without a pause.
+    if (entry.check.Output !== check.Output) this.#deferOutput(entry, check.Output);
+  }
+
+  #isDeferrable(sent: HealthCheck, current: HealthCheck): boolean {
+    if (this.#options.checkUpdateIntervalMs <= 0 || sent.Output === '' || sent.Output === current.Output) return false;
+    return isDeepStrictEqual({ ...sent, Output: current.Output }, current);
   }
 
   markServiceDirty(id: string): void {
@@ -349,7 +379,7 @@ export class LocalState {
   }
 
   #deleteCheck(id: string): void {
-    this.#checks.get(id)?.deferred?.cancel();
+    this.#checks.get(id)?.deferred?.timer.cancel();
     this.#checks.delete(id);
     this.#checkRecords.delete(id);
     this.#checkSpellings.delete(id);

@@ -29,7 +29,7 @@ export const serviceAndCheckKeys = {
   check_update_interval: duration('checkUpdateIntervalMs', {
     default: '5m',
     reloadable: true,
-    help: 'How often a check is synced to the servers when only its output has changed.',
+    help: 'How often a check is synced to the servers when only its output has changed. The output of a failing check is also synced after 2 s, up to six times in a row and then once per interval.',
   }),
   check_output_max_size: int('checkOutputMaxSize', {
     default: 4096,

@@ -10,6 +10,7 @@ import { asRestarted } from '../engine/inferred-state.ts';
 import type { EngineInspector } from '../engine/inspector.ts';
 import { explainMapping, explainRegistered } from '../explain.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
+import { nextHealthOutputMs } from '../mapping/checks/health-mirror.ts';
 import { emptyMapping, type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import { clusterPortNeedsOf } from '../mapping/cluster-port-needs.ts';
@@ -156,7 +157,12 @@ export class ContainerReconciler {
       record.inferred = { kind: running.inferred, services: mapping.services.filter(hasStateCheck) };
     }
     this.#storeExplanation(record, kind, mapping);
-    return { kind, recheckMs, isReview: (running?.inferred ?? running?.onStop) !== undefined, inspectedMs: nowMs };
+    const isReview = (running?.inferred ?? running?.onStop) !== undefined;
+    if (running !== undefined && !isReview && mapping?.services.some(mirrorsHealth) === true) {
+      const outputMs = nextHealthOutputMs(inspect!, wallMs);
+      if (outputMs !== undefined) recheckMs = Math.min(recheckMs ?? Infinity, outputMs);
+    }
+    return { kind, recheckMs, isReview, inspectedMs: nowMs };
   }
 
   /**
@@ -260,6 +266,10 @@ export class ContainerReconciler {
     const inherited = status !== 'starting' && this.#services.idsOf(record).length > 0;
     if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
   }
+}
+
+function mirrorsHealth({ id, managed }: Mapping['services'][number]): boolean {
+  return managed.some(({ checkId }) => checkId === managedCheckId.health(id));
 }
 
 /** Returns the output of the check that reports the container's state, or undefined if there is no such check. */

@@ -18,12 +18,33 @@ import { flagSetting, labelSetting, type Decision } from '../decisions.ts';
  */
 const intervalMsDefault = 30_000;
 
+/** The shortest delay before the output of a failing HEALTHCHECK is read again, in ms. It limits the engine's load. */
+const outputPollMsMin = 5_000;
+
 export interface MirroredHealth {
   /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
   readonly output: string;
   readonly decision: Omit<Decision, 'what' | 'value'>;
   readonly notes: readonly string[];
+}
+
+/**
+ * Returns when the next probe of a container that is not healthy will have ended, in ms from now. The engine sends no
+ * event for a new output with the same status. Returns undefined for any other container.
+ */
+export function nextHealthOutputMs(
+  { State: state, Config: config }: ContainerInspect,
+  wallMs: number,
+): number | undefined {
+  const { Status: status, Log: log } = state?.Health ?? {};
+  if (state?.Running !== true || state.Paused === true || (status !== 'unhealthy' && status !== 'starting'))
+    return undefined;
+  const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
+  const intervalMs = ((status === 'starting' && startInterval) || interval) / nsPerMs || intervalMsDefault;
+  const lastMs = Date.parse(log?.at(-1)?.End ?? state.StartedAt ?? '') || wallMs;
+  // The engine's clock may be ahead of the agent's.
+  return Math.max(outputPollMsMin, Math.min(intervalMs, lastMs + intervalMs - wallMs));
 }
 
 export function mirrorHealth(

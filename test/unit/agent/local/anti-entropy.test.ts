@@ -256,6 +256,55 @@ describe('anti-entropy', () => {
     expect(servers.checks.get('service:web-1')!.Output).toBe('second');
   });
 
+  describe('the output of a failing check', () => {
+    async function failingCheck() {
+      const { clock, servers, state, antiEntropy, addService } = setUp(300_000);
+      addService('web-1');
+      antiEntropy.start();
+      const report = async (output: string, waitMs: number) => {
+        state.updateCheck('service:web-1', 'critical', output);
+        await clock.advance(waitMs);
+        return servers.checks.get('service:web-1')!.Output;
+      };
+      await report('no result yet', 1);
+      servers.calls.length = 0;
+      const writes = () => servers.calls.filter((method) => method === 'Catalog.Register').length;
+      return { clock, servers, state, report, writes };
+    }
+
+    test('reaches the catalog within seconds, also after a long failure with changing timestamps', async () => {
+      const { report } = await failingCheck();
+      expect(await report('cannot reach the database', 2_001)).toBe('cannot reach the database');
+      for (let run = 0; run < 100; run++) await report(`timeout after ${run} ms`, 10_000);
+      expect(await report('wrong password', 2_001)).toBe('wrong password');
+    });
+
+    test('causes at most 7 writes at first and two per interval afterwards if it keeps changing', async () => {
+      const { report, writes } = await failingCheck();
+      const flap = async (seconds: number) => {
+        for (let run = 0; run < seconds / 5; run++) await report(['refused', 'reset', 'timeout'][run % 3]!, 5_000);
+      };
+      await flap(120);
+      expect(writes()).toBeLessThanOrEqual(7);
+      await flap(3_000);
+      expect(writes()).toBeLessThanOrEqual(7 + 2 * 10);
+      expect(await report('last', 450_001)).toBe('last');
+    });
+
+    test('is not sent without a pause if it changes during every request', async () => {
+      const { clock, servers, state, report, writes } = await failingCheck();
+      let run = 0;
+      servers.beforeResponse = async () => {
+        if (run < 100) state.updateCheck('service:web-1', 'critical', `run ${run++}`);
+      };
+      await report('refused', 60_000);
+      expect(writes()).toBeLessThanOrEqual(7);
+      servers.beforeResponse = async () => undefined;
+      await clock.advance(450_001);
+      expect(servers.checks.get('service:web-1')!.Output).toBe(`run ${run - 1}`);
+    });
+  });
+
   test('a change made during a sync round is sent in the next round', async () => {
     const { servers, antiEntropy, addService, state } = setUp();
     antiEntropy.start();
