@@ -16,7 +16,7 @@ import { lintTyposSliced } from '../labels/lint.ts';
 import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/parse.ts';
 import { skippedMax } from '../per-container-limits.ts';
 import type { Settings } from '../option-validation.ts';
-import { addressFromLabels, internalOf } from './addresses/address-selection.ts';
+import { addressFromLabels, internalOf, isLoopbackSkip } from './addresses/address-selection.ts';
 import { bridgeEndpointOf } from './addresses/bridge-endpoint.ts';
 import {
   containerSkipReason,
@@ -125,6 +125,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   yield* lintTyposSliced(inspect, variables, candidates, notes);
   const several = candidates.length > 1;
   const isRouted = portMatcher(routedPorts);
+  const isPortRequested = (candidate: Candidate): boolean =>
+    candidate.declaredBy !== undefined || variables.mentionsPort(candidate) || isRouted(candidate);
   const isContainerRequested =
     candidates.every(({ reach, declaredBy }) => reach.kind === 'unpublished' && declaredBy === undefined) &&
     !candidates.some((each) => internalOf(variables.for(each), settings).value) &&
@@ -144,12 +146,7 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     if (reach.kind === 'unpublished' && !internal.value) {
       const { reason, hint, set } = reach;
       // A port that is only exposed is usually private, so it is a problem only if a label asks for its registration.
-      const isRequested =
-        isContainerRequested ||
-        candidate.declaredBy !== undefined ||
-        variables.mentionsPort(candidate) ||
-        isRouted(candidate);
-      const meant = reach.meant && !isRequested;
+      const meant = reach.meant && !isContainerRequested && !isPortRequested(candidate);
       // If the container has several ports, the suggested labels are scoped to this port.
       const advice = several ? set.map((setting) => forPort(setting, port)) : set;
       unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: advice, meant });
@@ -184,7 +181,14 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     }
   }
   if (isPortless) yield* builder.addPortlessSliced(general);
-  const skipped = [...found.excluded, ...unreachable, ...unwanted, ...builder.skipped];
+  // A port on loopback is private on purpose, unless a label asks for a service that the container then lacks.
+  const lacksService = builder.services.length === 0 && (notes.warnings().length > 0 || describesService(general));
+  const requested = new Set(wanted.filter((each) => lacksService || isPortRequested(each)).map(({ text }) => text));
+  for (const { port } of builder.services) requested.delete(port);
+  const unlocated = builder.skipped.map((each) =>
+    isLoopbackSkip(each) ? { ...each, meant: !requested.has(each.port) } : each,
+  );
+  const skipped = [...found.excluded, ...unreachable, ...unwanted, ...unlocated];
   if (candidates.length === 0 && builder.services.length === 0 && skipped.length === 0) {
     skipped.push(withoutPorts(facts, internalOf(general, settings).value));
   }

@@ -99,6 +99,11 @@ export function addressFromLabels(
   return { address: value.split('/', 1)[0]!, because, set };
 }
 
+/** Returns whether {@link locate} has skipped a port because it is bound to a loopback address. */
+export function isLoopbackSkip({ set }: Skipped): boolean {
+  return set.some(({ name }) => name === flagSetting('loopback').name);
+}
+
 /** Returns whether container addresses are registered, and which label or flag determines that. */
 export function internalOf(
   applied: EffectiveVariables,

@@ -313,6 +313,29 @@ describe('address and port by network mode', () => {
 });
 
 describe('address selection', () => {
+  const local = ['127.0.0.1:9000'];
+  test.each<[string, ContainerSpec, boolean]>([
+    ['without labels is private on purpose', { publish: { 80: local } }, true],
+    ['of a named container is a mistake', { publish: { 80: local }, labels: { SERVICE_NAME: 'web' } }, false],
+    [
+      'beside a named service is private on purpose',
+      { publish: { 80: local, 81: ['81'] }, labels: { SERVICE_NAME: 'web' } },
+      true,
+    ],
+    [
+      'with a name of its own is a mistake',
+      { publish: { 80: local, 81: ['81'] }, labels: { SERVICE_80_NAME: 'web' } },
+      false,
+    ],
+    [
+      'is no mistake if the port has another binding',
+      { publish: { 80: [...local, '81'] }, labels: { SERVICE_80_NAME: 'web' } },
+      true,
+    ],
+  ])('a loopback binding %s', (_, spec, meant) => {
+    expect(map(spec).skipped).toMatchObject([{ port: '80/tcp', meant }]);
+  });
+
   test('-loopback registers a port that is bound to 127.0.0.1, but a detected host address of 127.0.0.1 is not used', () => {
     const spec: ContainerSpec = { publish: { '80': ['127.0.0.1:9000'] } };
     expect(endpointsOf(map(spec, { loopback: true, ip: '1.2.3.4' }))).toEqual(['one 127.0.0.1:9000']);
