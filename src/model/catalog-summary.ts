@@ -3,6 +3,7 @@
  * with ten thousand services the full records would be a hundred times as large as the summaries.
  */
 import { ShardedSet } from '../lib/index.ts';
+import { memberMetaKeys } from './call-metadata.ts';
 import { type CheckServiceNode, consulServiceId, type HealthCheck, type NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query-options.ts';
 
@@ -36,6 +37,8 @@ export interface NodeSummary extends UnhealthyCounts {
   /** The names of the node's first few services, out of {@link NodeSummary.ServiceCount}. */
   readonly Services: readonly string[];
   readonly ServiceCount: number;
+  /** Whether the host's secret was revoked. The field is omitted otherwise. */
+  readonly IsRevoked?: boolean;
 }
 
 export interface SummaryCalls {
@@ -81,7 +84,13 @@ export function* summarizeServiceSliced(instances: readonly CheckServiceNode[]):
 }
 
 /** Summarizes a node, yielding after each service and check. */
-export function* summarizeNodeSliced({ Node, Address, Services, Checks }: NodeInfo): Generator<void, NodeSummary> {
+export function* summarizeNodeSliced({
+  Node,
+  Address,
+  Meta,
+  Services,
+  Checks,
+}: NodeInfo): Generator<void, NodeSummary> {
   const names = new ShardedSet<string>();
   const first: string[] = [];
   for (const { Service } of Services ?? []) {
@@ -100,6 +109,7 @@ export function* summarizeNodeSliced({ Node, Address, Services, Checks }: NodeIn
     Instances: (Services ?? []).length,
     Services: Object.freeze(first),
     ServiceCount: names.size,
+    ...(Meta?.[memberMetaKeys.revoked] === 'true' && { IsRevoked: true }),
     ...unhealthy,
   });
 }

@@ -38,6 +38,7 @@ export interface ReportedContainer {
   readonly notes: readonly string[];
   readonly warnings?: readonly string[];
   readonly requestedNames?: readonly string[];
+  readonly startError?: string;
 }
 
 export interface ReportedService {
@@ -91,6 +92,8 @@ export interface ContainerExit {
    * - `killed`: The container received SIGKILL without a request to stop, as from `docker kill`.
    */
   readonly cause: 'crashed' | 'out-of-memory' | 'killed' | 'stopped' | 'finished';
+  /** The number of crashes in the hour up to this exit, including those of replaced containers. Omitted below two. */
+  readonly crashes?: number;
   /** Whether the container, or another one with its name, has started since. */
   readonly hasRestarted: boolean;
   /** Whether the container no longer exists, so that its logs are gone. */
@@ -140,6 +143,9 @@ export interface HostReportCalls {
   'Internal.ReportHost': {
     request: WriteRequest & {
       readonly Node: string;
+      /** The node's ID and address, which tell it from another host with its name. Version 0.3.0 sends neither. */
+      readonly NodeID?: string;
+      readonly Address?: string;
       /** The agent's version, as in its gossip tag. */
       readonly Version: string;
       readonly Report: HostReport;

@@ -8,11 +8,16 @@ import { baseNameOf, runSliced } from '../lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
+import { mayHaveStartError, startErrorOf } from './engine/start-error.ts';
 import { requestedNames } from './labels/requested-names.ts';
+import { isLoopbackHost } from './mapping/addresses/unusable-ips.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { emptyMapping, mapContainerSliced, type Mapping } from './mapping/map-container.ts';
 import { ownershipOf } from './reconcile/ownership-metadata.ts';
 import type { Settings } from './option-validation.ts';
+
+/** The maximum number of stopped containers that are inspected for a start error. The engine lists the newest first. */
+const startErrorsMax = 20;
 
 export interface Explanation {
   readonly engine: string;
@@ -40,6 +45,8 @@ export interface ContainerExplanation {
   readonly warnings?: readonly string[];
   /** The names that the container's labels ask for, but that none of its services has. Omitted if there are none. */
   readonly requestedNames?: readonly string[];
+  /** The engine's reason if the last attempt to start the container has failed. */
+  readonly startError?: string;
   /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container. */
   readonly isIgnored?: true;
 }
@@ -83,9 +90,12 @@ export async function explain(
   const containers: ContainerExplanation[] = [];
   if (containerRef === undefined) {
     const listed = await inspector.list({ all: true });
+    const needsInspect = new Set(listed.filter(mayHaveStartError).slice(0, startErrorsMax));
     for (const summary of listed) {
       const explained =
-        reconciled.get(summary.Id) ?? explainStopped(summary) ?? (await inspectAndExplain(context, summary.Id));
+        reconciled.get(summary.Id) ??
+        (needsInspect.has(summary) ? undefined : explainStopped(summary)) ??
+        (await inspectAndExplain(context, summary.Id));
       // The container may have been removed since it was listed.
       if (explained !== undefined) containers.push(explained);
     }
@@ -131,6 +141,8 @@ export function explainMapping(
 ): ContainerExplanation {
   const { State: state } = inspect;
   const name = containerName(inspect);
+  const startError = startErrorOf(inspect);
+  const requested = requestedNames(labelsOf(inspect), inspect.Config?.Env ?? []);
   return {
     id: shortId(inspect.Id),
     name,
@@ -148,10 +160,15 @@ export function explainMapping(
       containerPort: port,
       decisions,
     })),
-    skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))],
+    skipped: mapping?.skipped ?? [
+      startError === undefined
+        ? notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))
+        : notStarted(inspect, startError, requested),
+    ],
     notes,
     ...(warnings.length === 0 ? {} : { warnings }),
-    ...missingNames(requestedNames(labelsOf(inspect), inspect.Config?.Env ?? []), mapping),
+    ...missingNames(requested, mapping),
+    ...(startError !== undefined && { startError }),
     ...(mapping?.isIgnored && { isIgnored: true }),
   };
 }
@@ -203,6 +220,22 @@ function composeOf(labels: Readonly<Record<string, string>>): Pick<ContainerExpl
 function ecsOf(labels: Readonly<Record<string, string>>): Pick<ContainerExplanation, 'ecs'> {
   const { [ecsLabels.task]: arn, [ecsLabels.family]: family = '' } = labels;
   return arn === undefined ? {} : { ecs: { task: arn.slice(arn.lastIndexOf('/') + 1), family } };
+}
+
+/** A failed start is a problem only for a container that is meant to be a service, and not after a mistyped `docker run`. */
+function notStarted(inspect: ContainerInspect, startError: string, requested: readonly string[]): Skipped {
+  const labels = labelsOf(inspect);
+  const bindings = Object.values(inspect.HostConfig?.PortBindings ?? {}).flatMap((each) => each ?? []);
+  const hasPort = 'SERVICE_CLUSTER_PORTS' in labels || bindings.some(({ HostIp = '' }) => !isLoopbackHost(HostIp));
+  const isExcluded = labels['com.docker.compose.oneoff']?.toLowerCase() === 'true' || Boolean(labels['SERVICE_IGNORE']);
+  const isService = !isExcluded && (requested.length > 0 || (hasPort && composeLabels.service in labels));
+  return {
+    port: '',
+    reason: `the container could not be started: ${startError}`,
+    hint: 'remove that cause, and start it again',
+    set: [],
+    meant: !isService,
+  };
 }
 
 function notRunning(

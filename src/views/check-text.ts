@@ -1,6 +1,9 @@
 /** Describes a health check in a few words. */
 import type { HealthCheck } from '../model/index.ts';
 
+/** The number of characters that {@link quoteOutput} keeps from the start, and from the end, of a long output. */
+const quotedLength = 200;
+
 /** Matches the IDs of the checks whose status the registrator sets, such as the mirror of Docker's HEALTHCHECK. */
 const managedId = /^service:.*:(?:health|container|labels|note(?:-\w+)?)$|^portolan-container-state:/s;
 
@@ -20,4 +23,11 @@ export function summarizeOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'O
   if (/^TCP connect \S+: Success/.test(output)) return 'TCP connection succeeded';
   const type = checkTypeName(check);
   return output.split('\n').find((line) => line.trim() !== '') ?? (type === '' ? check.Name : `${type} check`);
+}
+
+/** Returns a check's output as one line. A command often prints its cause last, as curl does after its progress meter. */
+export function quoteOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'>): string {
+  const isSummarized = check.Output.startsWith('HTTP ') || check.Output.trim() === '';
+  const text = (isSummarized ? summarizeOutput(check) : check.Output).replaceAll(/\s+/g, ' ').trim();
+  return text.length > 2 * quotedLength ? `${text.slice(0, quotedLength)} … ${text.slice(-quotedLength)}` : text;
 }

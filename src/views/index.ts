@@ -35,6 +35,7 @@ export { checkTypeName, summarizeOutput } from './check-text.ts';
 export { absenceFindings } from './findings/absence-findings.ts';
 export { exitFindings } from './findings/container-findings.ts';
 export { criticalFirst, describeReportAge, type Finding, logsCommand, problemFinding } from './findings/finding.ts';
+export { isRevoked, revokedHostFinding } from './findings/revoked-hosts.ts';
 export { findingsOf } from './findings/findings.ts';
 export {
   containerOfInstance,

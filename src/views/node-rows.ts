@@ -18,6 +18,8 @@ export interface NodeRow {
   readonly isDown: boolean;
   /** Whether the agent has left on purpose or was removed after a failure. Gossip does not distinguish the two. */
   readonly hasLeft: boolean;
+  /** Whether the host's secret was revoked. Such a node counts neither as up nor as down. */
+  readonly isRevoked: boolean;
   readonly isInCatalog: boolean;
   readonly status: DisplayedHealth;
   readonly serviceHealth: DisplayedHealth;
@@ -29,6 +31,7 @@ const left: MemberStatus = 3;
 const failed: MemberStatus = 4;
 
 const leftStatus: DisplayedHealth = { state: 'stopping', label: 'left', line: 'Stopped, or removed after a failure' };
+const revokedStatus: DisplayedHealth = { state: 'stopping', label: 'revoked', line: 'Its secret was revoked' };
 const downStatus: DisplayedHealth = { state: 'critical', label: 'down', line: 'The agent does not respond' };
 
 export const isServer = ({ role }: NodeRow): boolean => role === 'leader' || role === 'server';
@@ -53,7 +56,8 @@ export function nodeRows(input: {
     const member = memberByName.get(name);
     const nodeChecks = failing.ofNodes.get(name) ?? [];
     const hasLeft = member?.Status === left;
-    const isDown = !hasLeft && (isNodeDown(nodeChecks) || member?.Status === failed);
+    const isRevoked = !hasLeft && node?.IsRevoked === true;
+    const isDown = !hasLeft && !isRevoked && (isNodeDown(nodeChecks) || member?.Status === failed);
     const role = members === undefined ? roleInCatalog(node, leader) : roleOf(member, leader);
     return {
       name,
@@ -62,8 +66,9 @@ export function nodeRows(input: {
       product: productOf(member),
       isDown,
       hasLeft,
+      isRevoked,
       isInCatalog: node !== undefined,
-      status: hasLeft ? leftStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
+      status: hasLeft ? leftStatus : isRevoked ? revokedStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
       serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft),
       serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
     };

@@ -1,4 +1,5 @@
 /** Creates the component that reports this host's containers and problems to the leader. */
+import type { Node } from '../../model/index.ts';
 import type { Registrator } from '../../registrator/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import { buildReport } from '../host-report/build-report.ts';
@@ -8,12 +9,20 @@ import type { Timeline } from '../local/timeline.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 
+/** The report is rebuilt at least this often, in ms, because Docker has no event for a container that fails to start. */
+const rebuildIntervalMs = 30_000;
+
 export function assembleHostReporter(
   { config, clock, random, logger, problems }: AgentContext,
   { role, tokens, membership }: ClusterComponents,
-  local: { readonly registrators: readonly Registrator[]; readonly timeline: Timeline; readonly exits: ContainerExits },
+  local: {
+    readonly registrators: readonly Registrator[];
+    readonly timeline: Timeline;
+    readonly exits: ContainerExits;
+    readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
+  },
 ): HostReporter {
-  const { registrators, timeline, exits } = local;
+  const { registrators, timeline, exits, node } = local;
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';
@@ -21,10 +30,16 @@ export function assembleHostReporter(
   return new HostReporter({
     caller: role.caller,
     datacenter: config.datacenter,
-    nodeName: config.nodeName,
+    node,
     token: () => tokens.agent,
     version: () =>
-      JSON.stringify([timeline.index, exits.index, registrators.map(({ index }) => index), problems.current]),
+      JSON.stringify([
+        timeline.index,
+        exits.index,
+        registrators.map(({ index }) => index),
+        problems.current,
+        Math.floor(clock.monotonicMs() / rebuildIntervalMs),
+      ]),
     isReady: () => role.hasLeader() && registrators.every(hasScanned),
     isSupported: () => hasOnlyPortolanServers(membership),
     build: () =>

@@ -171,7 +171,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   };
   const hostPorts = assembleHostPorts(context, state, reconcile);
   const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
-  const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits });
+  const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits, node });
   return {
     timeline,
     exits,

@@ -2,6 +2,7 @@
  * Remembers the last exit of each container that had services, and tells a crash from an intended stop. Only the order
  * of the engine's events shows the difference: `docker stop`, `docker kill` and the kernel can all end with code 137.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock, EngineEvent, Timer } from '../../interfaces/index.ts';
 import { BoundedMap, ChangeIndex, type Indexed } from '../../lib/index.ts';
 import type { ContainerExit } from '../../model/index.ts';
@@ -11,7 +12,7 @@ import { requestedNames, shortId, signalNumber } from '../../registrator/index.t
 const exitsMax = 100;
 /** The maximum number of service names per exit. */
 const servicesMax = 8;
-/** The maximum number of running containers whose last signal is remembered. */
+/** The maximum number of running containers whose start and last signal are remembered. */
 const signalsMax = 1_000;
 /** How long an exit is kept after its container was restarted or removed, in ms. */
 const retentionMs = 3_600_000;
@@ -21,13 +22,18 @@ const signalCauseMs = 120_000;
 const memoryCauseMs = 5_000;
 /** The time within which the engine removes a container after `docker rm -f` or with `--rm`, in ms. */
 const removalMs = 3_000;
+/** The maximum number of crashes that are counted for one container. */
+const crashesMax = 1_000;
 
 const sigkill = 9;
+/** The exit codes after SIGINT and SIGTERM. Ctrl-C in a terminal and `kill` on the host cause no event of the engine. */
+const stopExitCodes: ReadonlySet<number> = new Set([130, 143]);
 /** SIGHUP, SIGUSR1 and SIGUSR2, which usually reload a program. */
 const reloadSignals: ReadonlySet<number | undefined> = new Set([1, 10, 12]);
 
 /** The monotonic times of the events that can explain a container's next exit, in ms. */
 interface Signals {
+  startMs?: number;
   stopMs?: number;
   killMs?: number;
   memoryMs?: number;
@@ -38,6 +44,8 @@ interface Entry {
   readonly exitedMs: number;
   /** Whether the container had exited before, which means that it does not use `--rm`. */
   readonly isRepeated: boolean;
+  /** The monotonic times of the crashes in the hour up to this exit, in ms. */
+  crashesMs: readonly number[];
   /** A killed container is listed only after this timer, because `docker rm -f` also begins with SIGKILL. */
   grace?: Timer | undefined;
   expiry?: Timer;
@@ -67,7 +75,9 @@ export class ContainerExits implements Indexed {
 
   /** The exits, oldest first. */
   get current(): readonly ContainerExit[] {
-    return [...this.#entries.values()].filter(({ grace }) => grace === undefined).map(({ exit }) => exit);
+    return [...this.#entries.values()]
+      .filter(({ grace }) => grace === undefined)
+      .map(({ exit, crashesMs: { length } }) => (length > 1 ? { ...exit, crashes: length } : exit));
   }
 
   /** Records an event. It must be called before the registrator reacts, while the services are still registered. */
@@ -90,8 +100,9 @@ export class ContainerExits implements Indexed {
       case 'died':
         return this.#exited(id, attributes);
       case 'stop':
-        if (entry !== undefined) this.#update(entry, { cause: 'stopped' });
-        return;
+        if (entry === undefined) return;
+        entry.crashesMs = [];
+        return this.#update(entry, { cause: 'stopped' });
       case 'start':
         return this.#started(id, attributes['name']);
       case 'destroy':
@@ -108,7 +119,9 @@ export class ContainerExits implements Indexed {
   #exited(id: string, attributes: Readonly<Record<string, string>>): void {
     const exitedMs = this.#clock.monotonicMs();
     const exitCode = Number.parseInt(attributes['exitCode'] ?? attributes['containerExitCode'] ?? '', 10) || 0;
-    const cause = causeOf(exitCode, this.#signals.get(id) ?? {}, exitedMs);
+    const signals = this.#signals.get(id) ?? {};
+    const observed = causeOf(exitCode, signals, exitedMs);
+    const cause = observed === 'crashed' && stopExitCodes.has(exitCode) ? 'stopped' : observed;
     const previous = this.#entries.get(id);
     this.#signals.delete(id);
     this.#forget(id);
@@ -121,17 +134,41 @@ export class ContainerExits implements Indexed {
       exit: { id: shortId(id), container, image, services, at, exitCode, cause, hasRestarted: false, isRemoved: false },
       exitedMs,
       isRepeated: previous !== undefined,
+      crashesMs: [],
     };
+    // A stop signal from outside the engine counts too, because a restart policy can answer it again and again.
+    if (observed === 'crashed' || observed === 'out-of-memory') {
+      const earlier =
+        previous?.crashesMs ?? (cause === 'stopped' ? [] : this.#takeCrashesOfReplaced(entry.exit, signals.startMs));
+      entry.crashesMs = [...earlier.filter((ms) => exitedMs - ms < retentionMs), exitedMs].slice(-crashesMax);
+    }
     if (cause === 'killed') entry.grace = this.#clock.after(removalMs, () => this.#update(entry, {}));
     this.#entries.set(id, entry);
     if (this.#entries.size > exitsMax) this.#forget(this.#entries.keys().next().value!);
     this.#changes.increment();
   }
 
+  /** ECS and Swarm replace a crashed container instead of restarting it, so its successor continues the count. */
+  #takeCrashesOfReplaced({ image, services }: ContainerExit, startedMs = -Infinity): readonly number[] {
+    const replaced = [...this.#entries.values()].findLast(
+      ({ exit, exitedMs }) =>
+        !exit.hasRestarted &&
+        exitedMs <= startedMs &&
+        exit.image === image &&
+        isDeepStrictEqual(exit.services, services),
+    );
+    if (replaced === undefined) return [];
+    const { crashesMs } = replaced;
+    replaced.crashesMs = [];
+    return crashesMs;
+  }
+
   #started(id: string, name: string | undefined): void {
-    this.#signals.delete(id);
+    this.#signals.set(id, { startMs: this.#clock.monotonicMs() });
     for (const [exitedId, entry] of this.#entries) {
       if (exitedId === id || (entry.exit.container === name && !entry.exit.hasRestarted)) {
+        // A container is recreated under its name when its user has changed something.
+        if (exitedId !== id) entry.crashesMs = [];
         this.#update(entry, { hasRestarted: true });
         this.#expire(entry);
       }

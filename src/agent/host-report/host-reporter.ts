@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
 import { Backoff, portolanVersion } from '../../lib/index.ts';
-import { failedWith, isAclDenial, methodNotFound, type NamedCaller } from '../../model/index.ts';
+import { failedWith, isAclDenial, methodNotFound, type NamedCaller, type Node } from '../../model/index.ts';
 import type { PackedReport } from './build-report.ts';
 
 /** The interval at which a small cluster's agents look for a change, in ms. Changes within it share one report. */
@@ -15,7 +15,8 @@ const retryMaxMs = 300_000;
 interface HostReporterOptions {
   readonly caller: NamedCaller;
   readonly datacenter: string;
-  readonly nodeName: string;
+  /** Returns the node as this agent registers it. */
+  readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
   /** Returns the agent's own token. */
   readonly token: () => string;
   /** Returns a value that changes whenever the report may have changed. It is called often. */
@@ -65,7 +66,7 @@ export class HostReporter {
   }
 
   async #sendIfChanged(): Promise<void> {
-    const { caller, datacenter, nodeName, token, build, clock, logger } = this.#options;
+    const { caller, datacenter, node, token, build, clock, logger } = this.#options;
     const sent = this.#sent;
     if (clock.monotonicMs() < (sent.retryAtMs ?? -Infinity)) return;
     const version = this.#options.version();
@@ -83,7 +84,9 @@ export class HostReporter {
       if (digest !== sent.digest) {
         // A call that fails may still have replaced the leader's copy.
         delete sent.digest;
-        const request = { Datacenter: datacenter, Token: token(), Node: nodeName, Version: portolanVersion, ...report };
+        const { ID: NodeID, Node: name, Address } = node();
+        const sender = { Node: name, NodeID, Address, Version: portolanVersion };
+        const request = { Datacenter: datacenter, Token: token(), ...sender, ...report };
         await caller.call('Internal.ReportHost', request, this.#stopping.signal);
       }
       Object.assign(sent, { version, digest });

@@ -13,7 +13,9 @@ import {
   groupBy,
   isAgentCheck,
   isNodeDown,
+  isRevoked,
   problemFinding,
+  revokedHostFinding,
 } from '../../views/index.ts';
 import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
 import { fetchHost, ownReport } from '../host-view/index.ts';
@@ -33,15 +35,17 @@ export async function diagnoseCluster(agent: AgentClient): Promise<Diagnosis> {
   const removed = local.members
     .filter(({ Name, Status }) => Status === memberStatus.failed && !inCatalog.has(Name))
     .map(({ Name, Addr }): ClusterNode => ({ Node: Name, Address: Addr, Services: [], Checks: [] }));
-  const down = [...cluster.nodes.filter(({ Checks }) => isNodeDown(Checks)), ...removed];
+  const down = [...cluster.nodes.filter((node) => isNodeDown(node.Checks) && !isRevoked(node)), ...removed];
   const reportOf = new Map(cluster.reports.map((report) => [report.node, report]));
   const hosts = [...cluster.nodes.filter(({ Checks }) => Checks.some(isAgentCheck)), ...removed].map((node) => {
+    if (isRevoked(node)) return { node: node.Node, report: undefined, state: 'revoked' };
     const report = reportOf.get(node.Node);
     return { node: node.Node, report, state: down.includes(node) ? 'down' : report ? 'up' : 'unknown' };
   });
 
   const findings = criticalFirst([
     ...(await explainDownNodes(down, local.members)),
+    ...cluster.nodes.filter(isRevoked).map(({ Node }) => revokedHostFinding(Node)),
     ...findingsOf(cluster.instances, cluster.reports, Date.now()),
     ...problemFindings(cluster.reports, { node: host?.name ?? 'this host', problems: local.problems }),
     ...(readError === undefined ? [] : [readErrorFinding(readError, local)]),

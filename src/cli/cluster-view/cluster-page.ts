@@ -11,6 +11,7 @@ import {
   isAgentCheck,
   isHealthy,
   isNodeDown,
+  isRevoked,
   reportedHostView,
 } from '../../views/index.ts';
 import {
@@ -41,6 +42,7 @@ interface ClusterHost {
 function hostsOf({ nodes, reports }: Cluster): readonly ClusterHost[] {
   const reportOf = new Map(reports.map((report) => [report.node, report]));
   return nodes.map((node) => {
+    if (isRevoked(node)) return { node, report: undefined, view: reportedHostView(node, undefined), isDown: false };
     const report = reportOf.get(node.Node);
     const isDown = isNodeDown(node.Checks) || (report !== undefined && report.status !== 'alive');
     return { node, report, view: reportedHostView(node, report), isDown };
@@ -63,7 +65,7 @@ export function isClusterPassing(cluster: Cluster, nowMs: number, needsRow: bool
 interface HostJson {
   readonly node: string;
   readonly address: string;
-  readonly state: 'up' | 'down' | 'unknown';
+  readonly state: 'up' | 'down' | 'unknown' | 'revoked';
   readonly reportAgeMs: number | null;
   readonly rows: readonly object[];
   readonly exits: ReceivedHostReport['exits'] | null;
@@ -74,7 +76,7 @@ export function clusterJson(cluster: Cluster): readonly HostJson[] {
   return hostsOf(cluster).map(({ node, report, view, isDown }) => ({
     node: node.Node,
     address: node.Address,
-    state: isDown ? 'down' : report === undefined ? 'unknown' : 'up',
+    state: isRevoked(node) ? 'revoked' : isDown ? 'down' : report === undefined ? 'unknown' : 'up',
     reportAgeMs: report?.ageMs ?? null,
     rows: view.rows.map((row) => ({ node: node.Node, ...toJsonRow(row) })),
     exits: report?.exits ?? null,
@@ -93,7 +95,7 @@ function heading(host: ClusterHost): Line {
   return [
     styled(node.Node, 'strong'),
     styled(': '),
-    ...(isDown ? [styled('down', 'critical')] : summary),
+    ...(isRevoked(node) ? [styled('revoked', 'warning')] : isDown ? [styled('down', 'critical')] : summary),
     styled(` (${sourceOf(host)})`, 'dim'),
   ];
 }

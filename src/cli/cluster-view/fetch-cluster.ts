@@ -17,7 +17,7 @@ const reportsTimeoutMs = 15_000;
 /** The maximum number of services that are read for one name. A container can have thousands. */
 const servicesMax = 32;
 
-export type ClusterNode = Pick<NodeInfo, 'Node' | 'Address' | 'Services' | 'Checks'>;
+export type ClusterNode = Pick<NodeInfo, 'Node' | 'Address' | 'Services' | 'Checks'> & Partial<Pick<NodeInfo, 'Meta'>>;
 
 export interface Cluster {
   readonly nodes: readonly ClusterNode[];

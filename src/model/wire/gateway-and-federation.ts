@@ -61,6 +61,7 @@ export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
         Instances: int,
         Services: fullList(str),
         ServiceCount: int,
+        IsRevoked: optOmitEmpty(bool),
         ...unhealthyFields,
       }),
     ),

@@ -60,6 +60,7 @@ export const reportedContainer = record<ReportedContainer>({
   notes: strings,
   warnings: optOmitNil(strings),
   requestedNames: optOmitNil(strings),
+  startError: optOmitEmpty(str),
 });
 
 export const hostReport = record<HostReport>({
@@ -76,6 +77,7 @@ export const hostReport = record<HostReport>({
       at: timeMs,
       exitCode: int,
       cause: text<ContainerExit['cause']>(),
+      crashes: optOmitEmpty(uint),
       hasRestarted: bool,
       isRemoved: bool,
     }),
@@ -108,6 +110,8 @@ export const hostReport = record<HostReport>({
 export const reportHostRequest = record<HostReportCalls['Internal.ReportHost']['request']>({
   ...writeFields,
   Node: str,
+  NodeID: optOmitEmpty(str),
+  Address: optOmitEmpty(str),
   Version: str,
   Report: hostReport,
   Decisions: bytes,

@@ -12,7 +12,9 @@ import {
   hostReportBytesMax,
   type HostReportsRequest,
   type Member,
+  memberMetaKeys,
   needsAttention,
+  type Node as CatalogNode,
   reportAbout,
   serfHealthCheckId,
   type StoredHostReport,
@@ -36,6 +38,10 @@ interface HostReportDeps {
 
 interface Entry {
   readonly node: string;
+  /** It is "" if the agent has version 0.3.0. */
+  readonly nodeId: string;
+  /** The secret of the sender's token, if this server stores that token. */
+  readonly token: string | undefined;
   readonly version: string;
   readonly report: HostReport;
   readonly decisions: Uint8Array | null;
@@ -59,13 +65,21 @@ class HostReportStore {
     });
   }
 
-  /** @throws CallError if the node is unknown or a size limit is exceeded. */
-  put({ Node, Version, Report, Decisions }: CallRequest<'Internal.ReportHost'>): void {
+  /** @throws CallError if the sender is not a node of the catalog, or a size limit is exceeded. */
+  put(request: CallRequest<'Internal.ReportHost'>): void {
+    const { Node, NodeID = '', Address = '', Token = '', Version, Report, Decisions } = request;
     const { store, clock, metrics } = this.#endpoint;
-    const node = store.node(Node)?.Node;
-    if (node === undefined) throw new CallError('the node of the host report is not in the catalog');
+    const registered = store.node(Node);
+    if (registered === undefined) throw new CallError('the node of the host report is not in the catalog');
     this.#prune();
+    const node = registered.Node;
     const key = node.toLowerCase();
+    // A cloned machine has the same name and token, and may even have the same ID.
+    const isNamesake =
+      NodeID === ''
+        ? Boolean(this.#entries.get(key)?.nodeId)
+        : hasOtherId(registered, NodeID) || Address !== registered.Address;
+    if (isNamesake) throw new CallError('the catalog has another host under the name of the host report');
     const bytes = encodeShape(hostReport, Report).length + (Decisions?.length ?? 0);
     const growth = bytes - (this.#entries.get(key)?.bytes ?? 0);
     if (bytes > hostReportBytesMax || this.#bytes + growth > hostReportsBytesMax) {
@@ -77,6 +91,8 @@ class HostReportStore {
     }
     this.#entries.set(key, {
       node,
+      nodeId: NodeID,
+      token: store.acl.tokenRecord(Token)?.SecretID,
       version: Version,
       report: Report,
       decisions: Decisions,
@@ -99,12 +115,22 @@ class HostReportStore {
     });
     if (request.Node !== '') {
       const entry = this.#entries.get(request.Node.toLowerCase());
-      return { Reports: entry === undefined ? [] : [stored(entry)], NextOffset: 0 };
+      return { Reports: entry !== undefined && this.#isValid(entry) ? [stored(entry)] : [], NextOffset: 0 };
     }
     const all = [...this.#entries.values()];
     let end = request.Offset;
     for (let bytes = 0; end < all.length && bytes < pageBytes; end++) bytes += all[end]!.bytes;
-    return { Reports: all.slice(request.Offset, end).map(stored), NextOffset: end < all.length ? end : 0 };
+    const page = all.slice(request.Offset, end).filter((entry) => this.#isValid(entry));
+    return { Reports: page.map(stored), NextOffset: end < all.length ? end : 0 };
+  }
+
+  /** Returns false if the sender can no longer update its report, or if another host has taken over its name. */
+  #isValid({ node, nodeId, token }: Entry): boolean {
+    const { store } = this.#endpoint;
+    if (token !== undefined && store.acl.tokenRecord(token) === undefined) return false;
+    const registered = store.node(node);
+    if (registered === undefined) return true;
+    return registered.Meta?.[memberMetaKeys.revoked] !== 'true' && !hasOtherId(registered, nodeId);
   }
 
   #statusOf(node: string): StoredHostReport['Status'] {
@@ -142,10 +168,15 @@ class HostReportStore {
   }
 }
 
+const hasOtherId = ({ ID }: Pick<CatalogNode, 'ID'>, id: string): boolean =>
+  ID !== '' && id !== '' && ID.toLowerCase() !== id.toLowerCase();
+
 function select(report: HostReport, { Name, OnlyProblems }: HostReportsRequest): HostReport {
   const about = Name === '' ? report : reportAbout(report, Name);
   if (!OnlyProblems) return about;
-  const exits = about.exits.filter(({ hasRestarted, cause }) => !hasRestarted && cause !== 'stopped');
+  const exits = about.exits.filter(
+    ({ hasRestarted, cause, crashes }) => crashes !== undefined || (!hasRestarted && cause !== 'stopped'),
+  );
   return { ...about, containers: about.containers.filter(needsAttention), exits, changes: [] };
 }
 

@@ -5,7 +5,7 @@
 import type { ReceivedHostReport, ReportedContainer } from '../../model/index.ts';
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
-import { notRegisteredFinding, subjectOf } from './container-findings.ts';
+import { notRegisteredFinding, startErrorFinding, subjectOf } from './container-findings.ts';
 import { ago, describeReportAge, type Finding, logsCommand } from './finding.ts';
 
 /**
@@ -23,9 +23,10 @@ export function absenceFindings(
     const seen = new Set(explained.filter((each) => each.node === node).map(({ container }) => container));
     const isFirst = (container: string): boolean => !seen.has(container) && Boolean(seen.add(container));
     const common = { severity: 'critical', node, services: [name] } as const;
+    const unstarted = new Set(report.containers.filter(({ startError }) => startError).map(({ id }) => id));
     const ended = exits
       .toReversed()
-      .filter(({ container, hasRestarted }) => !hasRestarted && isFirst(container))
+      .filter(({ id, container, hasRestarted }) => !hasRestarted && !unstarted.has(id) && isFirst(container))
       .map(({ container, services, cause, at, exitCode, isRemoved }): Finding => {
         const how = cause === 'stopped' ? 'was stopped' : `exited with code ${exitCode}`;
         return {
@@ -60,6 +61,8 @@ function explain(
       remedy: `Start the agent on ${node}, or run the service on another host.`,
     };
   }
+  const notStarted = startErrorFinding(node, container);
+  if (notStarted !== undefined) return notStarted;
   if (registered.length === 0 && container.startedAt !== '' && skipped !== undefined) {
     return notRegisteredFinding(node, container, skipped);
   }

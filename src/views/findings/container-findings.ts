@@ -7,6 +7,11 @@ import { ago, type ContainerFinding, logsCommand } from './finding.ts';
 
 type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits'>;
 
+/** The number of crashes within an hour from which they are reported, even if the container runs again. */
+const repeatedCrashesMin = 3;
+/** How long after the last crash they are reported, in ms. */
+const repeatedCrashesMs = 3_600_000;
+
 /** The code and the wording of each kind of unintended exit. */
 const failures = new Map<ContainerExit['cause'], readonly [code: ContainerFinding['code'], label: string]>([
   ['crashed', ['container_crashed', 'crashed']],
@@ -18,18 +23,27 @@ const failures = new Map<ContainerExit['cause'], readonly [code: ContainerFindin
 export function containerFindings(report: ReceivedHostReport, nowMs: number): readonly ContainerFinding[] {
   if (report.status !== 'alive') return [];
   const failed = exitFindings(report, nowMs);
-  const explained = new Set(failed.map(({ container }) => container));
+  const explained = new Set(
+    failed.filter(({ code }) => code !== 'container_crashes_repeatedly').map(({ container }) => container),
+  );
   const others = report.containers.filter(({ name }) => !explained.has(name));
   return [...failed, ...others.flatMap((container) => registrationFinding(report.node, container) ?? [])];
 }
 
-/** Returns a finding for each container that has failed and is not running again. */
+/** Returns a finding for each container that cannot start, has failed and is not running again, or keeps crashing. */
 export function exitFindings({ node, containers, exits }: Report, nowMs: number): readonly ContainerFinding[] {
+  const unstarted = containers.flatMap((container) => {
+    const isService = container.services.length > 0 || container.skipped.some(({ meant }) => !meant);
+    return (isService && startErrorFinding(node, container)) || [];
+  });
   const restarting = new Set(containers.filter(({ state }) => state === 'restarting').map(({ id }) => id));
-  return exits.toReversed().flatMap((exit): ContainerFinding[] => {
-    const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved } = exit;
+  const exited = exits.toReversed().flatMap((exit): ContainerFinding[] => {
+    const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved, crashes = 0 } = exit;
+    if (unstarted.some((finding) => finding.container === container)) return [];
     if (restarting.has(id)) return [restartLoopFinding(node, container, services, exit, nowMs)];
     const [code, label] = failures.get(cause) ?? [];
+    const isRepeated = crashes >= repeatedCrashesMin && nowMs - at < repeatedCrashesMs;
+    if (isRepeated && (hasRestarted || code !== undefined)) return [repeatedCrashFinding(node, exit, nowMs)];
     if (code === undefined || label === undefined || hasRestarted) return [];
     const remedy =
       cause === 'out-of-memory'
@@ -40,6 +54,46 @@ export function exitFindings({ node, containers, exits }: Report, nowMs: number)
     const text = `${subjectOf(node, container, services)} ${label} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
     return [{ code, severity: 'critical', node, container, services, label, cause: text, ...remedy }];
   });
+  return [...unstarted, ...exited];
+}
+
+/** Returns undefined unless the last start of the container has failed. */
+export function startErrorFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
+  const { name, startError, requestedNames = [] } = container;
+  if (startError === undefined) return undefined;
+  const services = [...new Set([...container.services.map((service) => service.name), ...requestedNames])];
+  const label = 'could not be started';
+  return {
+    code: 'container_start_failed',
+    severity: 'critical',
+    node,
+    container: name,
+    services,
+    label,
+    cause: `${subjectOf(node, name, services)} ${label}: ${startError}`,
+    remedy: `Remove that cause on ${node}, and then start or recreate the container. It has no logs of this attempt.`,
+  };
+}
+
+/** The finding is a warning while the container runs, because calls reach it between the crashes. */
+function repeatedCrashFinding(node: string, exit: ContainerExit, nowMs: number): ContainerFinding {
+  const { container, services, crashes, hasRestarted, isRemoved } = exit;
+  return {
+    code: 'container_crashes_repeatedly',
+    severity: hasRestarted ? 'warning' : 'critical',
+    node,
+    container,
+    services,
+    label: 'crashes repeatedly',
+    cause: `${subjectOf(node, container, services)} has crashed ${crashes} times within an hour. ${describeLastExit(exit, nowMs)}`,
+    ...(isRemoved
+      ? { remedy: `Docker has removed it with its logs. Run it on ${node} without --rm to keep them.` }
+      : { remedy: `Read its logs on ${node}:`, command: logsCommand(container) }),
+  };
+}
+
+function describeLastExit({ cause, at, exitCode }: ContainerExit, nowMs: number): string {
+  return `It last ${cause === 'out-of-memory' ? 'ran out of memory' : 'exited'} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
 }
 
 export function restartLoopFinding(
@@ -49,8 +103,7 @@ export function restartLoopFinding(
   exit: ContainerExit | undefined,
   nowMs: number,
 ): ContainerFinding {
-  const how = exit?.cause === 'out-of-memory' ? 'ran out of memory' : 'exited';
-  const last = exit === undefined ? '' : ` It last ${how} ${ago(exit.at, nowMs)}, with exit code ${exit.exitCode}.`;
+  const last = exit === undefined ? '' : ` ${describeLastExit(exit, nowMs)}`;
   const label = 'is in a restart loop';
   return {
     code: 'restart_loop',

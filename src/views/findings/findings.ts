@@ -29,18 +29,18 @@ export function findingsOf(
   /** Returns whether each service of a failed container has got a new container since, perhaps on another host. */
   const isReplaced = (finding: Finding): boolean => {
     const exit = reportOf.get(finding.node)?.exits.findLast(({ container }) => container === finding.container);
-    if (exit === undefined || exit.hasRestarted || finding.code === 'restart_loop') return false;
+    if (exit === undefined || exit.hasRestarted || repeatedCodes.has(finding.code)) return false;
     return isCovered(finding) && exit.services.every((name) => (newestStarts.get(name) ?? 0) > exit.at);
   };
   const ofContainers = reports.flatMap((report) => containerFindings(report, nowMs)).filter((it) => !isReplaced(it));
 
   const keyOf = ({ node, container }: Finding): string => JSON.stringify([node, container]);
-  const exited = new Set(ofContainers.filter(({ code }) => !registrationCodes.has(code)).map(keyOf));
+  const exited = new Set(ofContainers.filter(({ code }) => !runningCodes.has(code)).map(keyOf));
   const ofInstances = [...byService].flatMap(([name, own]) => {
     const found = own
       .filter(({ Checks }) => !isNodeDown(Checks))
       .flatMap((instance) => instanceFinding(instance, reportOf.get(instance.Node.Node), nowMs) ?? []);
-    const mayNeedPeers = !available.has(name) && found.length > 0 && found.every((it) => it.isHealthcheck === true);
+    const mayNeedPeers = !available.has(name) && found.length > 1 && found.every((it) => it.isHealthcheck === true);
     return [
       ...found
         .filter(({ isRoutine, finding }) => !(isRoutine && available.has(name)) && !exited.has(keyOf(finding)))
@@ -56,8 +56,14 @@ export function findingsOf(
   );
 }
 
-/** The findings about a running container. They do not explain the checks of its instances. */
-const registrationCodes: ReadonlySet<string> = new Set(['container_misconfigured', 'container_not_registered']);
+/** The findings about a container that may be running. They do not explain the checks of its instances. */
+const runningCodes: ReadonlySet<Finding['code']> = new Set([
+  'container_misconfigured',
+  'container_not_registered',
+  'container_crashes_repeatedly',
+]);
+/** The findings that a newer container of the service does not end, because it is likely to crash too. */
+const repeatedCodes: ReadonlySet<Finding['code']> = new Set(['restart_loop', 'container_crashes_repeatedly']);
 
 function newestStartByService(reports: readonly ReceivedHostReport[]): ReadonlyMap<string, number> {
   const starts = new Map<string, number>();

@@ -8,7 +8,7 @@ import type {
   NodeService,
   ReportedContainer,
 } from '../../model/index.ts';
-import { summarizeOutput } from '../check-text.ts';
+import { quoteOutput } from '../check-text.ts';
 import { asSentence, formatList } from '../format.ts';
 import { hasNoResult, isNodeDown, sortChecks } from '../instance-health.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from '../maintenance-notes.ts';
@@ -20,8 +20,6 @@ import { ago, type Finding, logsCommand } from './finding.ts';
 const startupMs = 120_000;
 /** How long a drain may last as part of a rollout, in ms. */
 const drainMs = 300_000;
-/** The maximum length of the quoted output of a check, in characters. */
-const outputLengthMax = 200;
 
 export type Instance = Omit<CheckServiceNode, 'Node'> & { readonly Node: Pick<Node, 'Node' | 'Address'> };
 
@@ -132,7 +130,7 @@ function checkFinding(
 
   const name = isHealthcheck ? 'its HEALTHCHECK' : `the check "${check.Name}"`;
   const since = change?.kind === 'turned' && hasPassed ? `, which changed ${ago(change.at, nowMs)}` : '';
-  const output = asSentence(summarizeOutput(check).trim().slice(0, outputLengthMax));
+  const output = asSentence(quoteOutput(check));
   const what = check.Status === 'critical' ? 'fails' : 'has a warning from';
   const remedy =
     container === undefined

@@ -180,7 +180,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
   test("a service's page has the image of each instance, and another host's page says where each value comes from", async () => {
     await open('dc1/services/api');
     await row('shop-api-2')
-      .filter({ hasText: /Since [\d:]+: 503/ })
+      .filter({ hasText: /503.*\(since [\d:]+\)/ })
       .getByText('shop/api:1.14.0')
       .waitFor();
     await open('dc1/nodes/host-2/containers/shop-web-3');

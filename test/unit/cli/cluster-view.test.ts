@@ -217,6 +217,17 @@ test('a problem of several agents is listed once, and the outdated report of a f
   expect(await codesOf(['doctor', '-cluster'], [web], reports)).toEqual(['critical agent_stopped']);
 });
 
+test.each(['passing', 'critical'])(
+  'a revoked host whose agent is %s is shown as revoked, and fails no monitor',
+  async (Status) => {
+    const node = { Node: 'h2', Address: '', Meta: { 'portolan-revoked': 'true' }, Checks: [{ ...agentCheck, Status }] };
+    const routes = { 'GET /v1/internal/ui/nodes': { json: [node] } };
+    const { exit, stdout } = await run(['doctor', '-cluster'], [], [], routes);
+    expect([exit, stdout]).toEqual([0, expect.stringMatching(/The secret of h2 was revoked[^]*h2 +revoked/)]);
+    expect((await run(['ps', '-cluster'], [], [], routes)).stdout).toContain('h2: revoked');
+  },
+);
+
 test('with Consul servers, the commands show the catalog and call the other hosts unknown', async () => {
   const instances = [instance('h2', 'web', { Status: 'critical', Output: 'refused' })];
   expect(await codesOf(['doctor', '-cluster'], instances, undefined)).toEqual([

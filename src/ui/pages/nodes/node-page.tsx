@@ -19,6 +19,8 @@ import {
   healthOf,
   isAgentCheck,
   isNodeDown,
+  isRevoked,
+  revokedHostFinding,
 } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
@@ -144,7 +146,9 @@ function NodeTitle({ node, report, summary }: NodeProps & { readonly summary: JS
       <div class="title">
         <h1>{node.Node}</h1>
         <p class="summary">
-          {isNodeDown(checks) ? (
+          {isRevoked(node) ? (
+            <b class="warn">This node is revoked.</b>
+          ) : isNodeDown(checks) ? (
             <b class="crit">This node is down, so its services are excluded from DNS responses.</b>
           ) : (
             <>
@@ -163,7 +167,7 @@ function NodeTitle({ node, report, summary }: NodeProps & { readonly summary: JS
           ))}
         </p>
       </div>
-      <FindingList findings={findings} />
+      <FindingList findings={isRevoked(node) ? [revokedHostFinding(node.Node)] : findings} />
     </>
   );
 }
@@ -175,7 +179,7 @@ function NodeSections({ node, report, gap }: NodeProps): JSX.Element {
   return (
     <>
       {!hasAgent && <p>This is an external node. It runs no agent and was registered through the catalog API.</p>}
-      {hasAgent && !isNodeDown(checks) && !isConsul && (
+      {hasAgent && !isNodeDown(checks) && !isRevoked(node) && !isConsul && (
         <section class="actions">
           <h2>{report ? 'Timeline and logs' : 'Containers'}</h2>
           <p>

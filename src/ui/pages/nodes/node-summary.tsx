@@ -11,6 +11,7 @@ export const hasFailingCheck = ({ isDown, status, serviceHealth }: NodeRow): boo
 export function NodeSummary({ rows, hasNoLeader }: NodeList): JSX.Element {
   const down = rows.filter(({ isDown }) => isDown).map(({ name }) => name);
   const left = rows.filter(({ hasLeft }) => hasLeft).map(({ name }) => name);
+  const revoked = rows.filter(({ isRevoked }) => isRevoked).length;
   const servers = rows.filter((row) => isServer(row) && !row.hasLeft);
   const serversUp = servers.filter(({ isDown }) => !isDown).length;
   const leader = rows.find(({ role }) => role === 'leader');
@@ -30,7 +31,8 @@ export function NodeSummary({ rows, hasNoLeader }: NodeList): JSX.Element {
         )}
         <Clauses
           clauses={[
-            { number: agents - down.length - left.length, one: 'node is up', many: 'nodes are up' },
+            { number: agents - down.length - left.length - revoked, one: 'node is up', many: 'nodes are up' },
+            { number: revoked, one: 'node is revoked', many: 'nodes are revoked' },
             { number: rows.length - agents, one: 'node is external', many: 'nodes are external' },
             {
               number: rows.filter(hasFailingCheck).length,

@@ -47,6 +47,8 @@ const udpRecordsMax = 3;
 /** The maximum number of tags listed. A tag that differs for each instance would otherwise fill the panel. */
 const tagsMax = 100;
 
+/** The maximum number of findings listed. The table shows every instance. */
+const findingsMax = 50;
 /** How often the ages in the findings are updated, in ms. A service can have thousands of instances. */
 const findingsRefreshMs = 10_000;
 
@@ -105,14 +107,15 @@ interface ServiceProps {
   readonly reports: readonly ReceivedHostReport[];
 }
 
-/** Lists what the table of instances cannot show, such as a container that has crashed. */
-function ContainerFailures({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.Element {
+/** Lists what the table of instances has no room for, such as a crash or the whole output of a failing check. */
+function Causes({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.Element {
   const nowMs = now.value;
   const findings = useMemo(
     () => findingsOf(data, reports, nowMs),
     [data, reports, Math.floor(nowMs / findingsRefreshMs)],
   );
-  return <FindingList findings={findings.filter(({ code }) => !/^(?:check|instance)_/.test(code))} hasNodeLinks />;
+  const shown = findings.filter(({ code }) => code !== 'instance_drained' && code !== 'instance_in_maintenance');
+  return <FindingList findings={shown.slice(0, findingsMax)} hasNodeLinks />;
 }
 
 function Service({ name, data, reports }: ServiceProps): JSX.Element {
@@ -137,7 +140,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
             <span>{describeSources(data)}</span>
           </p>
         </div>
-        <ContainerFailures data={data} reports={reports} />
+        <Causes data={data} reports={reports} />
         <InstanceTable instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${name}`}>
@@ -237,7 +240,7 @@ function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly
         </a>
       }
       note={`on ${node.Node}`}
-      health={hasFailed ? { ...health, line: `Since ${clock(since)}: ${health.line}` } : health}
+      health={hasFailed ? { ...health, line: `${health.line} (since ${clock(since)})` } : health}
       detail={since === undefined ? '' : age(since)}
       third={<CopyButton text={hostPort(addressOf(row.item), service.Port)} />}
       last={

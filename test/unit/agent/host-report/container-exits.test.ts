@@ -26,6 +26,9 @@ test.each([
   ['an out-of-memory kill that is reported late', 'die 137, oom', 'out-of-memory'],
   ['docker kill', 'kill 9, die 137, wait 3000', 'killed'],
   ['a program that ends', 'die 0', 'finished'],
+  ['Ctrl-C in a terminal', 'die 130, destroy', 'stopped'],
+  ['kill on the host', 'die 143', 'stopped'],
+  ['a segmentation fault', 'die 139', 'crashed'],
   ['docker stop', 'kill 15, die 143', 'stopped'],
   ['docker stop after its timeout', 'kill 3, wait 10000, kill 9, die 137', 'stopped'],
   ['docker rm -f', 'kill 9, die 137, destroy', 'stopped'],
@@ -43,6 +46,32 @@ test('a killed container is not listed while it may be part of docker rm -f', as
 test.each(['start', 'start replacement'])('"%s" ends the failure, and the exit expires an hour later', async (step) => {
   expect(await play(`die 1, ${step}`)).toMatchObject([{ exitCode: 1, hasRestarted: true }]);
   expect(await play(`die 1, ${step}, wait 3601000`)).toEqual([]);
+});
+
+test.each([
+  ['die 1', undefined],
+  ['die 1, start, oom, die 137, start, die 143, start', 3],
+  ['die 1, start, wait 1900000, die 1, start, wait 1900000, die 1, start', 2],
+  ['die 1, start, die 1, start, kill 15, die 143, start', undefined],
+  ['die 1, start, die 1, stop', undefined],
+  ['die 1, start, die 1, start replacement', undefined],
+  ['die 0, start, die 0, start', undefined],
+])('after "%s", the number of repeated crashes is %s', async (script, crashes) => {
+  expect((await play(script)).map((exit) => exit.crashes)).toEqual([crashes]);
+});
+
+test.each([
+  ['tasks that replace each other', 'start a, die a, start b, die b, start c, die c', [undefined, undefined, 3]],
+  ['replicas that crash together', 'start a, start b, start c, die a, die b, die c', [undefined, undefined, undefined]],
+])('the crashes of %s (%s) are counted as %j', async (_, script, counts) => {
+  const clock = new VirtualClock();
+  const exits = new ContainerExits(clock, () => ['orders']);
+  for (const [Action = '', name = ''] of script.split(', ').map((step) => step.split(' '))) {
+    const Actor = { ID: name.repeat(64), Attributes: { name, image: 'orders:2', exitCode: '1' } };
+    exits.record({ Type: 'container', Action, Actor, time: 0, timeNano: '0' });
+    await clock.advance(1_000);
+  }
+  expect(exits.current.map(({ crashes }) => crashes)).toEqual(counts);
 });
 
 test('a crashed container stays listed while it exists', async () => {

@@ -1,9 +1,17 @@
 // Tests the agents' reporters together with the leader's store.
 import { deflateRawSync } from 'node:zlib';
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
+import { EngineError } from '../../../../src/interfaces/index.ts';
 import { portolanVersion, portolanVersionTag } from '../../../../src/lib/index.ts';
-import { hostReportBytesMax, type HostReportsRequest, type StoredHostReport } from '../../../../src/model/index.ts';
-import { withDecisions } from '../../../../src/registrator/index.ts';
+import {
+  type ACLToken,
+  hostReportBytesMax,
+  type HostReportsRequest,
+  memberMetaKeys,
+  type StoredHostReport,
+} from '../../../../src/model/index.ts';
+import { type Registrator, withDecisions } from '../../../../src/registrator/index.ts';
 import type { Cluster } from '../../../../src/server/cluster-interface.ts';
 import { hostReportsBytesMax } from '../../../../src/server/endpoints/host-reports.ts';
 import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
@@ -140,6 +148,58 @@ test('the report of an agent that was replaced by another version is deleted', a
   Tags[portolanVersionTag] = '0.1.0';
   await single.clock.advance(60_000);
   expect(await read()).toEqual([]);
+});
+
+const otherId = '22222222-2222-2222-2222-222222222222';
+
+test.each([
+  ['another node ID', { ID: otherId }],
+  ['a copied node ID at another address', { Address: '192.0.2.2' }],
+  ['a version that sends no node ID', { ID: '', Address: '' }],
+])('a host with the same name and %s cannot replace a report', async (_, difference) => {
+  const host = await new SimulatedHost(single, 'h1', 1).start();
+  await single.call('Catalog.Register', { Node: 'h1', ...host.identity });
+  await single.clock.advance(2_000);
+  const clone = new SimulatedHost(single, 'H1', 2);
+  Object.assign(clone.identity, difference);
+  clone.reporter.start();
+  await single.clock.advance(2_000);
+  expect(clone.attempts).toBeGreaterThan(0);
+  expect((await read())[0]!.Report.containers).toHaveLength(1);
+});
+
+test('the report of a host is hidden when its node is revoked, or when another host takes over the name', async () => {
+  const host = await new SimulatedHost(single, 'h1', 1).start();
+  await single.clock.advance(2_000);
+  const countAfter = async (fields: object): Promise<number[]> => {
+    await single.call('Catalog.Register', { Node: 'h1', ...host.identity, ...fields });
+    return [(await read()).length, (await read({ Node: 'h1' })).length];
+  };
+  expect(await countAfter({ NodeMeta: { [memberMetaKeys.revoked]: 'true' } })).toEqual([0, 0]);
+  expect(await countAfter({})).toEqual([1, 1]);
+  await single.call('Catalog.Deregister', { Node: 'h1' });
+  expect(await countAfter({ ID: otherId })).toEqual([0, 0]);
+});
+
+test('the report of a host is hidden when its token is deleted, as with a shared secret', async () => {
+  const host = await new SimulatedHost(single, 'h1', 1).start();
+  host.token = 'shared';
+  const tokenRecord = vi.spyOn(single.store.acl, 'tokenRecord').mockReturnValue({ SecretID: 'shared' } as ACLToken);
+  await single.clock.advance(2_000);
+  expect(await read()).toHaveLength(1);
+  tokenRecord.mockReturnValue(undefined);
+  expect(await read()).toEqual([]);
+});
+
+test.each([
+  ['its address', { name: 'tcp://ci:s3cret@docker.example:2376', state: 'down' }],
+  ['its error', { name: 'unix:///docker.sock', state: 'up' }],
+])('a report does not contain the password that an engine has in %s', async (_, engine) => {
+  const error = new EngineError('proxy http://ci:s3cret@proxy.example refused the request', 502);
+  const registrator = { status: () => ({ engine }), explain: () => Promise.reject(error) } as unknown as Registrator;
+  const { Report } = await buildReport({ registrators: [registrator], exits: [], events: [], problems: [] });
+  expect(Report.engineErrors).toEqual([expect.stringContaining('.example')]);
+  expect(JSON.stringify(Report)).not.toContain('s3cret');
 });
 
 const hostCount = sizeOf({ quick: 50, soak: 500 });

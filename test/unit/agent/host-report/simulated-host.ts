@@ -38,6 +38,8 @@ export function sampleContainer(node: string, number: number): ContainerExplanat
 export class SimulatedHost {
   containers: readonly ContainerExplanation[];
   problems: readonly AgentProblem[] = [];
+  identity = { ID: '11111111-1111-1111-1111-111111111111', Address: '192.0.2.1' };
+  token = '';
   version = 0;
   attempts = 0;
   /** If it is set, every call fails with this message. */
@@ -59,8 +61,8 @@ export class SimulatedHost {
     this.reporter = new HostReporter({
       caller: { call } as NamedCaller,
       datacenter: 'dc1',
-      nodeName: node,
-      token: () => '',
+      node: () => ({ Node: node, ...this.identity }),
+      token: () => this.token,
       version: () => String(this.version),
       isReady: () => true,
       isSupported: () => true,

@@ -1,0 +1,22 @@
+/** Recognizes and describes a host whose secret was revoked. The leader shows no report of it. */
+import type { memberMetaKeys, Node } from '../../model/index.ts';
+import { shellQuote } from '../setting-snippets.ts';
+import type { Finding } from './finding.ts';
+
+/** The UI may import only types from the model, so the compiler compares this copy. */
+const revokedKey: typeof memberMetaKeys.revoked = 'portolan-revoked';
+
+export const isRevoked = ({ Meta }: Partial<Pick<Node, 'Meta'>>): boolean => Meta?.[revokedKey] === 'true';
+
+/** The finding is a warning, because an operator has chosen this state. */
+export function revokedHostFinding(node: string): Finding {
+  return {
+    code: 'host_revoked',
+    severity: 'warning',
+    node,
+    services: [],
+    cause: `The secret of ${node} was revoked. Its containers are not registered, and cannot call cluster ports.`,
+    remedy: 'Invite the host again with "portolan cluster invite". Otherwise stop its agent, and remove it:',
+    command: `portolan force-leave -prune ${shellQuote(node)}`,
+  };
+}

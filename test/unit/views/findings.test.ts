@@ -1,0 +1,90 @@
+import { expect, test } from 'vitest';
+import type { ReceivedHostReport } from '../../../src/model/index.ts';
+import { absenceFindings, findingsOf, type Instance, nodeRows } from '../../../src/views/index.ts';
+
+const nowMs = Date.parse('2026-03-01T12:00:00Z');
+const service = { id: 'h2:web-1:80', name: 'web' };
+const running = {
+  id: 'a',
+  name: 'web-1',
+  state: 'running',
+  startedAt: '2026-03-01T11:59:59Z',
+  services: [service],
+  skipped: [],
+};
+const crash = {
+  id: 'a',
+  container: 'web-1',
+  services: ['web'],
+  at: nowMs - 5_000,
+  exitCode: 1,
+  cause: 'crashed',
+  hasRestarted: true,
+};
+
+const report = (fields: object) =>
+  ({
+    node: 'h2',
+    status: 'alive',
+    containers: [running],
+    exits: [],
+    changes: [],
+    ...fields,
+  }) as unknown as ReceivedHostReport;
+
+function instance(Status: string, Output = 'ok') {
+  const check = { CheckID: `service:${service.id}:health`, ServiceID: service.id, Name: 'health', Status, Output };
+  return { Node: { Node: 'h2' }, Service: { ID: service.id, Service: 'web' }, Checks: [check] } as unknown as Instance;
+}
+
+const codesOf = (instances: Instance[], fields: object) =>
+  findingsOf(instances, [report(fields)], nowMs).map(({ severity, code }) => `${severity} ${code}`);
+
+test.each([
+  ['two crashes', { crashes: 2 }, []],
+  ['three crashes', { crashes: 3 }, ['warning container_crashes_repeatedly']],
+  ['three crashes over an hour ago', { crashes: 3, at: nowMs - 3_600_001 }, []],
+  [
+    'three tasks that crashed',
+    { crashes: 3, id: 'b', container: 'web-0', hasRestarted: false },
+    ['warning container_crashes_repeatedly'],
+  ],
+])('a running service with %s has the findings for %j: %j', (_, exit, codes) => {
+  expect(codesOf([instance('passing')], { exits: [{ ...crash, ...exit }] })).toEqual(codes);
+});
+
+test('repeated crashes do not hide a failing check, and a lone instance gets no advice about peers', () => {
+  expect(codesOf([instance('critical')], { exits: [{ ...crash, crashes: 3 }] })).toEqual([
+    'critical check_failing',
+    'warning container_crashes_repeatedly',
+  ]);
+});
+
+test('the finding of a failing command quotes the end of a long output', () => {
+  const output = `${'  % Total    % Received % Xferd\n'.repeat(40)}curl: (7) Failed to connect to db port 5432\n`;
+  const [{ cause } = { cause: '' }] = findingsOf([instance('critical', output)], [], nowMs);
+  expect(cause).toMatch(/curl: \(7\) Failed to connect to db port 5432\.$/);
+  expect(cause.length).toBeLessThan(500);
+});
+
+test("a failed start has one finding with Docker's reason, which a harmless container gets only on request", () => {
+  const failed = (meant: boolean) => ({
+    containers: [
+      { ...running, state: 'exited', startedAt: '', services: [], skipped: [{ meant }], startError: 'no such file' },
+    ],
+    exits: [{ ...crash, cause: 'stopped', hasRestarted: false }],
+  });
+  const expected = [
+    { code: 'container_start_failed', cause: 'The container web-1 on h2 could not be started: no such file' },
+  ];
+  expect(findingsOf([], [report(failed(false))], nowMs)).toMatchObject(expected);
+  expect(codesOf([], failed(true))).toEqual([]);
+  expect(absenceFindings('web', [report(failed(true))], [], nowMs)).toMatchObject(expected);
+});
+
+test('the node list shows a revoked host as revoked', () => {
+  const node = { Node: 'h2', Address: '', Instances: 0, Services: [], ServiceCount: 0, Critical: 0, Warning: 0 };
+  const failing = { instances: [], ofNodes: new Map() };
+  const [row] = nodeRows({ nodes: [{ ...node, IsRevoked: true }], members: undefined, failing, leader: '' });
+  expect(row).toMatchObject({ isDown: false, status: { label: 'revoked' } });
+});
