@@ -1,5 +1,7 @@
 /** Connects the registrator, which knows this host's containers, with the nftables table that translates to them. */
 
+export type DockerFirewall = 'iptables' | 'nftables';
+
 /** A TCP port of a running container on a bridge network, which the kernel may reach without Docker's proxy. */
 export interface ContainerPort {
   /** The ID of the service that is registered for the port. */
@@ -12,6 +14,8 @@ export interface ContainerPort {
   /** It differs between two runs of a container, even if they have the same addresses. */
   readonly run: string;
   readonly engine: 'docker' | 'podman';
+  /** The firewall that Docker uses, if it is known. */
+  readonly firewall?: DockerFirewall | undefined;
   /** The host port that is translated to the container. A port that is published on a fixed host port has none. */
   readonly clusterPort: number | undefined;
   /** The service's address on this host if the container publishes the port, and otherwise undefined. */

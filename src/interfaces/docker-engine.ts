@@ -79,6 +79,8 @@ export interface EngineInfo {
   readonly DockerRootDir?: string;
   readonly OperatingSystem?: string;
   readonly LiveRestoreEnabled?: boolean;
+  /** The driver is `iptables` or `nftables`, possibly followed by `+firewalld`. It requires API version 1.49. */
+  readonly FirewallBackend?: { readonly Driver?: string } | null;
   readonly SecurityOptions?: readonly string[];
   readonly Swarm?: { readonly NodeID?: string; readonly NodeAddr?: string; readonly LocalNodeState?: string };
 }

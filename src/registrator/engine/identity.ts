@@ -1,6 +1,12 @@
 /** Determines an engine's ID and whether the engine runs on the agent's host or runs the agent's own container. */
 import { createHash } from 'node:crypto';
-import type { ContainerInspect, ContainerSummary, EngineInfo, TaskAddress } from '../../interfaces/index.ts';
+import type {
+  ContainerInspect,
+  ContainerSummary,
+  DockerFirewall,
+  EngineInfo,
+  TaskAddress,
+} from '../../interfaces/index.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { containerName } from './container-facts.ts';
 
@@ -10,6 +16,8 @@ export interface EngineIdentity {
   /** The engine's host name. */
   readonly name: string;
   readonly podman: boolean;
+  /** It is undefined for Podman, and if `/info` is blocked. */
+  readonly firewall?: DockerFirewall;
   /** Whether the engine runs without root, so that its networks are in another network namespace. */
   readonly isRootless?: true;
   /** The full ID of the container in which the agent runs, if this engine has it. */

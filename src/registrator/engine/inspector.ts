@@ -9,6 +9,7 @@ import {
   type DockerEngine,
   type EcsAgent,
   EngineError,
+  type DockerFirewall,
   type EngineInfo,
   type EngineVersion,
   type NetworkInspect,
@@ -98,6 +99,7 @@ export class EngineInspector {
       id: this.#options.engineId === '' ? known : this.#options.engineId,
       name,
       podman,
+      ...(info !== undefined && !podman && { firewall: firewallOf(info) }),
       ...(isRootless(info) && { isRootless: true }),
       ownContainerId: this.#ownContainerId,
       remoteAddress: await this.#remoteAddress(),
@@ -253,4 +255,9 @@ function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersio
 function isUnknownContainer(error: unknown): boolean {
   if (!(error instanceof EngineError)) return false;
   return error.statusCode === 404 || (error.statusCode === 500 && /no such container/i.test(error.message));
+}
+
+/** An engine that names no firewall is older than the nftables backend. */
+function firewallOf({ FirewallBackend }: EngineInfo): DockerFirewall {
+  return FirewallBackend?.Driver?.startsWith('nftables') === true ? 'nftables' : 'iptables';
 }

@@ -134,6 +134,7 @@ export class PortTranslations {
           hardwareAddress,
           run: `${owner.Id} ${owner.State?.StartedAt ?? ''}`,
           engine: engine.podman ? 'podman' : 'docker',
+          firewall: engine.firewall,
           clusterPort,
           publishedOn: isPublished ? definition.address : undefined,
         },

@@ -96,6 +96,16 @@ describe("the agent's container", () => {
   });
 });
 
+test.each([
+  [{ Driver: 'nftables' }, 'nftables'],
+  [{ Driver: 'nftables+firewalld' }, 'nftables'],
+  [{ Driver: 'iptables+firewalld' }, 'iptables'],
+  [undefined, 'iptables'],
+])('the firewall backend %j means %s', async (FirewallBackend, firewall) => {
+  const { settings } = await dryRun([], {}, { info: async () => ({ ID: 'engine', FirewallBackend }) });
+  expect(settings.engine.firewall).toBe(firewall);
+});
+
 test('the engine ID of Podman depends on its storage directory, not on the random ID in each info response', async () => {
   const identify = async (ID: string, DockerRootDir: string): Promise<string> => {
     const version = async (): Promise<object> => ({ Components: [{ Name: 'Podman Engine' }] });
