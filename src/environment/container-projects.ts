@@ -19,6 +19,8 @@ import type { InterfaceAddress } from '../model/index.ts';
 import { withProbeTimeout } from './probe-dependencies.ts';
 
 const projectLabel = 'com.docker.compose.project';
+/** Compose writes the project into the images that it builds, but these labels only into its containers. */
+const containerLabels = ['com.docker.compose.oneoff', 'com.docker.compose.container-number'];
 /** The timeout for identifying a container, in ms. Docker's resolver waits four seconds for the response. */
 const timeoutMs = 3500;
 /** The pauses before the list is read again, in ms. Docker lists a container only shortly after its program has started. */
@@ -159,7 +161,9 @@ async function confirm(
   try {
     const container = await engine.inspectContainer(id, signal);
     if (container.State?.Running !== true || !hasAddress(container, address)) return undefined;
-    return { engine, id, project: container.Config?.Labels?.[projectLabel] || undefined };
+    const labels = container.Config?.Labels ?? {};
+    const isFromCompose = containerLabels.some((label) => label in labels);
+    return { engine, id, project: (isFromCompose && labels[projectLabel]) || undefined };
   } catch (error) {
     if (error instanceof EngineError && error.statusCode === 404) return undefined;
     throw error;

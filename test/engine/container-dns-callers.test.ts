@@ -16,6 +16,7 @@ const projects = ['shop', 'blog'] as const;
 const inProject = (project: string, service: string): string[] => [
   `--label=com.docker.compose.project=${project}`,
   `--label=com.docker.compose.service=${service}`,
+  '--label=com.docker.compose.oneoff=False',
 ];
 
 /** Starts a project's service `db`. It is on the default network, so the engine's own resolver does not know it. */

@@ -8,7 +8,8 @@ const address = '172.18.0.2';
 const hostAddress = '172.17.0.1';
 
 function container(Id: string, project: string | undefined, IPAddress = address) {
-  const Labels = project === undefined ? {} : { 'com.docker.compose.project': project };
+  const Labels: Record<string, string> =
+    project === undefined ? {} : { 'com.docker.compose.project': project, 'com.docker.compose.oneoff': 'False' };
   const Networks = { other: { IPAddress: '172.30.0.2' }, shared: { IPAddress } };
   return { Id, State: { Running: true }, Config: { Labels }, NetworkSettings: { Networks } };
 }
@@ -54,6 +55,16 @@ test('a container is identified once, also if interfaces disappear and the engin
   await clock.advance(3_600_000);
   expect(await projects.projectOf(address)).toBe('shop');
   expect(engine.inspectContainer).toHaveBeenCalledTimes(1);
+});
+
+test.each([
+  ['"docker compose run" has its project', { 'com.docker.compose.oneoff': 'True' }, 'shop'],
+  ['podman-compose has its project', { 'com.docker.compose.container-number': '1' }, 'shop'],
+  ['"docker run" does not inherit the project of its image', {}, undefined],
+])('a container of %s', async (_, own, project) => {
+  const ofImage = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'tool' };
+  const { projects } = setUp(engineWith([{ ...container('a', 'shop'), Config: { Labels: { ...ofImage, ...own } } }]));
+  expect(await projects.projectOf(address)).toBe(project);
 });
 
 test('a container without a project is not searched for again', async () => {
