@@ -124,7 +124,8 @@ function findLocation(
   // Only for ports that the host itself listens on. A cluster port is not reachable at the host's WAN address.
   const onHostWithWan = (published: HostBinding | undefined, port: number, because: string) => {
     const found = locateOnHost(published, port, because, ip, settings.hostAddress());
-    const wan = taggedWanAddresses(settings.wanAddresses, published, port);
+    // An explicit address is meant for all callers, as with `SERVICE_IP`.
+    const wan = ip !== '' ? {} : taggedWanAddresses(settings.wanAddresses, published, port);
     return 'reason' in found || Object.keys(wan).length === 0
       ? found
       : { ...found, tagged: { ...found.tagged, ...wan } };

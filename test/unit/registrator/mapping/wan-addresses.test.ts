@@ -10,13 +10,12 @@ function taggedAddressesOf(spec: ContainerSpec, options = {}) {
   return services[0]!.definition.taggedAddresses;
 }
 
-test.each<[string, ContainerSpec, object]>([
-  ['a port published on all addresses', { publish: { 80: ['8080'] } }, {}],
-  ['a published port that is registered with -ip', { publish: { 80: ['8080'] } }, { ip: '10.9.9.9' }],
-  ['a container on the host network', { mode: 'host', expose: ['8080'] }, {}],
-])('%s gets the WAN addresses of its node', (_, spec, options) => {
+test.each<[string, ContainerSpec]>([
+  ['a port published on all addresses', { publish: { 80: ['8080'] } }],
+  ['a container on the host network', { mode: 'host', expose: ['8080'] }],
+])('%s gets the WAN addresses of its node', (_, spec) => {
   const wan = { Address: '203.0.113.7', Port: 8080 };
-  expect(taggedAddressesOf(spec, options)).toEqual({ wan, wan_ipv4: wan });
+  expect(taggedAddressesOf(spec)).toEqual({ wan, wan_ipv4: wan });
 });
 
 test.each<[string, ContainerSpec]>([
@@ -25,6 +24,13 @@ test.each<[string, ContainerSpec]>([
   ['a service at the container address', { publish: { 80: ['8080'] }, env: ['SERVICE_INTERNAL=true'] }],
 ])('%s gets no WAN address', (_, spec) => {
   expect(taggedAddressesOf(spec)).toBeUndefined();
+});
+
+test.each<[string, ContainerSpec]>([
+  ['a published port', { publish: { 80: ['8080'] } }],
+  ['a container on the host network', { mode: 'host', expose: ['8080'] }],
+])('%s that is registered with -ip gets no WAN address', (_, spec) => {
+  expect(taggedAddressesOf(spec, { ip: '10.9.9.9' })).toBeUndefined();
 });
 
 test('a service at a cluster port gets no WAN address', () => {
