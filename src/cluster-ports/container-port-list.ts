@@ -7,6 +7,8 @@ export class ContainerPortList implements ContainerPortSource {
   readonly #containerOfService = new Map<string, string>();
   /** The IDs of each container's services in Swarm's routing mesh. */
   readonly #meshServices = new Map<string, readonly string[]>();
+  /** The IDs of the services of each container that its engine's first scan did not wait for. */
+  readonly #uncompared = new Map<string, readonly string[]>();
   readonly #listeners: (() => void)[] = [];
   /** The engines that have neither been scanned nor failed to respond. */
   readonly #awaited: Set<string>;
@@ -46,6 +48,10 @@ export class ContainerPortList implements ContainerPortSource {
     return this.isComplete ? [...this.#byContainer.values()].flat() : undefined;
   }
 
+  uncomparedIds(): ReadonlySet<string> {
+    return new Set([...this.#uncompared.values()].flat());
+  }
+
   isRoutingMesh(serviceId: string): boolean {
     return [...this.#meshServices.values()].some((ids) => ids.includes(serviceId));
   }
@@ -54,14 +60,25 @@ export class ContainerPortList implements ContainerPortSource {
     this.#listeners.push(listener);
   }
 
-  /** Records the end of an engine's first scan. An engine that does not respond must not delay the others. */
-  endScan(engine: string, result: 'scanned' | 'failed'): void {
+  /**
+   * Records the end of an engine's first scan. An engine or a container that does not respond must not delay the others.
+   * @param uncompared The service IDs of each such container. The table keeps their ports until {@link confirm}.
+   */
+  endScan(engine: string, result: 'scanned' | 'failed', uncompared?: ReadonlyMap<string, readonly string[]>): void {
     if (this.isComplete) return;
+    for (const [container, serviceIds] of uncompared ?? []) {
+      if (!this.#byContainer.has(container)) this.#uncompared.set(container, serviceIds);
+    }
     this.#awaited.delete(engine);
     this.#hasScannedEngine ||= result === 'scanned';
     if (!this.isComplete) return;
     this.#notify();
     this.#complete();
+  }
+
+  /** Records that the list has all current ports of a container. */
+  confirm(container: string): void {
+    if (this.#uncompared.delete(container)) this.#notify();
   }
 
   /** Replaces the ports of a container. A service ID that another container has is omitted. */

@@ -25,6 +25,8 @@ export interface ContainerPort {
 export interface ContainerPortSource {
   /** Returns undefined until the registrations have been compared with the engines for the first time. */
   list(): readonly ContainerPort[] | undefined;
+  /** Returns the registered services that {@link list} does not cover yet, because their containers cannot be inspected. */
+  uncomparedIds(): ReadonlySet<string>;
   /** Whether the service is a port of Swarm's routing mesh, which the table cannot translate on this host. */
   isRoutingMesh(serviceId: string): boolean;
   onChange(listener: () => void): void;

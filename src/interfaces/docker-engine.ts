@@ -92,6 +92,7 @@ export interface ContainerSummary {
   readonly State?: string;
   readonly Status?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Ports?: readonly { readonly PublicPort?: number }[] | null;
   readonly HostConfig?: { readonly NetworkMode?: string };
   readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, EndpointSettings | null>> | null } | null;
 }
@@ -103,6 +104,8 @@ export interface PortBinding {
 
 export interface EndpointSettings {
   readonly NetworkID?: string;
+  /** The addresses that the user has requested. */
+  readonly IPAMConfig?: { readonly IPv4Address?: string; readonly IPv6Address?: string } | null;
   readonly IPAddress?: string;
   readonly GlobalIPv6Address?: string;
   readonly Gateway?: string;

@@ -9,6 +9,8 @@ export const callMetaKeys = {
   access: 'portolan-cluster-access',
   /** Whether the published port is `dynamic` or `fixed`. It is omitted if its number or its cluster port shows that. */
   hostPort: 'portolan-host-port',
+  /** It is `dynamic` if the service has a container's address that the engine or ECS chose, and may give to another one. */
+  address: 'portolan-address',
   /** The service's name without its port suffix, such as `queue` for `queue-5672`. It is omitted if there is no suffix. */
   baseName: 'portolan-base-name',
   /** The container's Compose project. */
@@ -41,6 +43,7 @@ interface ServiceMeta {
   readonly clusterPort: number | undefined;
   readonly access: string | undefined;
   readonly hostPort: string | undefined;
+  readonly hasDynamicAddress: boolean;
   readonly baseName: string | undefined;
   readonly project: string | undefined;
   readonly shortName: string | undefined;
@@ -57,6 +60,7 @@ export function readServiceMeta(meta: Readonly<Record<string, string>> | null | 
     clusterPort: portOf(meta?.[callMetaKeys.clusterPort]),
     access: meta?.[callMetaKeys.access],
     hostPort: meta?.[callMetaKeys.hostPort],
+    hasDynamicAddress: meta?.[callMetaKeys.address] === 'dynamic',
     baseName: meta?.[callMetaKeys.baseName],
     project: meta?.[callMetaKeys.project],
     shortName: meta?.[callMetaKeys.shortName],

@@ -23,6 +23,6 @@ export { leftoverContainer, ownershipOf, parseDefaultId } from './reconcile/owne
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
 export type { HostPorts } from './reconcile/port-translations.ts';
 export { createRegistrator } from './reconcile/reconciler.ts';
-export type { Registrator, RegistratorStatus } from './registrator.ts';
+export type { Registrator, RegistratorDeps, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';
 export { settingsOf, validateRegistratorOptions } from './option-validation.ts';

@@ -25,8 +25,15 @@ export interface RegistratorDeps {
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */
   readonly onEngineUp?: () => void;
-  /** Called after each full reconciliation, with the engine ID of the ownership metadata. */
-  readonly onReconciled?: (engineId: string) => void;
+  /** Called after a container has been inspected and its services have been written, with their IDs. */
+  readonly onServicesCompared?: (serviceIds: readonly string[]) => void;
+  /** Called after a connection to the engine, with the services whose host ports now belong to other containers. */
+  readonly onServicesOutdated?: (engineId: string, serviceIds: readonly string[]) => void;
+  /**
+   * Called after each full reconciliation, with the engine ID of the ownership metadata.
+   * @param uncompared The services of the containers for which no step has succeeded since the engine was connected.
+   */
+  readonly onReconciled?: (engineId: string, uncompared: ReadonlySet<string>) => void;
   /** Called for each failed attempt to reach the engine. */
   readonly onEngineDown?: (error: Error) => void;
   /**

@@ -245,7 +245,7 @@ function createRegistrators(
         // A later engine may turn out to have the same ID as this one.
         for (const later of registrators.slice(index + 1)) later.reconcile();
       },
-      onReconciled: (engineId) => void restoredContainers.onCompared(engineId, engine.endpoint),
+      ...restoredContainers.listenerFor(engine.endpoint),
       onEngineDown: (error) => problem.failed(error),
       onServiceTakenOver: () => {
         for (const additional of registrators.slice(1)) additional.reconcile();

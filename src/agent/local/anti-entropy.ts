@@ -16,6 +16,7 @@ import {
   isAclDenial,
   leaderOutOfMemory,
   type NamedCaller,
+  type Node,
   type NodeService,
   serfHealthCheckId,
   type Unindexed,
@@ -40,6 +41,12 @@ const retryMs = 3_000;
 const retryMsMax = 15_000;
 /** The interval between full syncs while the leader lacks the memory for an update, in ms, plus the same jitter. */
 const outOfMemoryRetryMs = 5_000;
+/**
+ * The first delay, in ms, and the number of the retries after the start while the catalog lacks a node that the agent
+ * may not write. The leader creates it a moment after the join, and no service can be registered before that.
+ */
+const nodeRetryMs = 250;
+const nodeRetriesMax = 6;
 /** The maximum random delay after the set of servers changes, so that the agents do not all sync at once, in ms. */
 const serversChangedMs = 3_000;
 /**
@@ -83,9 +90,15 @@ export interface SyncTokens {
   readonly accessorOf: (token: string) => Promise<string>;
 }
 
+export interface CatalogEntries {
+  readonly node: Node | null;
+  readonly services: readonly NodeService[];
+  readonly checks: readonly HealthCheck[];
+}
+
 export interface SyncObserver {
-  /** Called with the node's checks in the catalog, before a full sync compares them with the local state. */
-  onCatalogRead(checks: readonly HealthCheck[]): void;
+  /** Called with the node's entries in the catalog, before a full sync compares them with the local state. */
+  onCatalogRead(entries: CatalogEntries): void;
   /** Called when a full sync has succeeded, or when the servers have rejected it. */
   onFullSyncEnd(): void;
 }
@@ -115,6 +128,10 @@ export class AntiEntropy {
   #timerMs = Number.POSITIVE_INFINITY;
   /** Whether the next full sync must run early because the servers changed. */
   #serversChanged = false;
+  /** The number of full syncs that have succeeded, or that the servers have rejected. */
+  #fullSyncs = 0;
+  /** Whether the catalog lacked this node at the start of the last full sync. */
+  #isNodeAbsent = false;
   /** The number of consecutive failed syncs. */
   #failures = 0;
   /** Whether the last sync could not reach a leader, and no new server or leader has been seen since. */
@@ -264,7 +281,8 @@ export class AntiEntropy {
     // sent together.
     await Promise.resolve();
     while (!this.#idle) {
-      const full = this.#fullDue;
+      // Nothing is sent before the catalog has been read, because the observer may have to withhold a service.
+      const full = this.#fullDue || this.#fullSyncs === 0;
       this.#changesDue = false;
       if (full) {
         this.#fullDue = false;
@@ -278,7 +296,7 @@ export class AntiEntropy {
         this.#areServersDown = false;
         if (full) {
           this.#blocked.endFullSync();
-          this.#observer?.onFullSyncEnd();
+          this.#endFullSync();
           this.#schedule();
         }
       } catch (error) {
@@ -290,12 +308,17 @@ export class AntiEntropy {
         if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');
         this.#failures++;
         this.#areServersDown = !isRejection(error);
-        if (full && isRejection(error)) this.#observer?.onFullSyncEnd();
+        if (full && isRejection(error)) this.#endFullSync();
         this.#schedule();
       }
     }
     // `#running` is reset in the same tick in which no pending work was found, so that later work starts a new run.
     this.#running = undefined;
+  }
+
+  #endFullSync(): void {
+    this.#fullSyncs++;
+    this.#observer?.onFullSyncEnd();
   }
 
   /** Schedules the next full sync, unless one is already scheduled earlier. */
@@ -312,8 +335,12 @@ export class AntiEntropy {
   }
 
   #waitMs(): number {
-    const stagger = this.#random.next() * scaleFactor(this.#memberCount());
-    if (this.#serversChanged) return stagger * serversChangedMs;
+    const scale = scaleFactor(this.#memberCount());
+    const stagger = this.#random.next() * scale;
+    // The leader may be waiting for the first sync, and the servers of a small cluster can serve all agents at once.
+    if (this.#serversChanged) return this.#fullSyncs === 0 && scale === 1 ? 0 : stagger * serversChangedMs;
+    const awaitsNode = this.#isNodeAbsent && this.#blocked.has('node') && this.#fullSyncs <= nodeRetriesMax;
+    if (awaitsNode) return backoffMs(this.#fullSyncs, nodeRetryMs, retryMsMax) * (1 + stagger);
     const intervalMs = this.#blocked.awaitsMemory ? outOfMemoryRetryMs : fullSyncIntervalMs;
     if (this.#failures === 0) return intervalMs * (1 + stagger);
     return backoffMs(this.#failures, retryMs, retryMsMax) * (1 + stagger);
@@ -338,9 +365,11 @@ export class AntiEntropy {
       sameValue(remoteNode.TaggedAddresses, node.TaggedAddresses) &&
       sameValue(remoteNode.Meta, node.Meta);
     if (this.#nodeInfoInSync) this.#logger.trace('Node info in sync');
-    this.#observer?.onCatalogRead(checks.HealthChecks);
+    this.#isNodeAbsent = remoteNode === null;
+    const remoteServices = services.NodeServices.Services ?? [];
+    this.#observer?.onCatalogRead({ node: remoteNode, services: remoteServices, checks: checks.HealthChecks });
     // The comparison uses the current local state, so changes made during the RPCs above are also marked for sending.
-    await this.#compareServices(isRenamed ? [] : (services.NodeServices.Services ?? []));
+    await this.#compareServices(isRenamed ? [] : remoteServices);
     await this.#compareChecks(isRenamed ? [] : checks.HealthChecks);
   }
 
@@ -538,6 +567,8 @@ export class AntiEntropy {
   async #sendRemovals(kind: 'service' | 'check', removals: Map<string, Removal>): Promise<void> {
     const send = async (id: string, removal: Removal): Promise<void> => {
       if (removal.isRejected || removals.get(id) !== removal) return;
+      // Without the check, the catalog's outdated version of the service could count as healthy. The next round sends both.
+      if (this.#state.services.get(removal.serviceId ?? '')?.inSync === false) return;
       removal.isRejected = !(await this.#deregister(kind, id, removal));
       // The queue entry is deleted only if it has not been replaced. The item may have been registered and removed
       // again during the RPC.

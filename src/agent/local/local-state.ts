@@ -56,6 +56,8 @@ export interface Removal {
   readonly origin: Origin;
   /** Whether the servers rejected the removal. It is retried if the next full sync still finds the item. */
   isRejected: boolean;
+  /** The service of a removed check. */
+  readonly serviceId?: string;
   /** The checks of a removed service, which the servers delete with it. */
   readonly checks?: ReadonlyMap<string, Removal>;
 }
@@ -241,7 +243,8 @@ export class LocalState {
     if (!entry) return false;
     this.#checksOfService.get(entry.check.ServiceID)?.delete(id);
     this.#deleteCheck(id);
-    this.removedChecks.set(id, { token: entry.token, origin: entry.origin, isRejected: false });
+    const { token, origin, check } = entry;
+    this.removedChecks.set(id, { token, origin, isRejected: false, serviceId: check.ServiceID });
     if (entry.check.Type === 'maintenance') this.#onEvent({ kind: 'maintenance-ended', check: entry.check });
     this.#changed(true, entry.check.ServiceID);
     return true;

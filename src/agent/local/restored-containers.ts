@@ -2,15 +2,15 @@
  * Keeps the restored services of containers from counting as healthy while their ports may belong to other containers.
  * Docker hands out its ports in another order after it has restarted.
  *
- * If the host is returning, each such service has a critical check until the registrator has compared it with Docker.
- * The host is returning if it has rebooted, if the daemon has a new socket, or if the catalog does not have the node as
- * healthy. Otherwise only the agent has restarted, and the services stay as they are.
+ * If the host is returning, each service whose port or address Docker chose has a critical check until the registrator
+ * has compared it with its container. The host is returning if it has rebooted, if the daemon has a new socket, or if the
+ * node has failed or left. Otherwise only the agent has restarted, and the services stay as they are.
  *
  * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
  * makes the leader wait, and removes the tag after its first sync.
  */
 import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { fieldsOf, StateFile, waitAtMost } from '../../lib/index.ts';
+import { fieldsOf, readServiceMeta, StateFile, waitAtMost } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   emptyCheckDefinition,
@@ -19,14 +19,14 @@ import {
   serfHealthCheckId,
   type ServiceDefinition,
 } from '../../model/index.ts';
-import { ownershipOf } from '../../registrator/index.ts';
-import type { AntiEntropy, SyncObserver } from './anti-entropy.ts';
+import { hasReusableHostPort, ownershipOf, type RegistratorDeps } from '../../registrator/index.ts';
+import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.ts';
 import type { LocalState } from './local-state.ts';
 
 /** How long a returning server waits for its first sync before it serves lookups, in ms. A sole server needs far less. */
 const firstSyncWaitMs = 2_000;
 const checkOutput =
-  'The host has restarted or was unreachable, and its agent has not yet compared this service with Docker.';
+  'The host or Docker has restarted or was unreachable, and the agent has not yet compared this service with its container.';
 
 /** Identifies one run of an engine without a request to it. A field is omitted if it is unknown. */
 export interface EngineRun {
@@ -36,11 +36,16 @@ export interface EngineRun {
 }
 
 /** The run of each engine at its last comparison, by engine ID. */
-type EngineRuns = Readonly<Record<string, EngineRun>>;
+type EngineRuns = Readonly<Record<string, ComparedRun>>;
+
+interface ComparedRun extends EngineRun {
+  /** Whether the services' metadata marks the ports and addresses that Docker chose. Version 0.3.0 omits both. */
+  readonly marksDynamicEndpoints?: boolean;
+}
 
 interface RestoredContainersDeps {
   readonly state: LocalState;
-  readonly sync: Pick<AntiEntropy, 'syncChanges' | 'waitForSync'>;
+  readonly sync: Pick<AntiEntropy, 'syncChanges'>;
   /** Undefined if the agent has no data directory or no registrator. */
   readonly files: FileStore | undefined;
   readonly clock: Clock;
@@ -93,7 +98,7 @@ export class RestoredContainers implements SyncObserver {
       // The services of a standalone registrator are not compared by this agent.
       if (engine !== undefined && Object.hasOwn(this.#runs, engine)) this.#uncompared.set(id, engine);
     }
-    for (const [id, engine] of this.#uncompared) if (this.#restarted.has(engine)) this.#addCheck(id);
+    for (const [id, engine] of this.#uncompared) if (this.#restarted.has(engine)) this.#addCheck(id, engine);
   }
 
   /** Resolves when lookups may start. The catalog of a sole server has the old ports as healthy until the first sync. */
@@ -103,32 +108,57 @@ export class RestoredContainers implements SyncObserver {
     await waitAtMost(clock, firstSyncWaitMs, sync.syncChanges());
   }
 
-  onCatalogRead(checks: readonly HealthCheck[]): void {
+  onCatalogRead({ node, services, checks }: CatalogEntries): void {
     if (!this.#isRestoring) return;
     const isHealthy = checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
     const wasReturning = checks.some(({ CheckID }) => CheckID.startsWith(restoredCheckPrefix));
-    if (!isHealthy || wasReturning) for (const id of this.#uncompared.keys()) this.#addCheck(id);
+    // After a leave, the leader creates the node anew. Only the agent adds its tagged addresses and its services, and
+    // ACLs may deny the former or hide the latter.
+    const isNew = Object.keys(node?.TaggedAddresses ?? {}).length === 0;
+    const known = new Set(services.map(({ ID }) => ID));
+    for (const [id, engine] of this.#uncompared) {
+      if (!isHealthy || wasReturning || (isNew && !known.has(id))) this.#addCheck(id, engine);
+    }
   }
 
   onFullSyncEnd(): void {
     if (this.#isRestoring) void this.#deps.sync.syncChanges().then(() => this.#setRestoring(false));
   }
 
-  /** Called after each full reconciliation of an engine. */
-  async onCompared(engine: string, endpoint: string): Promise<void> {
-    const { state, sync } = this.#deps;
+  /** Returns the callbacks for the registrator of an engine. */
+  listenerFor(endpoint: string): Pick<RegistratorDeps, 'onServicesOutdated' | 'onServicesCompared' | 'onReconciled'> {
+    return {
+      onServicesOutdated: (engine, ids) => this.#withhold(engine, ids),
+      onServicesCompared: (ids) => this.#release(ids),
+      onReconciled: (engine, uncompared) => void this.#onEngineCompared(engine, endpoint, uncompared),
+    };
+  }
+
+  /** Withholds services whose ports are known to belong to other containers, even if the host is not returning. */
+  #withhold(engine: string, serviceIds: readonly string[]): void {
+    for (const id of serviceIds) {
+      this.#uncompared.set(id, engine);
+      this.#addCheck(id, engine);
+    }
+  }
+
+  /** Called when services have been compared with their container. Anti-entropy sends their new ports first. */
+  #release(serviceIds: readonly string[]): void {
+    for (const id of serviceIds)
+      if (this.#uncompared.delete(id)) this.#deps.state.removeCheck(restoredCheckPrefix + id);
+  }
+
+  /**
+   * Called after each full reconciliation of an engine. It releases the services that the registrator does not compare.
+   * @param uncompared The services whose containers could not be compared yet.
+   */
+  async #onEngineCompared(engine: string, endpoint: string, uncompared: ReadonlySet<string>): Promise<void> {
     // An engine can have a new ID at the same endpoint, and its registrator then takes over the old services.
     const isThisEngine = (id: string): boolean => id === engine || this.#runs[id]?.endpoint === endpoint;
-    const compared = [...this.#uncompared].flatMap(([id, owner]) => (isThisEngine(owner) ? id : []));
-    for (const id of compared) this.#uncompared.delete(id);
-    const checkIds = compared.map((id) => restoredCheckPrefix + id).filter((id) => state.checks.has(id));
-    if (checkIds.length > 0) {
-      // The new ports must reach the catalog first.
-      await sync.waitForSync();
-      for (const id of checkIds) state.removeCheck(id);
-      void sync.syncChanges();
-    }
-    await this.#save(engine, endpoint);
+    const ids = [...this.#uncompared].flatMap(([id, owner]) => (isThisEngine(owner) ? id : []));
+    this.#release(ids.filter((id) => !uncompared.has(id)));
+    // While the former run stays on disk, another start of the agent withholds the remaining services again.
+    if (!ids.some((id) => uncompared.has(id))) await this.#save(engine, endpoint);
   }
 
   /** Returns the IDs of the restored checks that have connected to another address, so that their results are void. */
@@ -141,11 +171,15 @@ export class RestoredContainers implements SyncObserver {
     });
   }
 
-  #addCheck(serviceId: string): void {
+  /** Withholds a service, unless its port and its address cannot lead to another container. */
+  #addCheck(serviceId: string, engine: string): void {
     const { state, nodeName } = this.#deps;
     const entry = state.services.get(serviceId);
     const CheckID = restoredCheckPrefix + serviceId;
     if (entry?.origin !== 'registrator' || state.checks.has(CheckID)) return;
+    const { Meta, Port } = entry.service;
+    const isDynamic = hasReusableHostPort({ meta: Meta ?? {}, port: Port }) || readServiceMeta(Meta).hasDynamicAddress;
+    if (!isDynamic && this.#runs[engine]?.marksDynamicEndpoints === true) return;
     const check: HealthCheck = {
       Node: nodeName,
       CheckID,
@@ -173,7 +207,7 @@ export class RestoredContainers implements SyncObserver {
   /** After a failed write, the next reconciliation writes again. */
   async #save(engine: string, endpoint: string): Promise<void> {
     if (this.#deps.files === undefined) return;
-    const run = await this.#deps.currentRun(endpoint);
+    const run = { ...(await this.#deps.currentRun(endpoint)), marksDynamicEndpoints: true };
     // The order of the engines is kept, so that an unchanged run causes no write.
     const kept = Object.entries(this.#runs).filter(([id, other]) => id === engine || other.endpoint !== endpoint);
     this.#runs = { ...Object.fromEntries(kept), [engine]: run };
@@ -183,7 +217,7 @@ export class RestoredContainers implements SyncObserver {
 
 function decodeRuns(document: unknown): EngineRuns | undefined {
   const stored = fieldsOf(document);
-  const isRun = (entry: [string, unknown]): entry is [string, EngineRun] =>
+  const isRun = (entry: [string, unknown]): entry is [string, ComparedRun] =>
     typeof fieldsOf(entry[1])?.['endpoint'] === 'string';
   return stored && Object.fromEntries(Object.entries(stored).filter(isRun));
 }

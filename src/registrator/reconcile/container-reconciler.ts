@@ -50,6 +50,8 @@ export interface StepResult {
   readonly recheckMs: number | undefined;
   /** Whether that step only reviews the checks and the other instances, so that it needs no inspect request. */
   readonly isReview: boolean;
+  /** Whether the services were left as they are, because the table of cluster ports is not ready for them. */
+  readonly isPostponed?: true;
   /** The monotonic time of the inspection, in ms. */
   readonly inspectedMs: number;
 }
@@ -141,7 +143,7 @@ export class ContainerReconciler {
     } else {
       const translations = this.#translations;
       if (translations && !(await translations.prepare(record, mapping.services, settings))) {
-        return { kind, recheckMs: undefined, isReview: false, inspectedMs: nowMs };
+        return { kind, recheckMs: undefined, isReview: false, isPostponed: true, inspectedMs: nowMs };
       }
       const { hasConflict } = await this.#services.apply(
         record,

@@ -108,6 +108,7 @@ export class PortTranslations {
   /** Ends the translations to a container that has stopped. Its cluster ports stay assigned. */
   unlist(container: string): void {
     this.#deps.list.set(container, []);
+    this.#deps.list.confirm(container);
     this.#unflushed.delete(container);
   }
 

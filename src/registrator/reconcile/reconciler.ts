@@ -9,8 +9,15 @@
  */
 import { once, setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { type Clock, EngineError, type EngineEvent, type Logger, type Timer } from '../../interfaces/index.ts';
-import { Backoff, ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
+import {
+  type Clock,
+  type ContainerSummary,
+  EngineError,
+  type EngineEvent,
+  type Logger,
+  type Timer,
+} from '../../interfaces/index.ts';
+import { Backoff, ChangeIndex, ConcurrencyLimiter, nsPerMs, waitAtMost } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';
@@ -30,6 +37,7 @@ import { removeLeftovers } from './gliderlabs-cleanup.ts';
 import { NetworkOwners } from './network-owners.ts';
 import { ownershipOf } from './ownership-metadata.ts';
 import { PortTranslations } from './port-translations.ts';
+import { servicesOnReassignedPorts } from './reassigned-ports.ts';
 import { recoverPodmanServices } from './legacy-podman-services.ts';
 import { StoppingServices } from './stopping-services.ts';
 import { TaskStopWatch } from './task-stop-watch.ts';
@@ -44,6 +52,8 @@ const backendRetryFirstMs = 500;
 const backendRetryMaxMs = 15_000;
 /** Podman's `kill` event does not include the signal, so the container is inspected after this delay, in ms. */
 const killRecheckMs = 500;
+/** How long the cluster ports of the other containers wait for a slow one at startup, in ms. It saves writes to the table. */
+const firstScanWaitMs = 500;
 /** The maximum number of problems that `status` returns. */
 const problemsMax = 100;
 
@@ -83,6 +93,8 @@ class Reconciler implements Registrator {
   #eventLoop: Promise<void> | undefined;
   #fullRun: Promise<void> | undefined;
   #needsAnotherFullRun = false;
+  /** Whether the engine may have restarted since its last container list. */
+  #isNewConnection = false;
   #resyncTimer: Timer | undefined;
   #backendRetryTimer: Timer | undefined;
   #reconciledMs: number | undefined;
@@ -155,6 +167,7 @@ class Reconciler implements Registrator {
         prepare: async (signal) => void (await this.#identifyEngine(signal)),
         opened: () => {
           this.#engineConnection.up();
+          this.#isNewConnection = true;
           this.#deps.onEngineUp?.();
           this.#runFull();
         },
@@ -409,6 +422,7 @@ class Reconciler implements Registrator {
       await recoverPodmanServices(deps, this.#engineIds.own);
     }
     this.#adoptClaims(running);
+    if (this.#isNewConnection) this.#distrustRegistrations(settings.engine.id, listed.value);
     const { deregister } = this.#options;
     // Containers that own services are reconciled too. With `-deregister=never`, this applies only to containers that
     // are already tracked, because the services of the other containers must stay registered.
@@ -417,8 +431,9 @@ class Reconciler implements Registrator {
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
     const ids = new Set([...running, ...owners, ...this.#records.keys(), ...this.#pending]);
     this.#pending.clear();
-    await this.#reconcileEach([...ids]);
-    await this.#endFirstScan();
+    const scan = this.#reconcileEach([...ids]);
+    await this.#endFirstScan(scan);
+    await scan;
     this.#engineIds.recordRemoved(
       unknown.filter((id) => this.#writer.cache.ownedBy(id, this.#engineIds.own).length === 0),
     );
@@ -435,9 +450,27 @@ class Reconciler implements Registrator {
       const isFirst = this.#reconciledMs === undefined;
       this.#reconciledMs = this.#clock.wallMs();
       if (isFirst) this.#changes.increment();
-      if (!this.#stopping.signal.aborted) this.#deps.onReconciled?.(settings.engine.id);
+      const uncompared = new Set([...this.#uncomparedServices().values()].flat());
+      if (!this.#stopping.signal.aborted) this.#deps.onReconciled?.(settings.engine.id, uncompared);
     }
     this.#deps.metrics.gauge(['registrator', 'containers'], this.#records.size);
+  }
+
+  /** An engine that has restarted may have given the containers' ports to each other, without any event. */
+  #distrustRegistrations(engineId: string, running: readonly ContainerSummary[]): void {
+    this.#isNewConnection = false;
+    for (const record of this.#records.values()) record.isCompared = false;
+    const outdated = servicesOnReassignedPorts(this.#writer.cache.all(), running, this.#engineIds.own);
+    // With `-deregister=never`, the services of a container without a record are not compared, and must stay as they are.
+    const uncompared = new Set([...this.#uncomparedServices().values()].flat());
+    const ids = outdated.filter((id) => uncompared.has(id));
+    if (ids.length > 0) this.#deps.onServicesOutdated?.(engineId, ids);
+  }
+
+  /** Returns the IDs of the registered services of each container that has not been compared with them yet. */
+  #uncomparedServices(): Map<string, readonly string[]> {
+    const records = [...this.#records.values()].filter(({ isCompared }) => !isCompared);
+    return new Map(records.map((record) => [record.id, this.#services.idsOf(record)]));
   }
 
   async #reconcileEach(ids: readonly string[]): Promise<void> {
@@ -448,15 +481,13 @@ class Reconciler implements Registrator {
     await Promise.all(work);
   }
 
-  /** Gives the table the ports of all containers, and then registers the containers that have waited for it. */
-  async #endFirstScan(): Promise<void> {
+  /** Gives the table the ports of the containers, and then registers the containers that have waited for it. */
+  async #endFirstScan(scan: Promise<void>): Promise<void> {
     const list = this.#deps.hostPorts?.list;
     if (list === undefined) return;
-    // The table drops the containers that are not listed. That is wrong if the engine has only stopped responding.
-    const isInDoubt = !list.isComplete && [...this.#records.values()].some(({ hasFailed }) => hasFailed);
-    if (isInDoubt) await this.#inspector.list({ all: false });
+    await (list.isComplete ? scan : waitAtMost(this.#clock, firstScanWaitMs, scan));
     if (!this.#engineConnection.isUp || !this.#backendConnection.isUp || this.#stopping.signal.aborted) return;
-    list.endScan(this.#inspector.endpoint, 'scanned');
+    list.endScan(this.#inspector.endpoint, 'scanned', this.#uncomparedServices());
     if (!list.isComplete) await Promise.race([list.completed(), once(this.#stopping.signal, 'abort')]);
     await this.#reconcileEach(this.#translations!.postponed);
   }
@@ -530,6 +561,7 @@ class Reconciler implements Registrator {
           for (const { Id } of record.facts?.siblings ?? []) if (this.#records.has(Id)) this.#enqueue(Id, true);
         if (result.recheckMs !== undefined && record.timer === undefined)
           this.#enqueueLater(record, result.recheckMs, result.isReview);
+        if (result.isPostponed !== true) this.#confirmComparison(record);
         this.#forgetWhenDone(record, result);
         record.backoff.reset();
         record.hasFailed = false;
@@ -540,6 +572,14 @@ class Reconciler implements Registrator {
     }
     record.eventMs = undefined;
     record.worker = undefined;
+  }
+
+  #confirmComparison(record: ContainerRecord): void {
+    // The step that follows may have a newer inspection, or may write the services under other IDs.
+    if (record.needsAnotherStep || this.#stopping.signal.aborted) return;
+    record.isCompared = true;
+    this.#deps.hostPorts?.list.confirm(record.id);
+    this.#deps.onServicesCompared?.(this.#services.idsOf(record));
   }
 
   #handleFailure(record: ContainerRecord, error: Error): void {

@@ -50,7 +50,7 @@ export class LocalContainers {
   /** The ports by service ID, and by their own address and port. */
   #ports = new Map<string, ContainerPort>();
   #byEndpoint = new Map<string, ContainerPort>();
-  /** The services that the source has listed, or undefined before its first list. */
+  /** The services that the source has listed or has yet to compare, or undefined before its first list. */
   #listedIds: ReadonlySet<string> | undefined;
   #members: readonly string[] = [];
   #firstMembers: Promise<void> | undefined;
@@ -118,9 +118,10 @@ export class LocalContainers {
   update(): Promise<void> {
     if (this.#signal.aborted) return this.#updates;
     // A stopped container leaves the table at once. A new one enters it when the host is prepared for it.
-    const current = this.#options.containerPorts.list();
+    const current = this.#currentPorts();
     if (current !== undefined) {
-      const ids = new Set(current.filter(isValidPort).map(({ serviceId }) => serviceId));
+      const listedIds = current.filter(isValidPort).map(({ serviceId }) => serviceId);
+      const ids = new Set([...listedIds, ...this.#options.containerPorts.uncomparedIds()]);
       if (!isDeepStrictEqual(ids, this.#listedIds)) this.#onChange();
       this.#listedIds = ids;
       this.#setPorts(inSameRuns(current, [...this.#ports.values()]));
@@ -141,9 +142,25 @@ export class LocalContainers {
     await this.#firstMembers;
   }
 
+  /** Returns the listed ports, and those that the table still has for containers that could not be inspected yet. */
+  #currentPorts(): readonly ContainerPort[] | undefined {
+    const { containerPorts } = this.#options;
+    const listed = containerPorts.list();
+    if (listed === undefined) return undefined;
+    const isReplaced = (kept: ContainerPort): boolean =>
+      listed.some(
+        ({ serviceId, address, run, clusterPort }) =>
+          serviceId === kept.serviceId ||
+          (address === kept.address && run !== kept.run) ||
+          (clusterPort !== undefined && clusterPort === kept.clusterPort),
+      );
+    const kept = [...containerPorts.uncomparedIds()].flatMap((id) => this.#ports.get(id) ?? []);
+    return [...listed, ...kept.filter((port) => !isReplaced(port))];
+  }
+
   async #prepareHost(): Promise<void> {
-    const { containerPorts, readFile, dockerAcceptsMark } = this.#options;
-    const prepared = containerPorts.list()?.filter(isValidPort);
+    const { readFile, dockerAcceptsMark } = this.#options;
+    const prepared = this.#currentPorts()?.filter(isValidPort);
     const ports = prepared ?? [...this.#ports.values()];
     const hasDocker = ports.some(({ engine }) => engine === 'docker');
     const hasRules = this.#kernel.has('containers');
@@ -154,7 +171,7 @@ export class LocalContainers {
       this.#hasUserlandProxy = (await readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1';
     }
     if (prepared !== undefined && hasRules) await this.#bridgePorts.update(prepared);
-    if (prepared !== undefined) this.#setPorts(inSameRuns(containerPorts.list() ?? [], prepared));
+    if (prepared !== undefined) this.#setPorts(inSameRuns(this.#currentPorts() ?? [], prepared));
     if (!isDeepStrictEqual(before, [this.#filterError, this.#hasUserlandProxy])) this.#writePorts();
     this.#report();
     this.#save();

@@ -636,6 +636,9 @@ function summaryOf(container: FakeContainer): ContainerSummary {
     State: container.status,
     Status: isUp(container) ? `Up 1 minute${suffix}` : `Exited (${container.exitCode})`,
     Labels: container.spec.labels ?? {},
+    Ports: Object.values(isUp(container) ? container.bindings : {}).flatMap((bindings) =>
+      bindings.map(({ HostPort }) => ({ PublicPort: Number(HostPort) })),
+    ),
   };
 }
 

@@ -52,6 +52,8 @@ export class SimulatedHost {
   readonly probes: string[] = [];
   /** Whether the agent knows that the tokens permit its own instances. */
   knowsPermissions = true;
+  /** The services whose containers could not be inspected yet. */
+  uncomparedIds = new Set<string>();
   routingMesh: string[] = [];
   #ports: ContainerPort[] | undefined = [];
   #local: CheckServiceNode[] = [];
@@ -95,7 +97,12 @@ export class SimulatedHost {
       readFile: async (path) => this.procFiles[path],
       streams: { connect: this.#connect },
       datagrams: { bind: async (local) => ({ local, send() {}, close() {} }) },
-      containerPorts: { list: () => this.#ports, isRoutingMesh: (id) => this.routingMesh.includes(id), onChange },
+      containerPorts: {
+        list: () => this.#ports,
+        uncomparedIds: () => this.uncomparedIds,
+        isRoutingMesh: (id) => this.routingMesh.includes(id),
+        onChange,
+      },
       localServices: () => this.#local.map(({ Service }) => Service),
       ownInstances: {
         of: (name, _token, accepted) =>

@@ -1,6 +1,7 @@
 /** Builds the metadata that tells other hosts how a service is called by name. */
 import { callMetaKeys } from '../../../model/index.ts';
 import { composeLabels, labelsOf } from '../../engine/container-facts.ts';
+import { isDynamicAddress } from '../addresses/dynamic-address.ts';
 import { hostPortMeta } from '../ports/host-port-reuse.ts';
 import { isInRoutingMesh, type Translation } from '../translation.ts';
 import type { ContainerContext, ServiceDraft } from './definition-inputs.ts';
@@ -17,6 +18,7 @@ export function callMeta(
     [callMetaKeys.clusterPort, translation?.clusterPort?.toString()],
     [callMetaKeys.access, translation?.isPublished === false ? settings.clusterPortAccess : undefined],
     [callMetaKeys.hostPort, translation?.clusterPort === undefined ? hostPortKind(context, draft) : undefined],
+    [callMetaKeys.address, isDynamicAddress(facts, draft.located.address) ? 'dynamic' : undefined],
     [callMetaKeys.baseName, baseName],
     [callMetaKeys.sharedName, applied.flag('shared_name')?.value === true ? 'true' : undefined],
     [callMetaKeys.project, labelsOf(facts.inspect)[composeLabels.project]],

@@ -227,6 +227,24 @@ describe('the list of container ports', () => {
     expect(host.backend.writes).toHaveLength(writes);
   });
 
+  test('a container whose inspection hangs at startup does not delay the cluster ports of the others', async () => {
+    const host = await new HostWithTable().startAgent();
+    const stuck = await host.start('a', unpublished);
+    await host.stopAgent();
+    host.run('b', unpublished);
+    const inspect = host.engine.inspectContainer.bind(host.engine);
+    host.engine.inspectContainer = async (id, signal) => {
+      if (id === stuck) await sleep(host.clock, 10_000, signal);
+      return await inspect(id, signal);
+    };
+    await host.startAgent();
+    await host.settle(500);
+    const state = () => [host.ids.length, host.listed.length, [...host.list.uncomparedIds()], host.untranslated];
+    expect(state()).toEqual([2, 1, ['reghost:a:5432'], []]);
+    await host.settle(10_000);
+    expect(state()).toEqual([2, 2, [], []]);
+  });
+
   test('an entry stays while the container is stopping, paused or unhealthy, and while Docker is down', async () => {
     const host = await new HostWithTable().startAgent();
     await host.start('db', { ...unpublished, healthcheck: { Test: ['CMD', 'true'] } });
