@@ -285,12 +285,13 @@ Resources:
                   : "${ECS_CLUSTER:=default}"
                   : "${DOCKER_SOCKET:=/var/run/docker.sock}"
 
-                  readonly container=portolan agent_uid=8500
-                  readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
-                  readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
-                  readonly setup=/etc/ecs/portolan-setup.sh setup_unit=portolan-setup.service
-                  readonly docker_timeout_s=120 attempts_max=5 setup_retry_s=30
-                  readonly reserved_memory_mib=256
+                  define_constants() {
+                    readonly container=portolan agent_uid=8500 attempts_max=5 setup_retry_s=30
+                    readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
+                    readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
+                    readonly setup=/etc/ecs/portolan-setup.sh setup_unit=portolan-setup.service
+                    readonly reserved_memory_mib=256
+                  }
 
                   log() { echo "portolan: $*"; }
                   die() {
@@ -299,11 +300,11 @@ Resources:
                   }
 
                   await() {
-                    local timeout=$1 what=$2 deadline=$((SECONDS + $1))
-                    shift 2
+                    local what=$1 deadline=$((SECONDS + PORTOLAN_READY_TIMEOUT))
+                    shift
                     until "$@" >/dev/null 2>&1; do
                       if ((SECONDS >= deadline)); then
-                        log "timed out after $timeout s waiting for $what" >&2
+                        log "timed out after $PORTOLAN_READY_TIMEOUT s waiting for $what" >&2
                         return 1
                       fi
                       sleep 1
@@ -326,29 +327,11 @@ Resources:
                       "http://$metadata_address/latest/$1" "${@:2}"
                   }
                   instance_metadata() { imds_request "meta-data/$1" -H "X-aws-ec2-metadata-token: $token"; }
-                  local_api() { curl -sSf --noproxy '*' --max-time 5 "http://127.0.0.1:8500/v1/$1" "${@:2}"; }
+                  local_api() { curl -sSf --noproxy '*' --max-time 5 "http://127.0.0.1:$1/v1/$2" "${@:3}"; }
 
                   aws_cli() {
                     command -v aws >/dev/null || yum install -qy awscli >&2 || return
                     aws --region "$region" "$@"
-                  }
-
-                  start_setup_unit() {
-                    systemctl disable --now --no-block ecs.service
-                    install -D -m 700 "$0" "$setup"
-                    cat >"/etc/systemd/system/$setup_unit" <<END
-                  [Unit]
-                  Description=Set up Portolan and ECS
-                  After=docker.service network-online.target
-                  [Service]
-                  ExecStart=/bin/bash $setup
-                  Restart=on-failure
-                  RestartSec=$setup_retry_s
-                  [Install]
-                  WantedBy=multi-user.target
-                  END
-                    systemctl enable --now --no-block "$setup_unit"
-                    log "the setup continues in $setup_unit"
                   }
 
                   signal_stack() {
@@ -560,14 +543,14 @@ Resources:
                     if [ -z "$PORTOLAN_STACK" ]; then
                       docker exec "$container" portolan health
                     elif has_flag -server; then
-                      token_header | local_api operator/raft/configuration -H @- | grep "\"Address\":\"$address:[^}]*\"Voter\":true"
+                      token_header | local_api 8500 operator/raft/configuration -H @- | grep "\"Address\":\"$address:[^}]*\"Voter\":true"
                     else
-                      [[ $(local_api status/leader) == *:* ]]
+                      [[ $(local_api 8500 status/leader) == *:* ]]
                     fi
                   }
                   is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
                   is_ready_or_crashing() { is_ready || is_crashing; }
-                  is_registered() { curl -sf --noproxy '*' --max-time 5 http://127.0.0.1:51678/v1/metadata | grep '"ContainerInstanceArn":"arn:'; }
+                  is_registered() { local_api 51678 metadata | grep '"ContainerInstanceArn":"arn:'; }
 
                   start_agent() {
                     [ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
@@ -579,43 +562,60 @@ Resources:
                     fi
                     define_container
                     start_container
-                    if ! await "$PORTOLAN_READY_TIMEOUT" 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
+                    if ! await 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
                       docker logs --tail 50 "$container" >&2
                       die 'the agent did not become ready; its last log lines are above'
                     fi
                     log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
                   }
 
-                  if [ -n "$PORTOLAN_STACK" ] && [ "$0" != "$setup" ]; then
-                    start_setup_unit
-                    exit
-                  fi
+                  set_up() {
+                    token=$(imds_request api/token -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300') ||
+                      die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
+                    address=$(instance_metadata local-ipv4)
+                    region=$(instance_metadata placement/region)
+                    name=$(instance_metadata instance-id)
+                    [ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
+                    validate_settings
+                    validate_update
 
-                  token=$(imds_request api/token -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300') ||
-                    die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
-                  address=$(instance_metadata local-ipv4)
-                  region=$(instance_metadata placement/region)
-                  name=$(instance_metadata instance-id)
-                  [ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
-                  validate_settings
-                  validate_update
+                    gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
+                    [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 
-                  await "$docker_timeout_s" 'the Docker daemon' docker info
-                  gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
-                  [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
+                    by_name=false
+                    [ "$PORTOLAN_TASK_DNS $PORTOLAN_RUN $PORTOLAN_NETWORK" != 'true user-data host' ] || by_name=true
+                    configure_ecs
+                    configure_firewall
+                    configure_agent
+                    if [ "$PORTOLAN_RUN" = daemon ]; then log "prepared instance $name for the daemon service"; else start_agent; fi
 
-                  by_name=false
-                  [ "$PORTOLAN_TASK_DNS $PORTOLAN_RUN $PORTOLAN_NETWORK" != 'true user-data host' ] || by_name=true
-                  configure_ecs
-                  configure_firewall
-                  configure_agent
-                  if [ "$PORTOLAN_RUN" = daemon ]; then log "prepared instance $name for the daemon service"; else start_agent; fi
-                  [ -n "$PORTOLAN_STACK" ] || exit 0
+                    systemctl enable --now --no-block ecs.service
+                    if [ -n "$PORTOLAN_STACK" ]; then
+                      await 'the ECS agent to register' is_registered
+                      [ "$PORTOLAN_RUN" != daemon ] || await 'the daemon task' is_ready
+                    fi
+                    systemctl disable "$setup_unit"
+                  }
 
-                  systemctl enable --now --no-block ecs.service
-                  await "$PORTOLAN_READY_TIMEOUT" 'the ECS agent to register' is_registered
-                  [ "$PORTOLAN_RUN" != daemon ] || await "$PORTOLAN_READY_TIMEOUT" 'the daemon task' is_ready
-                  systemctl disable "$setup_unit"
+                  define_constants
+                  systemctl disable --now --no-block ecs.service
+                  export "${!PORTOLAN_@}" ECS_CLUSTER DOCKER_SOCKET
+                  { export -p; declare -f; echo 'set -euo pipefail; define_constants; set_up'; } | install -D -m 700 /dev/stdin "$setup"
+                  cat >"/etc/systemd/system/$setup_unit" <<END
+                  [Unit]
+                  Description=Set up Portolan and ECS
+                  Wants=docker.service
+                  After=docker.service network-online.target
+                  [Service]
+                  ExecStart=/bin/bash $setup
+                  Restart=on-failure
+                  RestartSec=$setup_retry_s
+                  [Install]
+                  WantedBy=multi-user.target
+                  END
+                  systemctl enable "$setup_unit"
+                  systemctl restart --no-block "$setup_unit"
+                  log "the setup continues in $setup_unit"
 
   Instances:
     Type: AWS::AutoScaling::AutoScalingGroup
