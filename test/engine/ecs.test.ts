@@ -6,17 +6,11 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
-import { InstanceSystem } from './ecs/support/instance-system.ts';
+import { InstanceSystem, openFilesMax } from './ecs/support/instance-system.ts';
+import { createRequestOf, metadataFileName, shippedDefinition } from './ecs/support/task-container.ts';
 import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
-import {
-  EcsInstance,
-  instanceAddress,
-  instanceName,
-  joinString,
-  serverAddress,
-  taskArguments,
-} from './ecs/support/ecs-instance.ts';
+import { EcsInstance, instanceAddress, instanceName, joinString, serverAddress } from './ecs/support/ecs-instance.ts';
 import { pollCommand } from './support/poll-command.ts';
 import { realConsul } from '../helpers/engine/images/program-image.ts';
 
@@ -102,6 +96,12 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     );
   }
 
+  async function expectNoFindings(): Promise<void> {
+    const report = await build.engine.api.exec('portolan', ['portolan', 'doctor']);
+    expect(report).toMatch(/^No problems found\./);
+    expect(report).toContain(`\nAdvertise address: ${instanceAddress}\n`);
+  }
+
   test('the test network is isolated', async () => {
     // Neither address may be reachable. The first is the test machine's end of the removed veth link, and the second is
     // an arbitrary outside address.
@@ -113,9 +113,14 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
   });
 
   describe('the user data script', () => {
-    test.each(['bridge', 'host'])(
-      'with network %s, the agent starts, joins by tag and registers containers',
-      async (network) => {
+    test.each([
+      ['bridge', 2],
+      ['host', 1],
+    ])(
+      'with network %s and a metadata hop limit of %d, the agent joins with the instance role, registers containers, and leaves when it is stopped',
+      async (network, hopLimit) => {
+        await instance.setHopLimit(hopLimit);
+        const before = instance.requests.length;
         const output = await instance.userData({
           ECS_CLUSTER: 'staging',
           PORTOLAN_JOIN: joinString,
@@ -129,6 +134,10 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
           network === 'host' ? /^host$/ : /^(bridge|default)$/,
         );
         await waitForJoin(instanceName);
+        const requests = instance.requests.slice(before);
+        expect(requests.filter(({ name }) => name === 'ec2').map(({ status }) => status)).toEqual([200, 200]);
+        expect(requests.filter(({ name, path }) => name === 'metadata' && path.includes('/iam/')).length).toBe(2);
+        expect(await log()).not.toMatch(/instance-secret|instance-session/);
         await expectRegistration();
         const format = '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}';
         expect(await build.engine.docker('inspect', '--format', format, 'portolan')).toBe('true [ALL]');
@@ -144,8 +153,34 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         );
         expect(leader).toBe(`"${serverAddress}:8300"`);
         await expectDnsAtGateway();
+        await expectNoFindings();
+
+        // Docker stops the container in the same way when the instance shuts down.
+        await build.engine.docker('stop', 'portolan');
+        expect(await build.engine.docker('inspect', '--format', '{{.State.ExitCode}}', 'portolan')).toBe('0');
+        await waitUntil(
+          'the member to have left',
+          async () => (await instance.members())[instanceName]?.status === 'left',
+        );
       },
     );
+
+    test('outside a stack, a failing pull keeps ECS off, and a later attempt starts the agent and then ECS', async () => {
+      // Nothing listens on this port of the instance.
+      const image = '127.0.0.1:1/portolan';
+      // The setup must keep a setting that is not exported, and must not repeat the user's own commands.
+      const before = `PORTOLAN_IMAGE=${image}\necho once >>/run/own-command\n`;
+      await expect(instance.userData({ PORTOLAN_JOIN: joinString }, before)).rejects.toThrow(
+        `cannot pull ${image} (attempt 5 of 5)`,
+      );
+      expect([system.isEcsStarted, await system.willRepeatSetup()]).toEqual([false, true]);
+
+      await build.engine.docker('tag', 'portolan', image);
+      await system.attemptSetup(build.engine);
+      expect([system.isEcsStarted, await system.willRepeatSetup()]).toEqual([true, false]);
+      await waitForJoin(instanceName);
+      expect(await instance.file('/run/own-command')).toBe('once');
+    });
 
     test('with an image that predates virtual addresses, the script redirects port 53 instead', async () => {
       await build.engine.docker(
@@ -162,18 +197,6 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       expect(output).toContain('this image is too old for virtual addresses');
       await expectRegistration();
       await expectDnsAtGateway();
-    });
-
-    test('the agent calls EC2 with the instance role from inside its container', async () => {
-      const before = instance.requests.length;
-      await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' });
-      await waitForJoin(instanceName);
-      const requests = instance.requests.slice(before);
-      expect(requests.filter(({ name }) => name === 'ec2').map(({ status }) => status)).toEqual([200, 200]);
-      expect(requests.filter(({ name, path }) => name === 'metadata' && path.includes('/iam/')).length).toBe(2);
-      const output = await log();
-      expect(output).not.toContain('instance-secret');
-      expect(output).not.toContain('instance-session');
     });
 
     test('a second run of the script changes nothing, unless a changed setting makes the agent leave and restart', async () => {
@@ -212,17 +235,6 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       });
     });
 
-    test('docker stop, as at instance shutdown, makes the agent leave gracefully', async () => {
-      await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' });
-      await waitForJoin(instanceName);
-      await build.engine.docker('stop', 'portolan');
-      expect(await build.engine.docker('inspect', '--format', '{{.State.ExitCode}}', 'portolan')).toBe('0');
-      await waitUntil(
-        'the member to have left',
-        async () => (await instance.members())[instanceName]?.status === 'left',
-      );
-    });
-
     test('the script can configure the instance as a server', async () => {
       await instance.userData({ PORTOLAN_JOIN: '', PORTOLAN_ARGS: '-datacenter=own -server -bootstrap-expect=1' });
       let peers = '';
@@ -247,11 +259,13 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       ],
     ])('the user data script rejects %o', async (settings, reason) => {
       await expect(instance.userData(settings)).rejects.toThrow(reason);
+      expect(system.isEcsStarted).toBe(false);
     });
 
     test("the script fails with the agent's last log lines if the agent does not start", async () => {
       const wrong = instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_ARGS: '-datacenter=not/one' });
       await expect(wrong).rejects.toThrow(/datacenter cannot be "not\/one"/);
+      expect(system.isEcsStarted).toBe(false);
     });
   });
 
@@ -269,28 +283,15 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await instance.setHopLimit(2);
       await waitForJoin(instanceName);
     });
-
-    test('an agent on the host network joins despite the hop limit', async () => {
-      await instance.setHopLimit(1);
-      await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'host' });
-      await waitForJoin(instanceName);
-    });
   });
 
   describe('as a task of a daemon service', () => {
-    /** The variables that the ECS agent sets for a task with a role. */
-    const taskVariables = {
-      AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/v2/credentials/7e6d',
-      AWS_EXECUTION_ENV: 'AWS_ECS_EC2',
-      ECS_CONTAINER_METADATA_URI_V4: 'http://169.254.170.2/v4/c0ffee',
-    };
-
     beforeAll(() => instance.userData({ PORTOLAN_RUN: 'daemon' }), limitMs);
 
-    async function startTask(file: string, options: { readonly metadataFile: boolean }): Promise<void> {
+    async function startTask(network: 'bridge' | 'host', options: { readonly metadataFile: boolean }): Promise<void> {
       await mkdir(join(instance.folder, 'metadata'), { recursive: true });
       await writeFile(
-        join(instance.folder, 'metadata/ecs-container-metadata.json'),
+        join(instance.folder, 'metadata', metadataFileName),
         JSON.stringify({
           Cluster: 'staging',
           PortMappings: [
@@ -298,40 +299,37 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
             { ContainerPort: 8301, HostPort: 8301, BindIp: '0.0.0.0', Protocol: 'udp' },
           ],
           Networks: [
-            file.includes('host') ? { NetworkMode: 'host' } : { NetworkMode: 'bridge', IPv4Addresses: ['172.17.0.2'] },
+            network === 'host' ? { NetworkMode: 'host' } : { NetworkMode: 'bridge', IPv4Addresses: ['172.17.0.2'] },
           ],
           MetadataFileStatus: 'READY',
           HostPrivateIPv4Address: instanceAddress,
         }),
       );
-      const given = await taskArguments(file, {
-        socket: build.socket,
-        folder: instance.folder,
-        gateway: await build.engine.docker(
-          'network',
-          'inspect',
-          'bridge',
-          '--format',
-          '{{(index .IPAM.Config 0).Gateway}}',
-        ),
-        variables: {
-          ...taskVariables,
-          // The endpoint is set to an IP address, because the simulated API has no DNS name.
-          AWS_ENDPOINT_URL_EC2: 'http://10.0.1.2',
-          ...(options.metadataFile && {
-            ECS_CONTAINER_METADATA_FILE: '/opt/ecs/metadata/1/ecs-container-metadata.json',
-          }),
-        },
+      const format = '{{(index .IPAM.Config 0).Gateway}}';
+      const shipped = await shippedDefinition(network, {
+        '"/var/run"': `"${build.socketDir}"`,
+        // The simulated instance has its own /etc, but shares /var/lib with the test machine.
+        '/var/lib/portolan': join(instance.folder, 'data'),
+        '172.17.0.1': await build.engine.docker('network', 'inspect', 'bridge', '--format', format),
       });
-      await build.engine.run(
-        ...['--name', 'portolan', '--hostname', 'staging-1'],
-        ...['-v', `${instance.folder}/metadata:/opt/ecs/metadata/1:ro`],
-        // Docker 25 and later run the health check only every 5 s during the start period, so the test shortens that
-        // interval. Older versions have no `--health-start-interval` flag.
-        ...(build.engine.kind === 'docker-28' ? ['--health-start-period=30s', '--health-start-interval=1s'] : []),
-        ...given,
-        retrySoon,
-      );
+      const agent = shipped.containerDefinitions[0]!;
+      const container = {
+        ...agent,
+        command: [...agent.command!, retrySoon],
+        // The simulated API has no DNS name, and the Consul server is not secured.
+        environment: [...agent.environment!, { name: 'AWS_ENDPOINT_URL_EC2', value: 'http://10.0.1.2' }],
+        secrets: [],
+        healthCheck: { ...agent.healthCheck!, interval: 1, startPeriod: 0 },
+      };
+      const request = createRequestOf({ ...shipped, taskRoleArn: 'arn:aws:iam::123456789012:role/task' }, container, {
+        cluster: 'staging',
+        taskArn: 'arn:aws:ecs:eu-west-1:123456789012:task/staging/1',
+        endpointId: 'c0ffee',
+        metadataDirectory: options.metadataFile ? join(instance.folder, 'metadata') : undefined,
+        parameters: new Map(),
+        openFilesMax: await openFilesMax(),
+      });
+      await build.engine.api.start(await build.engine.api.createNamed('portolan', request));
       await waitUntil('the task to be healthy', async () => {
         const { State } = await build.engine.api.inspect('portolan');
         if (State.Status === 'exited') throw new Error(await log());
@@ -342,7 +340,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     test("a bridge task uses the metadata file's address and the task credentials, regardless of the hop limit", async () => {
       await instance.setHopLimit(1);
       const before = instance.requests.length;
-      await startTask('task-definition-bridge.json', { metadataFile: true });
+      await startTask('bridge', { metadataFile: true });
       await waitForJoin(instanceName);
       expect(await log()).toMatch(/10\.0\.1\.10 \(from ECS metadata file/);
       const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
@@ -350,12 +348,13 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       expect(requests.filter((each) => each.startsWith('metadata '))).toEqual([]);
       await expectRegistration();
       await expectDnsAtGateway();
+      await expectNoFindings();
     });
 
     test('a host network task uses the interface address and the task credentials', async () => {
       await instance.setHopLimit(1);
       const before = instance.requests.length;
-      await startTask('task-definition-host.json', { metadataFile: true });
+      await startTask('host', { metadataFile: true });
       await waitForJoin(instanceName);
       expect(await log()).toMatch(/10\.0\.1\.10 \(from interface ens5/);
       const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
@@ -364,14 +363,14 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     });
 
     test('a bridge task without the metadata file gets its address from the metadata service', async () => {
-      await startTask('task-definition-bridge.json', { metadataFile: false });
+      await startTask('bridge', { metadataFile: false });
       await waitForJoin(instanceName);
       expect(await log()).toMatch(/10\.0\.1\.10 \(from cloud metadata, EC2 instance metadata v2/);
     });
 
     test('a bridge task without the metadata file logs how to raise the hop limit if that limit is 1', async () => {
       await instance.setHopLimit(1);
-      await startTask('task-definition-bridge.json', { metadataFile: false });
+      await startTask('bridge', { metadataFile: false });
       const output = await waitForLog('--http-put-response-hop-limit 2, or set -advertise');
       expect(output).toMatch(/\[WARN\].*the EC2 metadata token request timed out/);
     });

@@ -13,6 +13,12 @@ const stdoutStream = 1;
 interface ContainerInspect {
   readonly RestartCount: number;
   readonly State: { readonly Status: string; readonly Running: boolean; readonly Health?: { readonly Status: string } };
+  readonly NetworkSettings: {
+    readonly Ports: Readonly<
+      Record<string, readonly { readonly HostIp: string; readonly HostPort: string }[] | null>
+    > | null;
+    readonly Networks: Readonly<Record<string, { readonly IPAddress: string }>>;
+  };
 }
 
 export interface LifecycleEvent {
@@ -49,8 +55,23 @@ export class EngineApi {
     return (await this.#json<{ Id: string }>('POST', '/containers/create', options)).Id;
   }
 
+  /** Creates a container from the complete body of the request, and returns its ID. */
+  async createNamed(name: string, body: object): Promise<string> {
+    return (await this.#json<{ Id: string }>('POST', `/containers/create?name=${name}`, body)).Id;
+  }
+
   async start(container: string): Promise<void> {
     await this.#send('POST', `/containers/${container}/start`);
+  }
+
+  /** Stops the container gracefully. It succeeds if the container has already stopped. */
+  async stop(container: string, timeoutS: number): Promise<void> {
+    await this.#send('POST', `/containers/${container}/stop?t=${timeoutS}`, undefined, 304);
+  }
+
+  /** Resolves as soon as the container is not running. */
+  async wait(container: string): Promise<void> {
+    await this.#send('POST', `/containers/${container}/wait`);
   }
 
   async kill(container: string): Promise<void> {

@@ -11,10 +11,12 @@ import { Stack } from '../../helpers/cloudformation.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
+import { earlierRelease } from '../calls-by-name/releases.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { ContainerInstance } from './support/container-instance.ts';
-import type { Task, TaskDefinition } from './support/ecs-agent-mock.ts';
+import type { Task } from './support/ecs-agent-mock.ts';
 import { registryHost, registryPassword } from './support/registry-mock.ts';
+import { shippedDefinition, type TaskDefinition } from './support/task-container.ts';
 import { externalAddress, servicesAddress, Vpc, vpcCidr } from './support/vpc.ts';
 
 const run = promisify(execFile);
@@ -25,6 +27,7 @@ const testTimeoutMs = 900_000;
 const waitTimeoutMs = 120_000;
 
 const image = `${registryHost}/portolan:latest`;
+const ec2Endpoint = `AWS_ENDPOINT_URL_EC2=http://${servicesAddress}`;
 const stackOf = (name: string, parameters: Readonly<Record<string, string>>): Stack =>
   new Stack(name, {
     Image: image,
@@ -39,18 +42,41 @@ const serverStack = stackOf('servers', { Role: 'server', Size: '1' });
 const clientStack = stackOf('clients', { Size: '2' });
 
 /** Reads a shipped task definition and replaces the placeholders for its images. */
-async function taskDefinition(name: string): Promise<TaskDefinition> {
-  const text = await readFile(join(repository, `ecs/task-definition-${name}.json`), 'utf8');
-  return JSON.parse(
-    text.replaceAll('"image": "portolan"', `"image": "${image}"`).replace('"image": "shop"', '"image": "acme/one"'),
-  ) as TaskDefinition;
-}
+const taskDefinition = (name: string): Promise<TaskDefinition> =>
+  shippedDefinition(name, {
+    '"image": "portolan"': `"image": "${image}"`,
+    '"image": "shop"': '"image": "acme/one"',
+    // The data directory is moved to the instance's private /run, because Docker would otherwise create it on the test
+    // machine.
+    '/var/lib/portolan': '/run/portolan',
+  });
+
+/** Defines a task with a dynamic host port that responds with `FAMILY:80`. */
+const webServer = (family: string): TaskDefinition => ({
+  family,
+  networkMode: 'bridge',
+  containerDefinitions: [
+    {
+      name: 'web',
+      image: 'acme/plain',
+      command: ['serve', family, '80'],
+      stopTimeout: 0,
+      portMappings: [{ containerPort: 80 }],
+    },
+  ],
+});
+
+const idsOf = (task: Task): string[] => [...task.containers.values()].map(({ id }) => id);
+const hostPortOf = (task: Task): number => task.containers.get('web')!.hostPorts.get('80/tcp')!;
+/** Returns the address and the dynamic host port of a task. */
+const endpointOf = ([{ address }, task]: readonly [ContainerInstance, Task]): string =>
+  `${address}:${hostPortOf(task)}`;
 
 /** Builds the agent's image, pointed at the simulated EC2 API, and unpacks it into a directory. */
 async function buildImage(dir: string): Promise<void> {
   const build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
   try {
-    await writeFile(join(dir, 'Dockerfile'), `FROM portolan\nENV AWS_ENDPOINT_URL_EC2=http://${servicesAddress}\n`);
+    await writeFile(join(dir, 'Dockerfile'), `FROM portolan\nENV ${ec2Endpoint}\n`);
     await build.cli(['build', '-t', 'in-vpc', dir], { env: { DOCKER_BUILDKIT: '0' } });
     await build.cli(['save', '-o', join(dir, 'image.tar'), 'in-vpc']);
     await run('tar', ['-C', dir, '-xf', join(dir, 'image.tar')]);
@@ -68,10 +94,9 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   let server: ContainerInstance;
   let first: ContainerInstance;
   let second: ContainerInstance;
-  let broken: ContainerInstance;
-  let brokenOutput: Promise<string>;
-  let replacement: ContainerInstance;
-  let replacementOutput: Promise<string>;
+  /** An instance whose agent is of version 0.3.0. */
+  let earlier: ContainerInstance;
+  let orders: Task;
   let shop: TaskDefinition;
   let shopTasks: readonly (readonly [ContainerInstance, Task])[];
 
@@ -97,24 +122,15 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     for (const name of ['server.secret', 'host.secret']) vpc.aws.parameters.set(`/portolan/${name}`, await read(name));
     adminToken = await read('admin.token');
     shop = await taskDefinition('example');
-    // These two instances spend half a minute retrying the pull, so they boot in the background.
-    broken = await launch(stackOf('broken', { Image: `${registryHost}/portolan:missing` }));
-    brokenOutput = broken.boot().catch(String);
-    replacement = await launch(clientStack);
-    vpc.aws.replacements.add(replacement.id);
-    vpc.aws.withoutRegistry.add(replacement.id);
-    replacementOutput = replacement.boot().catch(String);
     server = await boot(serverStack);
-    first = await boot(clientStack);
-    second = await boot(clientStack);
+    [first, second] = await Promise.all([boot(clientStack), boot(clientStack)]);
   }, testTimeoutMs);
 
   afterAll(async () => {
-    await Promise.all([brokenOutput, replacementOutput]);
     await Promise.all(launched.map((instance) => instance.terminate()));
     await vpc.close();
-    // Docker leaves the tasks' empty parent cgroup behind, in one hierarchy or in several.
-    await run('find', ['/sys/fs/cgroup', '-maxdepth', '2', '-name', 'ecstasks.slice', '-delete']).catch(
+    // Docker leaves the tasks' empty parent cgroups behind, in one hierarchy or in several.
+    await run('find', ['/sys/fs/cgroup', '-maxdepth', '3', '-name', 'ecstasks*.slice', '-delete']).catch(
       () => undefined,
     );
     await rm(dir, { recursive: true, force: true });
@@ -132,14 +148,25 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
         { name: 'sh', image: 'acme/plain', dnsServers, command: ['sh', '-c', `exec 2>&1; ${script}`] },
       ],
     });
-    await instance.engine.docker('wait', containers.get('sh')!);
-    return instance.engine.api.logs(containers.get('sh')!);
+    const { id } = containers.get('sh')!;
+    await instance.engine.api.wait(id);
+    return instance.engine.api.logs(id);
   }
 
-  /** Returns the address and the dynamic host port of a task of the example service. */
-  async function endpointOf([instance, task]: readonly [ContainerInstance, Task]): Promise<string> {
-    const binding = await instance.engine.docker('port', task.containers.get('web')!, '80');
-    return `${instance.address}:${/\d+$/.exec(binding)![0]}`;
+  /** Calls a URL five times from a new task, and returns the distinct responses and errors. */
+  async function callFrom(instance: ContainerInstance, url: string): Promise<string> {
+    const output = await inTask(instance, `for n in 1 2 3 4 5; do wget -qO- ${url}; done`);
+    return [...new Set(output.split('\n'))].join('\n');
+  }
+
+  /** Waits until calls by name reach the service of a {@link webServer}. */
+  async function waitForCalls(caller: ContainerInstance, family: string): Promise<void> {
+    let output = '';
+    await pollCommand(
+      () => `calls from ${caller.id} to ${family}, not:\n${output}`,
+      async () => (output = await callFrom(caller, `http://${family}.virtual.consul/`)) === `${family}:80`,
+      waitTimeoutMs,
+    );
   }
 
   const runShopTasks = (): Promise<typeof shopTasks> =>
@@ -168,7 +195,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   /** Waits for further calls of such a task, and verifies that none of its calls has failed. */
   async function expectMoreCalls(task: Task): Promise<void> {
     const calls = async (): Promise<string[]> =>
-      (await first.engine.api.logs(task.containers.get('web')!)).trim().split('\n');
+      (await first.engine.api.logs(task.containers.get('web')!.id)).trim().split('\n');
     const before = (await calls()).length;
     await waitUntil('more calls', async () => (await calls()).length > before + 10, waitTimeoutMs);
     expect(new Set(await calls())).toEqual(new Set(['well']));
@@ -177,7 +204,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   async function expectCallByName(): Promise<void> {
     const task = await startCaller();
     await expectMoreCalls(task);
-    await first.engine.docker('kill', ...task.containers.values());
+    await first.engine.docker('kill', ...idsOf(task));
   }
 
   async function expectInstanceRoleBlocked(instance: ContainerInstance): Promise<void> {
@@ -190,7 +217,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   test('each instance pulls the private image, joins under its instance ID and signals success', async () => {
     for (const { id } of [server, first, second]) expect(vpc.aws.signals.get(id)).toBe('SUCCESS');
     const members = JSON.parse(await server.api('agent/members', ...asAdmin())) as readonly { readonly Name: string }[];
-    expect(members.map(({ Name }) => Name).toSorted()).toEqual([server.id, first.id, second.id]);
+    expect(members.map(({ Name }) => Name).toSorted()).toEqual([server.id, first.id, second.id].toSorted());
     expect((await first.exec('cat', '/etc/ecs/ecs.config')).split('\n')).toEqual(
       expect.arrayContaining(['ECS_CLUSTER=clients-Cluster', 'ECS_AWSVPC_BLOCK_IMDS=true', 'ECS_RESERVED_MEMORY=256']),
     );
@@ -228,7 +255,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   test('a task finds a task on another instance by a DNS lookup of its ECS task family, and the security group allows the connection', async () => {
     shopTasks = await runShopTasks();
     await waitForAddress(first, 'shop.service.consul', second.address);
-    const url = `http://${await endpointOf(shopTasks[1]!)}/health`;
+    const url = `http://${endpointOf(shopTasks[1]!)}/health`;
     expect(await inTask(first, `wget -qO- ${url}`)).toBe('well');
     // The server is in another security group, so the same port is closed to it.
     await expect(server.exec('curl', '-sS', '-m', '2', url)).rejects.toThrow(/timed out|timeout/i);
@@ -247,7 +274,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     );
     const results = async (): Promise<string[]> => (await first.engine.api.logs(client)).split('\n');
     async function waitForRequests(tasks: typeof shopTasks, skipped = 0): Promise<void> {
-      const endpoints = await Promise.all(tasks.map(endpointOf));
+      const endpoints = tasks.map(endpointOf);
       const hasAll = (lines: readonly string[]): boolean => endpoints.every((each) => lines.includes(`ok ${each}`));
       await waitUntil(
         `requests to ${endpoints.join()}`,
@@ -271,7 +298,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await expectMoreCalls(caller);
     // Afterwards, the only task of the service is on the other instance.
     const moved = [second, await second.ecs.runTask(shop)] as const;
-    const port = `"Port":${(await endpointOf(moved)).split(':')[1]}`;
+    const port = `"Port":${hostPortOf(moved[1])}`;
     const isListed = async (): Promise<boolean> => (await first.api('health/service/shop?passing')).includes(port);
     await pollCommand(() => 'the new task', isListed, waitTimeoutMs);
     await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
@@ -279,8 +306,73 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     const [nextCaller] = await Promise.all([startCaller(), first.ecs.stopTask(caller)]);
     await expectMoreCalls(nextCaller);
     await waitForAddress(second, 'storefront.service.consul', first.address);
-    await first.engine.docker('kill', ...nextCaller.containers.values());
+    await first.engine.docker('kill', ...idsOf(nextCaller));
     expect(await first.exec('iptables', '-w', '-t', 'nat', '-S')).not.toContain('--dport 53 ');
+  });
+
+  test('a failed image pull is retried and then signalled to CloudFormation, and the instance accepts no tasks', async () => {
+    earlier = await launch(clientStack);
+    vpc.aws.withoutRegistry.add(earlier.id);
+    const output = await earlier.boot().catch(String);
+    expect(output.match(/cannot pull \S+ \(attempt \d of 5\)/g)).toHaveLength(5);
+    expect(vpc.aws.signals.get(earlier.id)).toBe('FAILURE');
+    expect([earlier.isEcsStarted, await earlier.willRepeatSetup()]).toEqual([false, true]);
+  });
+
+  test('a later attempt succeeds, even if CloudFormation no longer accepts a signal', async () => {
+    // The image that has become available is that of 0.3.0, for the following tests.
+    const release = await earlierRelease('0.3.0');
+    await earlier.engine.docker('load', '-i', release.archive);
+    const container = await earlier.engine.docker('create', release.image);
+    await earlier.engine.docker('commit', `--change=ENV ${ec2Endpoint}`, container, image);
+    vpc.aws.replacements.add(earlier.id);
+    expect(await earlier.attemptSetup()).toContain('CloudFormation did not accept the SUCCESS signal');
+    expect([earlier.isEcsStarted, await earlier.willRepeatSetup()]).toEqual([true, false]);
+  });
+
+  test('tasks on instances with agents of 0.3.0 and of this version call each other by name', async () => {
+    // After a restart, the ECS agent assigns the lowest free port. A later test needs that.
+    second.ecs.restart();
+    orders = await second.ecs.runTask(webServer('orders'));
+    await earlier.ecs.runTask(webServer('stock'));
+    await Promise.all([waitForCalls(earlier, 'orders'), waitForCalls(first, 'orders'), waitForCalls(first, 'stock')]);
+    // Only an agent of this version gives a dynamic port a cluster port.
+    expect(await first.api('health/service/orders')).toContain('portolan-cluster-port');
+    expect(await first.api('health/service/stock')).not.toContain('portolan-cluster-port');
+  });
+
+  test("a task stays reachable while its own instance's agent is down, also for an agent of 0.3.0", async () => {
+    await second.engine.api.kill('portolan');
+    try {
+      for (const caller of [first, earlier]) {
+        const isLastResort = async (): Promise<boolean> =>
+          (await caller.api('agent/virtual-addresses', ...asAdmin())).includes('"isLastResort":true');
+        await pollCommand(`${caller.id} to notice the failed node`, isLastResort, waitTimeoutMs);
+        expect(await callFrom(caller, 'http://orders.virtual.consul/')).toBe('orders:80');
+      }
+    } finally {
+      await Promise.all([second.engine.api.start('portolan'), earlier.terminate()]);
+    }
+    await waitForAddress(first, 'orders.service.consul', second.address);
+  });
+
+  test("no call reaches the task that gets a stopped task's port while the caller's agent is down", async () => {
+    const lookup = await inTask(first, 'nslookup -type=a orders.virtual.consul');
+    const url = `http://${/Address: (198\.[\d.]+)/.exec(lookup)![1]}/`;
+    await first.engine.api.kill('portolan');
+    try {
+      expect(await callFrom(first, url)).toBe('orders:80');
+      await second.ecs.stopTask(orders);
+      second.ecs.restart();
+      const billing = await second.ecs.runTask(webServer('billing'));
+      expect(hostPortOf(billing)).toBe(hostPortOf(orders));
+      await waitForCalls(second, 'billing');
+      expect(await callFrom(first, `http://${endpointOf([second, billing])}/`)).toBe('billing:80');
+      expect(await callFrom(first, url)).toMatch(/^wget: .*Connection refused$/);
+    } finally {
+      await first.engine.api.start('portolan');
+    }
+    await waitForCalls(first, 'billing');
   });
 
   test('an agent that restarts while the EC2 API is down still serves DNS and virtual addresses, and joins afterwards', async () => {
@@ -293,16 +385,6 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
       vpc.aws.isEc2Available = true;
     }
     await waitForAddress(first, `${second.id}.node.consul`, second.address);
-  });
-
-  test('a replacement instance whose pull fails accepts no tasks, and works after a later attempt', async () => {
-    expect(await replacementOutput).toMatch(/cannot pull \S+ \(attempt 5 of 5\)/);
-    expect([replacement.isEcsStarted, await replacement.willRepeatSetup()]).toEqual([false, true]);
-    vpc.aws.withoutRegistry.clear();
-    await replacement.attemptSetup();
-    expect([replacement.isEcsStarted, await replacement.willRepeatSetup()]).toEqual([true, false]);
-    await waitForAddress(replacement, 'shop.service.consul', second.address);
-    await replacement.terminate();
   });
 
   test('after a reboot, DNS works and tasks still cannot reach the instance role', async () => {
@@ -333,47 +415,40 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     expect(vpc.aws.signals.get(instance.id)).toBe('FAILURE');
     vpc.aws.signals.delete(instance.id);
     instance.ecs.isRegistered = true;
-    await expect(instance.attemptSetup(shortly)).rejects.toThrow('waiting for the daemon task');
+    await expect(instance.attemptSetup()).rejects.toThrow('waiting for the daemon task');
     // A second failure is not signalled.
     expect(vpc.aws.signals.get(instance.id)).toBeUndefined();
-    // The data directory is moved to the instance's private /run, because Docker would otherwise create it on the test
-    // machine.
-    const definition = JSON.stringify(await taskDefinition('host')).replace('/var/lib/portolan', '/run/portolan');
     await instance.exec('sh', '-c', `echo ${registryPassword} | docker login -u AWS --password-stdin ${registryHost}`);
     await instance.exec('docker', 'pull', image);
-    await instance.ecs.runTask(JSON.parse(definition) as TaskDefinition);
-    await instance.attemptSetup();
+    await instance.ecs.runTask({
+      ...(await taskDefinition('host')),
+      taskRoleArn: 'arn:aws:iam::123456789012:role/task',
+    });
+    // The user data runs again, to restore the default timeout.
+    await instance.boot();
     expect(vpc.aws.signals.get(instance.id)).toBe('SUCCESS');
     await waitForAddress(instance, `${instance.id}.node.consul`, instance.address);
     await instance.terminate();
   });
 
-  test.each([
-    ['enabled', 'image', 'update this stack with Security=disabled ServiceNames=image to match i-older'],
-    ['disabled', 'ecs-family', 'update this stack with Security=disabled ServiceNames=image to match i-older'],
-    ['disabled', 'image', 'timed out after 0 s'],
-  ])(
-    'with Security=%s and ServiceNames=%s, a new instance of a stack that predates both parameters logs "%s"',
-    async (Security, ServiceNames, expected) => {
-      const stack = stackOf('older', { Run: 'daemon', Security, ServiceNames });
-      const older = { id: 'i-older', address: '10.0.250.10', stack, missingTag: 'PortolanUpdates' };
-      vpc.aws.instances.add(older);
-      const instance = await launch(stack);
-      // No daemon task is started, so an accepted instance fails later, after it has started ECS.
-      await expect(instance.boot({ PORTOLAN_READY_TIMEOUT: '0' })).rejects.toThrow(expected);
-      expect(instance.isEcsStarted).toBe(expected.startsWith('timed out'));
-      expect(vpc.aws.signals.get(instance.id)).toBe('FAILURE');
-      vpc.aws.instances.delete(older);
-      await instance.terminate();
-    },
-  );
-
-  test('a failed image pull is retried and then signalled to CloudFormation, and the instance accepts no tasks', async () => {
-    const output = await brokenOutput;
-    expect(output.match(/cannot pull \S+:missing \(attempt \d of 5\)/g)).toHaveLength(5);
-    expect(vpc.aws.signals.get(broken.id)).toBe('FAILURE');
-    expect(await broken.exec('cat', '/run/systemctl.log')).toContain('disable --now --no-block ecs.service');
-    expect(broken.isEcsStarted).toBe(false);
+  test('a new instance of a stack that predates Security and ServiceNames refuses values that would change it', async () => {
+    const olderStack = (Security: string, ServiceNames: string): Stack =>
+      stackOf('older', { Run: 'daemon', Security, ServiceNames });
+    const stack = olderStack('disabled', 'image');
+    const older = { id: 'i-older', address: '10.0.250.10', stack, missingTag: 'PortolanUpdates' };
+    vpc.aws.instances.add(older);
+    const instance = await launch(stack);
+    for (const changed of [olderStack('enabled', 'image'), olderStack('disabled', 'ecs-family')]) {
+      await expect(instance.boot({}, changed)).rejects.toThrow(
+        'update this stack with Security=disabled ServiceNames=image to match i-older',
+      );
+      expect([instance.isEcsStarted, vpc.aws.signals.get(instance.id)]).toEqual([false, 'FAILURE']);
+    }
+    // No daemon task is started, so an accepted instance fails later, after it has started ECS.
+    await expect(instance.boot({ PORTOLAN_READY_TIMEOUT: '0' })).rejects.toThrow('timed out after 0 s');
+    expect(instance.isEcsStarted).toBe(true);
+    vpc.aws.instances.delete(older);
+    await instance.terminate();
   });
 
   test('after the only server is lost, its replacement starts a new cluster in which the clients register again', async () => {

@@ -1,5 +1,4 @@
 /** A simulated EC2 instance of a stack, with a real Docker engine at its default socket and bridge address. */
-import { existsSync, readFileSync } from 'node:fs';
 import { appendFile, readdir } from 'node:fs/promises';
 import type { Stack } from '../../../helpers/cloudformation.ts';
 import { startEngine, type TestEngine } from '../../../helpers/engine/dockerd.ts';
@@ -8,11 +7,10 @@ import { EcsAgentMock } from './ecs-agent-mock.ts';
 import { InstanceSystem } from './instance-system.ts';
 import { buffered, type Closable, serveHttp } from './namespace-sockets.ts';
 import { registryHost } from './registry-mock.ts';
+import { taskEndpointAddress } from './task-container.ts';
 import { servicesAddress, type Vpc } from './vpc.ts';
 
-const taskEndpointAddress = '169.254.170.2';
 const introspectionPort = 51_678;
-const setupUnit = 'portolan-setup.service';
 
 export class ContainerInstance {
   readonly id: string;
@@ -52,7 +50,7 @@ export class ContainerInstance {
     this.id = record.id;
     this.address = record.address;
     this.engine = engine;
-    this.ecs = new EcsAgentMock(engine, `${record.stack.name}-Cluster`, vpc.aws.parameters);
+    this.ecs = new EcsAgentMock(engine, system, record, vpc.aws.parameters);
     this.#vpc = vpc;
     this.#record = record;
     this.#system = system;
@@ -65,29 +63,21 @@ export class ContainerInstance {
     this.#sockets.push(await serveHttp(this.engine.netns, taskEndpointAddress, 80, listener));
   }
 
-  /** Whether the latest command for `ecs.service` has started it. */
   get isEcsStarted(): boolean {
-    const log = this.#system.path('/run/systemctl.log');
-    const calls = existsSync(log) ? readFileSync(log, 'utf8').split('\n') : [];
-    return calls.findLast((call) => call.endsWith(' ecs.service'))?.startsWith('enable --now') ?? false;
+    return this.#system.isEcsStarted;
   }
 
-  /** Whether systemd would run the setup again after a failure or a reboot. */
-  async willRepeatSetup(): Promise<boolean> {
-    const enabled = await readdir(this.#system.path('/etc/systemd/system/multi-user.target.wants')).catch(() => ['']);
-    const unit = await this.exec('cat', `/etc/systemd/system/${setupUnit}`);
-    return enabled.includes(setupUnit) && unit.includes('Restart=on-failure');
+  willRepeatSetup(): Promise<boolean> {
+    return this.#system.willRepeatSetup();
   }
 
-  /** Runs the user data of the stack's launch template and the first attempt of the setup. */
-  async boot(variables: Readonly<Record<string, string>> = {}): Promise<string> {
-    const output = await this.#system.runUserData(this.engine, this.#record.stack.launchTemplate.UserData);
-    return `${output}\n${await this.attemptSetup(variables)}`;
+  /** Runs the user data of a stack's launch template and the first attempt of the setup. */
+  boot(variables: Readonly<Record<string, string>> = {}, stack = this.#record.stack): Promise<string> {
+    return this.#system.boot(this.engine, stack.launchTemplate.UserData, variables);
   }
 
-  /** Runs the unit that the user data has installed, and returns its output. Rejects if it fails. */
-  attemptSetup(variables: Readonly<Record<string, string>> = {}): Promise<string> {
-    return this.#system.runUnit(this.engine, setupUnit, variables);
+  attemptSetup(): Promise<string> {
+    return this.#system.attemptSetup(this.engine);
   }
 
   exec(...command: readonly string[]): Promise<string> {
@@ -104,6 +94,7 @@ export class ContainerInstance {
     await this.engine.stopDaemon();
     for (const table of ['filter', 'nat']) await this.exec('iptables', '-w', '-t', table, '-F');
     await this.engine.startDaemon();
+    this.ecs.restart();
     const required = '/etc/systemd/system/ecs.service.requires';
     for (const unit of await readdir(this.#system.path(required))) await this.#system.runUnit(this.engine, unit);
   }

@@ -1,95 +1,165 @@
 /**
- * Simulates the ECS agent of one instance: it runs task definitions on Docker and serves introspection. The behavior
- * follows amazon-ecs-agent 1.105 (`ecs-agent/introspection/v1/response.go` and `agent/engine/dependencygraph`).
+ * Simulates the ECS agent of one instance: it runs task definitions on Docker, chooses their dynamic host ports, and
+ * serves their metadata and introspection. The behavior follows amazon-ecs-agent 1.105 (`agent/utils/ephemeral_ports.go`,
+ * `agent/containermetadata`, `agent/handlers` and `agent/engine/dependencygraph`).
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
+import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { accountId, region } from '../../../helpers/cloudformation.ts';
 import type { TestEngine } from '../../../helpers/engine/dockerd.ts';
-import { roleCredentials } from './aws-mock.ts';
+import { type InstanceRecord, roleCredentials } from './aws-mock.ts';
+import { type InstanceSystem, openFilesMax } from './instance-system.ts';
 import type { MockResponse } from './namespace-sockets.ts';
+import {
+  type ContainerDefinition,
+  createRequestOf,
+  credentialsPath,
+  metadataFileName,
+  revision,
+  type TaskDefinition,
+} from './task-container.ts';
 
-interface ContainerDefinition {
-  readonly name: string;
-  readonly image: string;
-  readonly entryPoint?: readonly string[];
-  readonly command?: readonly string[];
-  readonly user?: string;
-  readonly readonlyRootFilesystem?: boolean;
-  readonly linuxParameters?: {
-    readonly initProcessEnabled?: boolean;
-    readonly capabilities?: { readonly drop: readonly string[] };
-  };
-  /** The mock supports only `NONE`, which turns off the image's health check. */
-  readonly healthCheck?: { readonly command: readonly string[] };
-  readonly memory?: number;
-  readonly stopTimeout?: number;
-  readonly dependsOn?: readonly { readonly containerName: string }[];
-  readonly dnsServers?: readonly string[];
-  readonly dockerLabels?: Readonly<Record<string, string>>;
-  readonly environment?: readonly { readonly name: string; readonly value: string }[];
-  readonly secrets?: readonly { readonly name: string; readonly valueFrom: string }[];
-  readonly portMappings?: readonly {
-    readonly containerPort: number;
-    readonly hostPort?: number;
-    readonly protocol?: string;
-  }[];
-  readonly mountPoints?: readonly {
-    readonly sourceVolume: string;
-    readonly containerPath: string;
-    readonly readOnly?: boolean;
-  }[];
-}
-
-export interface TaskDefinition {
-  readonly family: string;
-  readonly networkMode: string;
-  /** The containers are started in this order, so each must follow those that it depends on. */
-  readonly containerDefinitions: readonly ContainerDefinition[];
-  readonly volumes?: readonly { readonly name: string; readonly host: { readonly sourcePath: string } }[];
+interface TaskContainer {
+  readonly id: string;
+  readonly dockerName: string;
+  readonly endpointId: string;
+  /** The host port of each published port, such as `80/tcp`. It is empty until the container has started. */
+  readonly hostPorts: Map<string, number>;
+  networks: readonly object[];
 }
 
 export interface Task {
   readonly arn: string;
   readonly definition: TaskDefinition;
-  /** The Docker IDs, by container name. */
-  readonly containers: Map<string, string>;
+  /** The containers by their names in the definition. */
+  readonly containers: Map<string, TaskContainer>;
   desiredStatus: 'RUNNING' | 'STOPPED';
   knownStatus: 'PENDING' | 'RUNNING' | 'STOPPED';
 }
 
 const defaultStopTimeoutS = 30;
-const credentialsPath = '/v2/credentials/task';
+/** The start of `net.ipv4.ip_local_port_range`, which the ECS agent uses by default. */
+const firstDynamicPort = 32_768;
 
 export class EcsAgentMock {
   /** Whether ECS has accepted the instance. */
   isRegistered = true;
   readonly #engine: TestEngine;
+  readonly #system: InstanceSystem;
+  readonly #address: string;
   readonly #cluster: string;
   readonly #parameters: ReadonlyMap<string, string>;
   readonly #tasks: Task[] = [];
+  #nextPort = firstDynamicPort;
   #cgroupDriver: string | undefined;
 
   /** @param parameters The contents of Parameter Store, for the `secrets` of task definitions. */
-  constructor(engine: TestEngine, cluster: string, parameters: ReadonlyMap<string, string>) {
+  constructor(
+    engine: TestEngine,
+    system: InstanceSystem,
+    { address, stack }: InstanceRecord,
+    parameters: ReadonlyMap<string, string>,
+  ) {
     this.#engine = engine;
-    this.#cluster = cluster;
+    this.#system = system;
+    this.#address = address;
+    this.#cluster = `${stack.name}-Cluster`;
     this.#parameters = parameters;
   }
 
+  /** The ECS agent keeps its tasks across a restart, but not its position in the range of dynamic ports. */
+  restart(): void {
+    this.#nextPort = firstDynamicPort;
+  }
+
   async runTask(definition: TaskDefinition): Promise<Task> {
-    const arn = `arn:aws:ecs:${region}:${accountId}:task/${this.#cluster}/${randomBytes(16).toString('hex')}`;
+    const taskId = randomBytes(16).toString('hex');
+    const arn = `arn:aws:ecs:${region}:${accountId}:task/${this.#cluster}/${taskId}`;
     const task: Task = { arn, definition, containers: new Map(), desiredStatus: 'RUNNING', knownStatus: 'PENDING' };
     this.#tasks.push(task);
     this.#cgroupDriver ??= await this.#engine.docker('info', '--format', '{{.CgroupDriver}}');
-    const isSystemd = this.#cgroupDriver === 'systemd';
-    const cgroup = `--cgroup-parent=${isSystemd ? '' : '/'}ecstasks.slice`;
-    for (const container of definition.containerDefinitions) {
-      const id = await this.#engine.docker('create', cgroup, ...this.#dockerArguments(task, container));
-      task.containers.set(container.name, id);
-      await this.#engine.docker('start', id);
-    }
+    // systemd derives the parent of a slice from its name.
+    const cgroup = `${this.#cgroupDriver === 'systemd' ? '' : '/ecstasks.slice/'}ecstasks-${taskId}.slice`;
+    for (const container of definition.containerDefinitions) await this.#runContainer(task, container, cgroup);
     task.knownStatus = 'RUNNING';
+    const essential = definition.containerDefinitions.filter((each) => each.essential !== false);
+    // The requests fail if Docker stops first, as in a reboot.
+    Promise.race(essential.map(({ name }) => this.#engine.api.wait(task.containers.get(name)!.id)))
+      .then(() => (task.desiredStatus === 'RUNNING' ? this.stopTask(task) : undefined))
+      .catch(() => undefined);
     return task;
+  }
+
+  async #runContainer(task: Task, definition: ContainerDefinition, cgroupParent: string): Promise<void> {
+    const { api } = this.#engine;
+    const { family } = task.definition;
+    const endpointId = randomUUID();
+    const metadataDirectory = `/run/ecs/metadata/${endpointId}`;
+    const initial = {
+      Cluster: this.#cluster,
+      TaskARN: task.arn,
+      TaskDefinitionFamily: family,
+      TaskDefinitionRevision: revision,
+      ContainerName: definition.name,
+      HostPrivateIPv4Address: this.#address,
+    };
+    await this.#writeMetadata(metadataDirectory, { ...initial, MetadataFileStatus: 'INITIAL' });
+
+    const taken = definition.portMappings === undefined ? new Set<number>() : await this.#listeningPorts();
+    const request = createRequestOf(task.definition, definition, {
+      cluster: this.#cluster,
+      taskArn: task.arn,
+      endpointId,
+      metadataDirectory,
+      cgroupParent,
+      parameters: this.#parameters,
+      openFilesMax: await openFilesMax(),
+      dynamicPort: () => {
+        while (taken.has(this.#nextPort)) this.#nextPort++;
+        return this.#nextPort++;
+      },
+    });
+    const name = definition.name.replaceAll(/[^A-Za-z0-9-]/g, '');
+    const dockerName = `ecs-${family}-${revision}-${name}-${randomBytes(10).toString('hex')}`;
+    const id = await api.createNamed(dockerName, request);
+    const container: TaskContainer = { id, dockerName, endpointId, hostPorts: new Map(), networks: [] };
+    task.containers.set(definition.name, container);
+    await api.start(id);
+
+    const { Ports, Networks } = (await api.inspect(id)).NetworkSettings;
+    const PortMappings = Object.entries(Ports ?? {}).flatMap(([port, bindings]) =>
+      (bindings ?? []).map(({ HostIp, HostPort }) => {
+        const [number, Protocol] = port.split('/');
+        return { ContainerPort: Number(number), HostPort: Number(HostPort), BindIp: HostIp, Protocol };
+      }),
+    );
+    for (const each of PortMappings) container.hostPorts.set(`${each.ContainerPort}/${each.Protocol}`, each.HostPort);
+    container.networks = Object.entries(Networks).map(([NetworkMode, { IPAddress }]) => ({
+      NetworkMode,
+      IPv4Addresses: [IPAddress],
+    }));
+    await this.#writeMetadata(metadataDirectory, {
+      ...initial,
+      ContainerID: id,
+      DockerContainerName: `/${dockerName}`,
+      ImageName: definition.image,
+      PortMappings,
+      Networks: container.networks,
+      MetadataFileStatus: 'READY',
+    });
+  }
+
+  /** The ECS agent skips a port on which it cannot listen. It does not know which ports a firewall rule translates. */
+  async #listeningPorts(): Promise<Set<number>> {
+    const sockets = await this.#system.exec(this.#engine, ['ss', '-Hltun']);
+    return new Set(sockets.match(/(?<=:)\d+(?= )/g)?.map(Number));
+  }
+
+  async #writeMetadata(directory: string, metadata: object): Promise<void> {
+    const path = this.#system.path(directory);
+    await mkdir(path, { recursive: true });
+    await writeFile(`${path}/new`, JSON.stringify(metadata));
+    await rename(`${path}/new`, `${path}/${metadataFileName}`);
   }
 
   /**
@@ -98,21 +168,20 @@ export class EcsAgentMock {
    */
   async stopTask(task: Task): Promise<void> {
     task.desiredStatus = 'STOPPED';
+    const { api } = this.#engine;
     const { containerDefinitions } = task.definition;
     const stop = async ({ name, stopTimeout = defaultStopTimeoutS }: ContainerDefinition): Promise<void> => {
       const dependents = containerDefinitions.filter(({ dependsOn }) =>
         dependsOn?.some(({ containerName }) => containerName === name),
       );
-      await Promise.all(
-        dependents.map((dependent) => this.#engine.docker('wait', task.containers.get(dependent.name)!)),
-      );
-      await this.#engine.docker('stop', '-t', String(stopTimeout), task.containers.get(name)!);
+      await Promise.all(dependents.map((dependent) => api.wait(task.containers.get(dependent.name)!.id)));
+      await api.stop(task.containers.get(name)!.id, stopTimeout);
     };
     await Promise.all(containerDefinitions.map(stop));
     task.knownStatus = 'STOPPED';
   }
 
-  /** Handles a request to the introspection API or to the endpoint for task credentials. */
+  /** Handles a request to the introspection API, or to the endpoint for task metadata and credentials. */
   handle(url: string): MockResponse {
     const { pathname, searchParams } = new URL(url, 'http://localhost');
     if (pathname === credentialsPath) return [200, roleCredentials];
@@ -120,62 +189,43 @@ export class EcsAgentMock {
       const arn = `arn:aws:ecs:${region}:${accountId}:container-instance/${this.#cluster}/1`;
       return [200, JSON.stringify({ Cluster: this.#cluster, ContainerInstanceArn: this.isRegistered ? arn : null })];
     }
-    if (pathname !== '/v1/tasks') return [404, ''];
-    const tasks = this.#tasks.map(({ arn, definition, containers, desiredStatus, knownStatus }) => ({
-      Arn: arn,
-      DesiredStatus: desiredStatus,
-      KnownStatus: knownStatus,
-      Family: definition.family,
-      Version: '1',
-      Containers: [...containers].map(([Name, DockerId]) => ({ DockerId, Name })),
-    }));
     const id = searchParams.get('dockerid');
-    if (id === null) return [200, JSON.stringify({ Tasks: tasks })];
-    const task = tasks.find(({ Containers }) => Containers.some(({ DockerId }) => DockerId === id));
-    return task === undefined ? [404, ''] : [200, JSON.stringify(task)];
+    if (pathname === '/v1/tasks' && id === null) {
+      return [200, JSON.stringify({ Tasks: this.#tasks.map(introspectionOf) })];
+    }
+    const [, endpointId] = /^\/v[34]\/([^/]+)\/task$/.exec(pathname) ?? [];
+    const task = this.#tasks.find(({ containers }) =>
+      [...containers.values()].some((each) => each.id === id || each.endpointId === endpointId),
+    );
+    if (task === undefined) return [404, ''];
+    return [200, JSON.stringify(endpointId === undefined ? introspectionOf(task) : this.#taskMetadataOf(task))];
   }
 
-  #dockerArguments({ arn, definition }: Task, container: ContainerDefinition): readonly string[] {
-    const labels = {
-      ...container.dockerLabels,
-      'com.amazonaws.ecs.cluster': this.#cluster,
-      'com.amazonaws.ecs.container-name': container.name,
-      'com.amazonaws.ecs.task-arn': arn,
-      'com.amazonaws.ecs.task-definition-family': definition.family,
-      'com.amazonaws.ecs.task-definition-version': '1',
+  #taskMetadataOf(task: Task): object {
+    const { Arn, Version, Containers, ...common } = introspectionOf(task);
+    return {
+      ...common,
+      Cluster: this.#cluster,
+      TaskARN: Arn,
+      Revision: Version,
+      LaunchType: 'EC2',
+      Containers: Containers.map((each) => ({
+        ...each,
+        Type: 'NORMAL',
+        Networks: task.containers.get(each.Name)!.networks,
+      })),
     };
-    const variables = [
-      { name: 'AWS_EXECUTION_ENV', value: 'AWS_ECS_EC2' },
-      { name: 'AWS_REGION', value: region },
-      { name: 'AWS_CONTAINER_CREDENTIALS_RELATIVE_URI', value: credentialsPath },
-      ...(container.environment ?? []),
-      ...(container.secrets ?? []).map(({ name, valueFrom }) => ({ name, value: this.#parameters.get(valueFrom) })),
-    ];
-    const [program, ...programArguments] = container.entryPoint ?? [];
-    return [
-      `--name=ecs-${definition.family}-1-${container.name}-${randomBytes(10).toString('hex')}`,
-      `--network=${definition.networkMode}`,
-      `--user=${container.user ?? ''}`,
-      `--memory=${container.memory ?? 0}m`,
-      `--read-only=${container.readonlyRootFilesystem ?? false}`,
-      `--init=${container.linuxParameters?.initProcessEnabled ?? false}`,
-      ...(container.linuxParameters?.capabilities?.drop ?? []).map((name) => `--cap-drop=${name}`),
-      ...(container.healthCheck?.command[0] === 'NONE' ? ['--no-healthcheck'] : []),
-      ...(container.dnsServers ?? []).map((address) => `--dns=${address}`),
-      ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
-      ...variables.map(({ name, value }) => `--env=${name}=${value}`),
-      ...(container.portMappings ?? []).map(
-        ({ containerPort, hostPort, protocol = 'tcp' }) => `--publish=${hostPort || ''}:${containerPort}/${protocol}`,
-      ),
-      ...(container.mountPoints ?? []).map(({ sourceVolume, containerPath, readOnly }) => {
-        const source = definition.volumes!.find(({ name }) => name === sourceVolume)!.host.sourcePath;
-        return `--volume=${source}:${containerPath}:${readOnly === true ? 'ro' : 'rw'}`;
-      }),
-      // The Docker CLI accepts only the program as the entry point, so its arguments precede the command.
-      ...(program === undefined ? [] : [`--entrypoint=${program}`]),
-      container.image,
-      ...programArguments,
-      ...(container.command ?? []),
-    ];
   }
+}
+
+/** The introspection API lists networks only for `awsvpc` tasks, which the mock does not run. */
+function introspectionOf({ arn, definition, containers, desiredStatus, knownStatus }: Task) {
+  return {
+    Arn: arn,
+    DesiredStatus: desiredStatus,
+    KnownStatus: knownStatus,
+    Family: definition.family,
+    Version: revision,
+    Containers: [...containers].map(([Name, { id, dockerName }]) => ({ DockerId: id, DockerName: dockerName, Name })),
+  };
 }

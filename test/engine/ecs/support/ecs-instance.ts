@@ -7,10 +7,10 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { type InstanceSystem, openFilesMax } from './instance-system.ts';
+import type { InstanceSystem } from './instance-system.ts';
 import { type BuildEngine, repository } from '../../../helpers/engine/images/base-images.ts';
 
 const run = promisify(execFile);
@@ -111,13 +111,14 @@ export class EcsInstance {
   }
 
   /**
-   * Runs the shipped script with the given settings, as cloud-init does, and returns its output. Rejects if the script
-   * fails.
+   * Runs the shipped script with the given settings and the first attempt of its setup, and returns their output.
+   * Rejects if either fails.
+   * @param before Commands that precede the script in the user data.
    */
-  async userData(settings: Readonly<Record<string, string>>): Promise<string> {
+  async userData(settings: Readonly<Record<string, string>>, before = ''): Promise<string> {
     const { engine, socket } = this.build;
     const script = await readFile(join(repository, 'ecs/user-data.sh'), 'utf8');
-    return this.#system.runUserData(engine, script, { ...settings, DOCKER_SOCKET: socket, DOCKER_HOST: engine.host });
+    return this.#system.boot(engine, before + script, { ...settings, DOCKER_SOCKET: socket, DOCKER_HOST: engine.host });
   }
 
   /** A local folder that represents the instance's root for container mounts. */
@@ -219,89 +220,4 @@ export class EcsInstance {
     await run('ip', ['netns', 'delete', this.#region]).catch(() => undefined);
     await rm(this.#dir, { recursive: true, force: true });
   }
-}
-
-/**
- * Converts a shipped task definition to `docker run` arguments, as the ECS agent would. Its `secrets` are omitted,
- * because the Consul server is not secured.
- */
-export async function taskArguments(
-  file: string,
-  instance: {
-    readonly socket: string;
-    /** The local folder that represents the instance's root. */
-    readonly folder: string;
-    /** The bridge's gateway address. It replaces the default address that the task definition assumes. */
-    readonly gateway: string;
-    readonly variables: Readonly<Record<string, string>>;
-  },
-): Promise<readonly string[]> {
-  const definition = JSON.parse(await readFile(join(repository, 'ecs', file), 'utf8')) as TaskDefinition;
-  const [container] = definition.containerDefinitions;
-  const volumes = new Map(definition.volumes.map(({ name, host }) => [name, host.sourcePath]));
-  const filesMax = await openFilesMax();
-  const labels = {
-    'com.amazonaws.ecs.cluster': 'staging',
-    'com.amazonaws.ecs.container-name': container.name,
-    'com.amazonaws.ecs.task-definition-family': definition.family,
-  };
-  return [
-    ...['--network', definition.networkMode === 'host' ? 'host' : 'bridge', '--user', container.user],
-    ...(container.readonlyRootFilesystem ? ['--read-only'] : []),
-    ...container.linuxParameters.capabilities.drop.flatMap((each) => ['--cap-drop', each]),
-    ...['--memory', `${container.memory}m`, '--stop-timeout', String(container.stopTimeout)],
-    ...container.ulimits.flatMap(({ name, softLimit, hardLimit }) => [
-      '--ulimit',
-      `${name}=${Math.min(softLimit, filesMax)}:${Math.min(hardLimit, filesMax)}`,
-    ]),
-    ...(container.portMappings ?? []).flatMap(({ containerPort, hostPort, protocol }) => [
-      '-p',
-      `${hostPort}:${containerPort}/${protocol}`,
-    ]),
-    ...container.mountPoints.flatMap(({ sourceVolume, containerPath, readOnly }) => {
-      const source = volumes.get(sourceVolume)!;
-      // Mount sources outside /etc are moved into the test's folder, because the simulated instance has its own /etc
-      // but shares /var/lib with the test machine.
-      const inFolder = source.startsWith('/etc/') ? source : join(instance.folder, source);
-      const here = source === '/var/run' ? dirname(instance.socket) : inFolder;
-      return ['-v', `${here}:${containerPath}${readOnly === true ? ':ro' : ''}`];
-    }),
-    ...container.environment.flatMap(({ name, value }) => ['-e', `${name}=${value}`]),
-    ...['--health-cmd', container.healthCheck.command.slice(1).join(' '), '--health-interval', '1s'],
-    ...Object.entries(labels).flatMap(([name, value]) => ['--label', `${name}=${value}`]),
-    ...Object.entries(instance.variables).flatMap(([name, value]) => ['-e', `${name}=${value}`]),
-    container.image,
-    ...container.command.map((each) => each.replace('172.17.0.1', instance.gateway)),
-  ];
-}
-
-interface TaskDefinition {
-  readonly family: string;
-  readonly networkMode: string;
-  readonly volumes: readonly { readonly name: string; readonly host: { readonly sourcePath: string } }[];
-  readonly containerDefinitions: readonly [
-    {
-      readonly name: string;
-      readonly image: string;
-      readonly user: string;
-      readonly memory: number;
-      readonly stopTimeout: number;
-      readonly readonlyRootFilesystem: boolean;
-      readonly linuxParameters: { readonly capabilities: { readonly drop: readonly string[] } };
-      readonly ulimits: readonly { readonly name: string; readonly softLimit: number; readonly hardLimit: number }[];
-      readonly portMappings?: readonly {
-        readonly containerPort: number;
-        readonly hostPort: number;
-        readonly protocol: string;
-      }[];
-      readonly mountPoints: readonly {
-        readonly sourceVolume: string;
-        readonly containerPath: string;
-        readonly readOnly?: boolean;
-      }[];
-      readonly environment: readonly { readonly name: string; readonly value: string }[];
-      readonly healthCheck: { readonly command: readonly string[] };
-      readonly command: readonly string[];
-    },
-  ];
 }

@@ -5,13 +5,15 @@
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile, writeFile } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { TestEngine } from '../../../helpers/engine/dockerd.ts';
 import { programDirs } from '../../../helpers/engine/engine-programs.ts';
 
 const run = promisify(execFile);
+const setupUnit = 'portolan-setup.service';
 
 /**
  * The script that sets up the mount namespace. Its final `cat` keeps the namespace alive until standard input closes,
@@ -80,28 +82,39 @@ export class InstanceSystem {
     return (stdout + stderr).trim();
   }
 
-  /** Runs user data as cloud-init does, and returns its output. Rejects if the script fails. */
-  async runUserData(
-    engine: TestEngine,
-    script: string,
-    variables: Readonly<Record<string, string>> = {},
-  ): Promise<string> {
+  /** Runs user data as cloud-init does, and then the first attempt of the setup. Rejects if either fails. */
+  async boot(engine: TestEngine, script: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
     await writeFile(this.path('/run/user-data'), script);
-    return this.#runScript(engine, ['bash', '/run/user-data'], variables);
+    const settings = { PORTOLAN_OPEN_FILES: String(await openFilesMax()), ...variables };
+    const output = await this.exec(engine, ['bash', '/run/user-data'], settings);
+    return `${output}\n${await this.attemptSetup(engine)}`;
+  }
+
+  /** Runs the unit that the user data has installed, and returns its output. Rejects if it fails. */
+  attemptSetup(engine: TestEngine): Promise<string> {
+    return this.runUnit(engine, setupUnit);
   }
 
   /** Runs the command of a systemd unit once, and returns its output. Rejects if the command fails. */
-  async runUnit(engine: TestEngine, unit: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
-    const text = await readFile(this.path(`/etc/systemd/system/${unit}`), 'utf8');
-    return this.#runScript(engine, /^ExecStart=(.+)$/m.exec(text)![1]!.split(' '), variables);
+  async runUnit(engine: TestEngine, unit: string): Promise<string> {
+    return this.exec(engine, /^ExecStart=(.+)$/m.exec(await this.#unitText(unit))![1]!.split(' '));
   }
 
-  async #runScript(
-    engine: TestEngine,
-    command: readonly string[],
-    variables: Readonly<Record<string, string>>,
-  ): Promise<string> {
-    return this.exec(engine, command, { PORTOLAN_OPEN_FILES: String(await openFilesMax()), ...variables });
+  /** Whether `ecs.service` runs. The image enables it, so it starts after the user data unless a command prevents that. */
+  get isEcsStarted(): boolean {
+    const log = this.path('/run/systemctl.log');
+    const calls = existsSync(log) ? readFileSync(log, 'utf8').split('\n') : [];
+    return calls.findLast((call) => call.endsWith(' ecs.service'))?.startsWith('enable --now') ?? true;
+  }
+
+  /** Whether systemd would run the setup again after a failure or a reboot. */
+  async willRepeatSetup(): Promise<boolean> {
+    const enabled = await readdir(this.path('/etc/systemd/system/multi-user.target.wants')).catch(() => ['']);
+    return enabled.includes(setupUnit) && (await this.#unitText(setupUnit)).includes('Restart=on-failure');
+  }
+
+  #unitText(unit: string): Promise<string> {
+    return readFile(this.path(`/etc/systemd/system/${unit}`), 'utf8');
   }
 
   close(): void {
