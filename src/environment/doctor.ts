@@ -132,7 +132,7 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
       ...advertise.warnings.filter(({ forOthers }) => !forOthers || mayHaveOtherHosts),
       ...(advertise.error === null ? [] : [{ text: advertise.error, fix: 'set -advertise, or -bind to one address' }]),
       ...(isTaskSidecar ? await taskWarnings(deps) : usesHostAddress ? missingWarnings(hostAddress) : []),
-      ...engineWarnings(facts),
+      ...(agent?.self?.usesDocker === false ? [] : engineWarnings(facts)),
       // A running agent has already bound its ports.
       ...(agent === undefined ? dnsWarnings(dns.nameservers, network) : []),
       ...descriptorWarnings(fileDescriptors.soft, facts),

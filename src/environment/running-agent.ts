@@ -15,6 +15,8 @@ export interface RunningAgent {
   readonly address: string;
   /** The ports on which it listens. */
   readonly ports: AgentPorts;
+  /** It is false if the registrator is disabled, as on a server that has no Docker socket. */
+  readonly usesDocker: boolean;
   /** Undefined for Consul and for releases before 0.4.0. */
   readonly detection: AddressDetection | undefined;
 }
@@ -26,6 +28,7 @@ export interface AgentSelfBody {
     readonly SerfPortLAN?: number;
     readonly SerfPortWAN?: number;
     readonly ServerPort?: number;
+    readonly Registrator?: { readonly enabled?: boolean | 'auto' };
     readonly AddressDetection?: AddressDetection;
   };
 }
@@ -48,6 +51,7 @@ export function runningAgentOf(self: AgentSelfBody | null): RunningAgent | undef
       serfWan: isServer ? (config.SerfPortWAN ?? defaultAgentPorts.serfWan) : 0,
       server: isServer ? (config.ServerPort ?? defaultAgentPorts.server) : 0,
     },
+    usesDocker: config.Registrator?.enabled !== false,
     detection: config.AddressDetection,
   };
 }

@@ -159,6 +159,16 @@ describe.each([
       expect(listed.split('\n').sort()).toEqual(['consul', 'shop', 'stock']);
     });
 
+    test.each(program === 'portolan' ? ['client', 'server-1'] : ['client'])(
+      'doctor finds no problem in %s',
+      async (service) => {
+        const doctor = (): Promise<string> => inside(service, 'portolan', 'doctor', '-metadata=never');
+        // A new server needs a few seconds to become a voter.
+        const report = await waitForOutput('the verdict', doctor, (output) => output.startsWith('No problems found.'));
+        expect(report).toMatch(service === 'client' ? /Role +client agent,/ : /Role +server,/);
+      },
+    );
+
     test('a killed leader is replaced and rejoins, and services stay discoverable throughout', async () => {
       const before = await waitForLeader();
       const leader = servers.find((server) => before[server] === 'leader')!;

@@ -61,6 +61,11 @@ describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefi
     await expect(waitForBackends(port, replicas)).resolves.toBeUndefined();
   });
 
+  test.skipIf(skip)('doctor finds no problem', async () => {
+    const report = await build.engine.api.exec('traefik-portolan-1', ['portolan', 'doctor', '-metadata=never']);
+    expect(report).toMatch(/^No problems found\./);
+  });
+
   test.skipIf(skip)('the application is named after its project and service', async () => {
     const services = JSON.parse(await curl('http://127.0.0.1:8500/v1/catalog/services')) as object;
     expect(Object.keys(services)).toEqual(['consul', 'traefik-shop']);

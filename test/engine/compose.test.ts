@@ -66,6 +66,10 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     expect(firstResponse).toBe('the shop is open');
   });
 
+  test('doctor finds no problem', async () => {
+    expect(await inside('portolan', 'portolan', 'doctor', '-metadata=never')).toMatch(/^No problems found\./);
+  });
+
   test('without DOCKER_GID, the error shows the command to run', async () => {
     const unset = build.cli(['compose', 'config'], {
       cwd: join(repository, 'compose/one-box'),

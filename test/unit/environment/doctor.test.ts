@@ -278,6 +278,17 @@ describe('a running agent', () => {
     expect(textOf(unreadable)).toContain('10.2.3.4 (detected by this command');
   });
 
+  test('a missing Docker daemon is a warning only if the agent registers containers', async () => {
+    const warningsWith = async (enabled: boolean) => {
+      const body = { DebugConfig: { AddressDetection, Registrator: { enabled } } };
+      return (await reportOn(depsOf(hostFiles, failing('no such socket')), body)).warnings;
+    };
+    expect([await warningsWith(true), await warningsWith(false)]).toMatchObject([
+      [{ text: 'the Docker daemon is unavailable' }],
+      [],
+    ]);
+  });
+
   test("an address flag asks for detection, with the agent's ports", async () => {
     const report = await reportOn(bridged, {}, { flags: { advertiseAddr: '10.0.0.99' } });
     expect(report).toMatchObject({ advertise: { address: '10.0.0.99' }, warnings: [] });
