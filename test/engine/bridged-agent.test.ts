@@ -1,0 +1,86 @@
+// Runs the installation page's command for an agent on a bridge, in a cluster with an agent on another host.
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
+import { currentRelease } from './calls-by-name/releases.ts';
+import { Machine, Switch } from './production/machine.ts';
+import { pollCommand } from './support/poll-command.ts';
+
+const timeout = 300_000;
+const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+
+/** The addresses that the page uses. */
+const [hostAddress, otherAddress] = ['10.0.0.12', '10.0.0.11'];
+const page = readFileSync(join(repository, 'docs/installation.md'), 'utf8');
+const documented = commandBlocks(page.split('### An agent on a bridge\n')[1]!)[0]!.code.trim();
+
+describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, () => {
+  let directory: string;
+  let lan: Switch;
+  let machine: Machine;
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'portolan-bridged-'));
+    lan = await Switch.create();
+    await lan.sh(`ip address add ${otherAddress}/24 dev lan`);
+    machine = new Machine(lan, { name: 'bridged', address: hostAddress, directory, dockerdArgs: [] });
+    await machine.boot();
+    await machine.docker('load', '-i', (await currentRelease()).archive);
+    await machine.sh('docker run -d -p 8080:80 -l SERVICE_NAME=shop busybox:1.36 httpd -f');
+  }, timeout);
+
+  afterEach(async () => {
+    await lan.sh(`kill -9 $(cat ${directory}/other.pid); rm -rf ${directory}/other`);
+    await machine.sh('docker rm -f portolan; docker volume rm portolan');
+  });
+
+  afterAll(async () => {
+    await machine?.sh('docker ps -aq | xargs -r docker rm -f').catch(() => undefined);
+    await machine?.cutPower();
+    await lan?.close();
+    rmSync(directory, { recursive: true, force: true });
+  }, timeout);
+
+  /** Starts the agent of the other host, and waits until it listens. */
+  async function startOther(flags: string): Promise<void> {
+    const agent = `${process.execPath} ${repository}/dist/portolan.js agent -node=other -bind=${otherAddress}`;
+    await lan.sh(`${agent} -data-dir=${directory}/other ${flags} >/dev/null 2>&1 & echo $! >${directory}/other.pid`);
+    await pollCommand('the other agent', async () => (await askOther('agent/members')).includes('other'));
+  }
+  const askOther = (path: string): Promise<string> =>
+    lan.sh(`curl -s --noproxy '*' 'http://127.0.0.1:8500/v1/${path}' || true`);
+
+  test.each([
+    ['client agent', 'published port'],
+    ['client agent', 'advertise_addr'],
+    ['server', 'published port'],
+    ['server', 'advertise_addr'],
+  ])('doctor finds no problem for a %s whose address comes from the %s', async (role, source) => {
+    let command = documented;
+    const serverFlags = '-server -bootstrap-expect=1';
+    if (role === 'server') {
+      const ports = ['8300:8300', '8302:8302', '8302:8302/udp'].map((port) => `-p ${hostAddress}:${port}`);
+      command = `${command.replace('docker run', `docker run ${ports.join(' ')}`)} ${serverFlags}`;
+    }
+    if (source === 'advertise_addr') command = `${command.replaceAll(`${hostAddress}:`, '')} -advertise=${hostAddress}`;
+    await startOther(role === 'server' ? '' : serverFlags);
+    await machine.sh(command);
+
+    let instances = '';
+    await pollCommand(
+      () => `the service on the other host, not: ${instances}`,
+      async () => (instances = await askOther('health/service/shop?passing')).startsWith('[{'),
+    );
+    expect(JSON.parse(instances)).toMatchObject([
+      { Node: { Node: 'bridged', Address: hostAddress }, Service: { Address: hostAddress, Port: 8080 } },
+    ]);
+    const report = await machine.sh('docker exec portolan portolan doctor -metadata=never || true');
+    expect(report).toMatch(/^No problems found\./);
+    expect(report).toContain('2 members in the cluster, 1 on other hosts');
+    expect(report).toMatch(new RegExp(`Role +${role},[^]*\nAdvertise address: ${hostAddress}\n[^]*?-> ${source} `));
+  });
+});
