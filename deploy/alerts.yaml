@@ -123,6 +123,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not run as its configuration says"
           description: "A reload has failed, or a listen address is missing. `portolan doctor` on this host shows the setting."
+      - alert: PortolanAddressMissing
+        expr: consul_agent_problems{code="address_missing"} > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} has lost the address at which other hosts reach it"
+          description: "Its VPN or interface is down, or its address has changed. `portolan doctor` on this host names the address."
+      - alert: PortolanPublicAddress
+        expr: consul_agent_problems{code="public_address"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The services of {{ $labels.instance }} use a public address"
+          description: "Other hosts use a private network, and calls are not encrypted. `portolan doctor` on this host names the setting."
       - alert: PortolanMemoryLow
         expr: consul_agent_problems{code="memory_low"} > 0
         for: 5m

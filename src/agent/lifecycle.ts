@@ -26,6 +26,7 @@ import { fileRulesOf } from './local/file-definition-validation.ts';
 import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
 import type { RestoredContainers } from './local/restored-containers.ts';
+import type { AddressMonitor } from './problems/address-monitor.ts';
 import type { Readiness } from './readiness.ts';
 import { tokensOf } from './security/acl-settings.ts';
 import type { CertificateMonitor } from './security/certificate-monitor.ts';
@@ -46,6 +47,7 @@ const firstScanTimeoutMs = 3000;
 export interface Components {
   readonly addresses: Addresses;
   readonly reachabilityWarning: ReachabilityWarning;
+  readonly addressMonitor: AddressMonitor;
   readonly telemetry: { stop(): void };
   readonly cacheGeneration: Pick<CacheGeneration, 'allChanged'>;
   readonly tokens: AgentTokens;
@@ -190,6 +192,7 @@ export class AgentLifecycle {
       () => tokens.load(),
       () => components.certificates.check(),
       () => components.tokenMonitor.start(),
+      () => components.addressMonitor.start(),
       () => role.prepare(),
       () => components.restoredContainers.prepare(),
       async () => {
@@ -278,6 +281,7 @@ export class AgentLifecycle {
     cache.stop();
     components.certificates.stop();
     components.tokenMonitor.stop();
+    components.addressMonitor.stop();
     await role.stop();
     await components.containerDns?.stop();
     this.#logger.info('shutdown complete');

@@ -6,7 +6,7 @@ import type { Config } from '../config/index.ts';
 import type { Clock, Timer } from '../interfaces/index.ts';
 
 /** The maximum wait for the first join, in ms. It must end before systemd's default start timeout of 90 s. */
-const joinWaitMsMax = 30_000;
+export const joinWaitMsMax = 30_000;
 
 interface ReadinessOptions {
   readonly join: Pick<Config['join'], 'start' | 'retry'>;

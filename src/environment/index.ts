@@ -1,5 +1,5 @@
 /** The public interface of environment detection and address selection. */
-export { isLoopbackName, restrictedRangeOf } from './address/address-rules.ts';
+export { isLoopbackName, isPrivate, restrictedRangeOf } from './address/address-rules.ts';
 export {
   type AdvertiseDecision,
   type AdvertiseSettings,
@@ -20,14 +20,22 @@ export {
   describeHostAddress,
   type HostAddressDecision,
   type HostAddressSettings,
-  type HostInterface,
   isHostAddressConfigured,
 } from './address/host-address.ts';
 export { HostAddressWatch } from './address/host-address-watch.ts';
+export {
+  chooseNetwork,
+  type HostNetwork,
+  hostNetworkOf,
+  type JoinRoute,
+  type NetworkChoice,
+  type NetworkHistory,
+} from './address/network-choice.ts';
 export { detectNetworkMode } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
 export { type AgentPorts, checkPublishedPorts } from './address/published-port-validation.ts';
-export { collectFacts, type CollectOptions, defaultRouteInterface, probesTotalMs } from './probes.ts';
+export { collectFacts, type CollectOptions, probesTotalMs } from './probes.ts';
+export { defaultRouteInterface, parseRoutes } from './routes.ts';
 export { collectStartupFacts } from './startup-facts.ts';
 export type { HttpRequest, ProbeDeps } from './probe-dependencies.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';

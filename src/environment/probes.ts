@@ -26,6 +26,7 @@ import {
 } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from './network-mode.ts';
 import { ProbeTimeoutError, type ProbeDeps, startProbeTimer, withProbeTimeout } from './probe-dependencies.ts';
+import { defaultIpv6RouteInterface, defaultRouteInterface } from './routes.ts';
 
 export interface CollectOptions {
   /** The advertise address is already configured, so no external source is queried for it. */
@@ -202,34 +203,6 @@ async function findContainer(deps: ProbeDeps, variables: Readonly<Record<string,
 /** Returns the names in `/proc/net/dev`, which also lists interfaces without an address. */
 export function interfaceNamesOf(text: string): readonly string[] {
   return [...text.matchAll(/^\s*([^\s:|]+):/gm)].map((match) => match[1]!);
-}
-
-/** Returns the interface of the default route with the lowest metric in `/proc/net/route`, or null if there is none. */
-export function defaultRouteInterface(text: string): string | null {
-  const routes = text
-    .split('\n')
-    .slice(1)
-    .map((line) => line.trim().split(/\s+/))
-    // A default route has a zero destination and mask. Flag 1 means that the route is up.
-    .filter(
-      (fields) =>
-        fields[1] === '00000000' && fields[7] === '00000000' && (Number.parseInt(fields[3] ?? '', 16) & 1) === 1,
-    )
-    .map((fields) => ({ name: fields[0]!, metric: Number(fields[6] ?? 0) }))
-    .sort((a, b) => a.metric - b.metric);
-  return routes[0]?.name ?? null;
-}
-
-/** Returns the interface of the default route with the lowest metric in `/proc/net/ipv6_route`, or null. */
-function defaultIpv6RouteInterface(text: string): string | null {
-  const routes = text
-    .split('\n')
-    .map((line) => line.trim().split(/\s+/))
-    // A default route has the prefix length 0. The kernel lists unreachable routes on the loopback interface.
-    .filter((fields) => fields[1] === '00' && fields[9] !== 'lo')
-    .map((fields) => ({ name: fields[9], metric: Number.parseInt(fields[5] ?? '', 16) }))
-    .sort((a, b) => a.metric - b.metric);
-  return routes[0]?.name ?? null;
 }
 
 /** Returns the interface of the IPv4 default route, or that of the IPv6 default route if there is none for IPv4. */

@@ -16,10 +16,19 @@ interface ProblemKind {
   readonly leader?: 'lacks' | 'may-lack';
   /** Whether the errors of the latest attempt to join the cluster may explain the problem. */
   readonly showsJoinErrors?: true;
+  /** Whether everything works despite the problem, so that `doctor` shows it as a warning and does not fail. */
+  readonly isAdvisory?: true;
 }
 
 /** A problem has no subject unless its comment names one. */
 const kinds = {
+  /** The host lacks the address that the agent uses, or that it waits for at its start. */
+  address_missing: {
+    title: "The host's address is missing",
+    severity: 'critical',
+    affectsCalls: 'all',
+    leader: 'lacks',
+  },
   /** The subject is the certificate. */
   certificate_expired: {
     title: 'TLS certificate has expired',
@@ -112,6 +121,13 @@ const kinds = {
   reload_failed: { title: 'Configuration reload failed', severity: 'warning', affectsCalls: 'none' },
   /** A template in a listen address returned nothing at start-up. The subject is the setting. */
   listen_address_missing: { title: 'Listen address is missing', severity: 'warning', affectsCalls: 'none' },
+  /** The services have a detected public address, although other hosts have private ones. */
+  public_address: {
+    title: 'Services use a public address',
+    severity: 'warning',
+    affectsCalls: 'none',
+    isAdvisory: true,
+  },
   /** The subject is the certificate. */
   certificate_expiring: { title: 'TLS certificate expires soon', severity: 'warning', affectsCalls: 'none' },
   /** The token is one of the agent's own. The subject is the setting. */

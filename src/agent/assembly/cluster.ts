@@ -21,6 +21,7 @@ import { RetryJoin } from '../cluster/retry-join.ts';
 import type { ClusterRole } from '../cluster/role.ts';
 import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
+import { AddressMonitor } from '../problems/address-monitor.ts';
 import { withJoinDiagnosis } from '../problems/join-diagnosis.ts';
 import { localSource, ReadStore } from '../read-store/read-store.ts';
 import { tokensBySetting, tokensOf } from '../security/acl-settings.ts';
@@ -45,6 +46,7 @@ interface ClusterHooks {
 
 export interface ClusterComponents {
   readonly reachabilityWarning: ReachabilityWarning;
+  readonly addressMonitor: AddressMonitor;
   readonly nodeMeta: NodeMeta;
   readonly cacheGeneration: CacheGeneration;
   readonly tokens: AgentTokens;
@@ -211,9 +213,19 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     problems,
   });
 
+  const addressMonitor = new AddressMonitor({
+    addresses,
+    hasServiceAddressSetting: config.registrator.ip !== '',
+    interfaces: probes.interfaces,
+    members: () => membership.members({ wan: false }),
+    clock,
+    problems,
+  });
+
   const joins = createRetryJoins(context, { membership, role, knownServers }, discover);
   return {
     reachabilityWarning,
+    addressMonitor,
     nodeMeta,
     cacheGeneration,
     tokens,

@@ -1,11 +1,12 @@
 /** Creates the components with which containers connect to services by name: virtual addresses and container DNS. */
 import { effectiveConfig } from '../../config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
-import { ContainerNetworks, ContainerProjects, defaultBridges } from '../../environment/index.ts';
-import { interfacesOnRoutes, readInterfaceIndexes, readRouteTable } from '../../platform/net/no-carrier-interfaces.ts';
+import { ContainerProjects } from '../../environment/index.ts';
+import { readInterfaceIndexes } from '../../platform/net/no-carrier-interfaces.ts';
 import type { VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';
 import type { ClusterComponents } from './cluster.ts';
+import { containerGateway, createContainerNetworks } from './container-networks.ts';
 import type { AgentContext } from './context.ts';
 import type { LocalComponents } from './local.ts';
 import { assembleVirtualAddresses } from './virtual-addresses.ts';
@@ -22,7 +23,7 @@ export function assembleConnectByName(
   local: LocalComponents,
   dns: Omit<DnsServerDependencies, 'options'>,
 ): ConnectByName {
-  const { config, settings, clock, engines, probes, problems } = context;
+  const { config, settings, probes, problems } = context;
   // Settings that need a restart, such as the domain, keep their values from the start.
   let current = { source: config, options: dnsOptions(config) };
   const options = (): DnsOptions => {
@@ -30,13 +31,7 @@ export function assembleConnectByName(
     if (source !== current.source) current = { source, options: dnsOptions(effectiveConfig(config, source)) };
     return current.options;
   };
-  const networks = new ContainerNetworks({
-    clock,
-    engines,
-    readRoutes: readRouteTable,
-    interfaces: probes.interfaces,
-    extraInterfaces: config.containerInterfaces,
-  });
+  const networks = createContainerNetworks(context);
 
   const virtualAddresses = assembleVirtualAddresses(context, cluster, local, { dns: options, networks });
   // The first query from a new network waits until the table lets its containers connect.
@@ -55,11 +50,7 @@ export function assembleConnectByName(
         problems,
         readFile: probes.readFile,
         projectOf: (address) => projects.projectOf(address),
-        gateway: () => {
-          const interfaces = interfacesOnRoutes();
-          const names = [...defaultBridges, ...config.containerInterfaces];
-          return names.flatMap((name) => interfaces.filter((each) => each.name === name))[0]?.address;
-        },
+        gateway: () => containerGateway(config),
         isLocalClient,
         beforeClose: async (gateway) => await virtualAddresses?.holdLookups(gateway),
         shortNames: virtualAddresses?.shortNames,

@@ -9,6 +9,8 @@ import { openDataDirectory } from '../../platform/fs/directory-file-store.ts';
 import { readHostId } from '../../platform/host-id.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
+import { isBindable, sourceAddressTo } from '../../platform/net/kernel-routes.ts';
+import { resolveHost } from '../../platform/net/tcp-network.ts';
 import { NodeProcessMemory } from '../../platform/runtime/node-process-memory.ts';
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';
@@ -17,6 +19,7 @@ import { MemoryMonitor } from '../problems/memory-monitor.ts';
 import { ProblemList } from '../problems/problem-list.ts';
 import { type Addresses, findAddresses, withReachableBindAddresses } from '../startup/addresses.ts';
 import { resolveNodeId } from '../startup/node-id.ts';
+import { startStandby } from './standby.ts';
 
 /** The process-wide objects that exist before any component. */
 export interface ProcessContext {
@@ -75,7 +78,16 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
 
   const engines = createEngines(base, metrics);
   const probes = createProbeDeps(clock, engines[0] ?? null);
-  const addresses = await findAddresses(config, probes, logger);
+  const addresses = await findAddresses(config, {
+    probes,
+    files,
+    logger,
+    problems,
+    resolveHost,
+    sourceAddressTo,
+    isBindable,
+    startStandby: () => startStandby({ ...base, config, metrics, problems, engines, probes }),
+  });
 
   const shell = env.SHELL || '/bin/sh';
   return {

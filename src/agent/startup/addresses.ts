@@ -6,6 +6,7 @@ import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
 import {
   type AdvertiseDecision,
   type AgentPorts,
+  chooseNetwork,
   collectFacts,
   collectStartupFacts,
   decideAdvertise,
@@ -15,19 +16,25 @@ import {
   type HostAddressDecision,
   type HostAddressSettings,
   HostAddressWatch,
-  type HostInterface,
+  type HostNetwork,
+  hostNetworkOf,
   isDecidedBySettings,
   isHostAddressConfigured,
   isOwnAddress,
   type ProbeDeps,
   remappedPorts,
 } from '../../environment/index.ts';
-import type { Logger } from '../../interfaces/index.ts';
+import type { FileStore, Logger } from '../../interfaces/index.ts';
+import { isUnspecified } from '../../lib/index.ts';
+import { awaitNetwork, type NetworkWaitDeps } from './await-network.ts';
+import { StoredNetwork } from './stored-network.ts';
 
 export interface Addresses {
   readonly facts: EnvironmentFacts;
   readonly nodeAddress: string;
   readonly advertise: AdvertiseDecision;
+  /** The host's network on which the agent listens or advertises. It is undefined on loopback and on a container network. */
+  readonly network: HostNetwork | undefined;
   /**
    * The ports at which other agents reach this one at its LAN and WAN addresses. They differ from the bound ports if
    * the agent's container publishes them on other host ports.
@@ -40,11 +47,19 @@ export interface Addresses {
   readonly hostAddress: HostAddressWatch;
 }
 
+interface AddressDeps extends NetworkWaitDeps {
+  readonly probes: ProbeDeps;
+  readonly files: FileStore | undefined;
+  readonly logger: Logger;
+}
+
 /**
- * Probes the environment for the addresses that the configuration does not set.
+ * Probes the environment for the addresses that the configuration does not set. It waits without a time limit if the
+ * network of the previous start is missing.
  * @throws Error naming the setting to use if no address is found.
  */
-export async function findAddresses(config: Config, probes: ProbeDeps, logger: Logger): Promise<Addresses> {
+export async function findAddresses(config: Config, deps: AddressDeps): Promise<Addresses> {
+  const { probes, files, logger } = deps;
   const { bind, advertise: advertiseAddr, advertiseWan } = config.addresses;
   const { serfLan, serfWan, server } = config.ports;
   const nodeSettings = { advertiseAddr, bindAddr: bind, ports: { serfLan, serfWan, server } };
@@ -58,15 +73,25 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
   const needsPorts = [advertiseAddr ?? probes.variables['PORTOLAN_ADVERTISE_ADDR'], advertiseWan].some(
     (address) => address && !isOwnAddress(probes.interfaces(), address),
   );
-  const facts = await collectStartupFacts(probes, { ...options, needsPorts }, logger);
-  const advertise = decideAdvertise(facts, nodeSettings);
+  const stored = new StoredNetwork({ files, clock: probes.clock, logger });
+  const history = await stored.readHistory(config);
+  const collect = (): Promise<EnvironmentFacts> => collectStartupFacts(probes, { ...options, needsPorts }, logger);
+  const { facts, preferred } = await awaitNetwork(config, history, collect, deps);
+  const advertise = decideAdvertise(facts, nodeSettings, preferred);
   if (advertise.address === null) throw new Error(advertise.error ?? 'no address to advertise');
-  const first = decideHostAddress(facts, hostSettings);
+  const network =
+    advertise.mode === 'host' ? hostNetworkOf(facts, isUnspecified(bind) ? advertise.address : bind) : undefined;
+  if (network !== undefined) await stored.write(network);
+  const first = decideHostAddress(facts, hostSettings, preferred && network);
   const hostAddress = new HostAddressWatch({
     first,
     ...(!isHostAddressConfigured(first) && {
-      decide: async (usedInterfaces: readonly HostInterface[]) =>
-        decideHostAddress(await collectFacts(probes, { ...options, waitLonger: true }), hostSettings, usedInterfaces),
+      decide: async (used) => {
+        const current = await collectFacts(probes, { ...options, waitLonger: true });
+        // An agent that has started without any network must not take a public one in place of its private one either.
+        const isStillMissing = used === undefined && chooseNetwork(current, bind, history, []).missing !== undefined;
+        return decideHostAddress(current, hostSettings, isStillMissing ? history.network : used);
+      },
     }),
     clock: probes.clock,
     logger,
@@ -76,7 +101,7 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
     lan: { ...ports, ...advertise.ports },
     wan: { ...ports, ...remappedPorts(facts, advertiseWan ?? advertise.address, ports) },
   };
-  return { facts, nodeAddress: advertise.address, advertise, advertisedPorts, hostAddress };
+  return { facts, nodeAddress: advertise.address, advertise, network, advertisedPorts, hostAddress };
 }
 
 /**

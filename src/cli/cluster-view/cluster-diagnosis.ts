@@ -1,5 +1,6 @@
 /** Examines all hosts of the datacenter, for `doctor -cluster`. */
 import type { AgentClient } from '../../api-client/index.ts';
+import { problemKindOf } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
 import { memberStatus, type ReceivedHostReport } from '../../model/index.ts';
 import {
@@ -79,7 +80,7 @@ function describeReport(report: ReceivedHostReport | undefined): string {
   return `${containers}${omitted}, ${describeReportAge(report)}`;
 }
 
-/** Lists a problem once, even if many agents have it. As for a single host, every problem fails the command. */
+/** Lists a problem once, even if many agents have it. As for a single host, all but advisory ones fail the command. */
 function problemFindings(
   reports: readonly ReceivedHostReport[],
   local: { readonly node: string; readonly problems: readonly DisplayedProblem[] },
@@ -90,7 +91,8 @@ function problemFindings(
     const { node, problem } = group[0]!;
     const where = formatList(group.map((each) => each.node));
     const finding = problemFinding(problem, node);
-    return { ...finding, severity: 'critical', cause: `On ${where}: ${finding.cause}` };
+    const severity = problemKindOf(problem.code)?.isAdvisory ? 'warning' : 'critical';
+    return { ...finding, severity, cause: `On ${where}: ${finding.cause}` };
   });
 }
 

@@ -142,8 +142,8 @@ export async function createRegistratorContext(
   const facts = await collectStartupFacts(probes, probeOptions, logger);
   const hostAddress = new HostAddressWatch({
     first: decideHostAddress(facts, settings),
-    decide: async (usedInterfaces) =>
-      decideHostAddress(await collectFacts(probes, { ...probeOptions, waitLonger: true }), settings, usedInterfaces),
+    decide: async (used) =>
+      decideHostAddress(await collectFacts(probes, { ...probeOptions, waitLonger: true }), settings, used),
     clock,
     logger,
   });

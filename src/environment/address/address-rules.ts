@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import { inRange, isLoopback, isUnspecified } from '../../lib/index.ts';
 
+export const isPrivate = (address: string): boolean => inRange(address, 'private');
 export const isPrivateIpv4 = (address: string): boolean => isIP(address) === 4 && inRange(address, 'private');
 export const isPublicIpv6 = (address: string): boolean => isIP(address) === 6 && !inRange(address, 'private');
 

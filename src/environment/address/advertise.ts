@@ -19,7 +19,7 @@ import {
   settingFinding,
   variableFinding,
 } from './candidate-selection.ts';
-import { externalAddresses, interfaceAddress, overlayAddress } from './interface-address.ts';
+import { externalAddresses, interfaceAddress, type LocalAddress, overlayAddress } from './interface-address.ts';
 import {
   type AgentPorts,
   checkPublishedPorts,
@@ -61,8 +61,15 @@ export function isDecidedBySettings(settings: AdvertiseSettings, variables: Read
   );
 }
 
-/** Evaluates the address sources in priority order. */
-export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSettings): AdvertiseDecision {
+/**
+ * Evaluates the address sources in priority order.
+ * @param preferred replaces the ordinary choice among the interfaces.
+ */
+export function decideAdvertise(
+  facts: EnvironmentFacts,
+  settings: AdvertiseSettings,
+  preferred?: LocalAddress,
+): AdvertiseDecision {
   const { mode, why: modeWhy } = detectNetworkMode(facts);
   const nat = isBehindNat(mode);
   const published = nat ? publishedPorts(facts) : null;
@@ -94,6 +101,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     );
   }
   const local =
+    preferred ??
     (mode === 'overlay' ? overlayAddress(facts) : undefined) ??
     interfaceAddress(facts, addressFamily(facts, settings.bindAddr));
   selector.consider(local.source, nat ? { state: 'skipped', why: `network mode ${mode}: ${modeWhy}` } : local.finding, {
@@ -155,7 +163,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
 }
 
 /** Returns the IP family of the bind address, or IPv6 if other hosts can reach this host only over IPv6. */
-function addressFamily(facts: EnvironmentFacts, bindAddr: string): 4 | 6 {
+export function addressFamily(facts: EnvironmentFacts, bindAddr: string): 4 | 6 {
   if (isIP(bindAddr) === 6) return 6;
   return externalAddresses(facts, 4).length === 0 && externalAddresses(facts, 6).length > 0 ? 6 : 4;
 }

@@ -4,7 +4,8 @@
  * finds no address, the previous address is kept, because removing it would not help any service.
  */
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import type { HostAddressDecision, HostInterface } from './host-address.ts';
+import type { HostAddressDecision } from './host-address.ts';
+import type { HostInterface } from './interface-address.ts';
 
 /**
  * The refresh interval, in ms. A refresh reads the interfaces and, if needed, queries the engine and a metadata
@@ -20,7 +21,8 @@ const missingIntervalMs = 3_000;
 /** The sources that report an instance's primary address, which does not change while the instance runs. */
 const metadataSources: readonly string[] = ['cloud metadata', 'ECS metadata file'];
 
-type Decide = (usedInterfaces: readonly HostInterface[]) => Promise<HostAddressDecision>;
+/** @param used the interface of the current address, if it was detected on one. */
+type Decide = (used: HostInterface | undefined) => Promise<HostAddressDecision>;
 
 export class HostAddressWatch {
   readonly #decide: Decide | undefined;
@@ -28,10 +30,6 @@ export class HostAddressWatch {
   readonly #logger: Logger;
   #onChange: () => void = () => undefined;
   #current: HostAddressDecision;
-  /** The interfaces that have provided the address, by name and in the order of their first use. */
-  readonly #usedInterfaces = new Map<string, HostInterface>();
-  /** Whether the previous refresh proposed a move that this refresh must confirm. */
-  #wasLeavingInterface = false;
   #timer: Timer | undefined;
   /** The delay before the next refresh while the address is unknown. */
   #missingDelayMs = missingIntervalMs;
@@ -105,20 +103,14 @@ export class HostAddressWatch {
   async #refresh(): Promise<void> {
     try {
       const { current } = this;
-      if (current.hostInterface) this.#usedInterfaces.set(current.hostInterface.name, current.hostInterface);
-      const next = await this.#decide?.([...this.#usedInterfaces.values()]);
+      const next = await this.#decide?.(current.hostInterface);
       if (this.#stopped || next === undefined) return;
-      // An interface may be down only briefly, so a move to another one requires two consecutive refreshes.
-      const wasLeavingInterface = this.#wasLeavingInterface;
-      this.#wasLeavingInterface = leavesInterface(current, next);
-      if (this.#wasLeavingInterface && !wasLeavingInterface) return;
       if (next.missing !== undefined) {
         if (current.missing !== undefined) this.#stillMissing(next, next.missing);
         return;
       }
       if (!shouldReplace(current, next)) return;
       this.#current = next;
-      this.#wasLeavingInterface = false;
       const fields = { to: formatAddresses(next), source: next.source };
       if (current.missing !== undefined) this.#logger.info('detected the host address for published ports', fields);
       else {
@@ -143,18 +135,8 @@ export class HostAddressWatch {
 
 const formatAddresses = ({ ipv4, ipv6 }: HostAddressDecision): string => [ipv4, ipv6].filter(Boolean).join(' and ');
 
-/** Returns whether `next` gives up the interface of the current address, or falls back from its IPv4 address to IPv6. */
-function leavesInterface(
-  { hostInterface: from }: HostAddressDecision,
-  { hostInterface: to }: HostAddressDecision,
-): boolean {
-  return from !== undefined && (from.name !== to?.name || (from.family === 4 && to?.family === 6));
-}
-
 function shouldReplace(current: HostAddressDecision, next: HostAddressDecision): boolean {
   if (formatAddresses(next) === formatAddresses(current)) return false;
-  // A container bridge never replaces an interface that is down, because other hosts cannot reach the bridge either.
-  if (current.hostInterface !== undefined && next.reach === 'this-host') return false;
   // The source of the current address may be temporarily unavailable. While it reports nothing, the current address is
   // kept in two cases:
   // - The address came from a metadata service.

@@ -20,7 +20,13 @@ import {
   variableFinding,
 } from './candidate-selection.ts';
 import { isContainerBridge } from './container-bridges.ts';
-import { externalAddresses, interfaceAddress, type LocalAddress } from './interface-address.ts';
+import {
+  addressOnNetwork,
+  externalAddresses,
+  type HostInterface,
+  interfaceAddress,
+  type LocalAddress,
+} from './interface-address.ts';
 import { publishedPorts } from './published-port-validation.ts';
 
 export interface HostAddressSettings {
@@ -34,12 +40,6 @@ export interface HostAddressSettings {
 
 /** `this-host` means that only this host and its containers can reach the address. */
 type Reach = 'everyone' | 'this-host';
-
-/** An interface of the host, and the IP family of the address that was chosen on it. */
-export interface HostInterface {
-  readonly name: string;
-  readonly family: 4 | 6;
-}
 
 export interface HostAddressDecision {
   readonly ipv4?: string;
@@ -71,12 +71,13 @@ export function isHostAddressConfigured({ source }: HostAddressDecision): boolea
 
 /**
  * Evaluates the address sources in priority order.
- * @param usedInterfaces The interfaces of earlier decisions, oldest first. They take precedence over other interfaces.
+ * @param used The interface of an earlier decision. No other network is considered then. Otherwise a VPN that connects
+ * later, or the public interface during an outage of the private one, would receive all services.
  */
 export function decideHostAddress(
   facts: EnvironmentFacts,
   settings: HostAddressSettings,
-  usedInterfaces: readonly HostInterface[] = [],
+  used?: HostInterface,
 ): HostAddressDecision {
   const network = detectNetworkMode(facts);
   const engine = facts.docker.state === 'found' ? facts.docker.value : undefined;
@@ -109,7 +110,7 @@ export function decideHostAddress(
     );
   }
   const family = isIP(settings.bindAddr) === 6 ? 6 : 4;
-  const local = usedInterfaceAddress(facts, family, usedInterfaces) ?? hostInterfaceAddress(facts, family);
+  const local = used === undefined ? hostInterfaceAddress(facts, family) : addressOnNetwork(facts, family, used);
   if (onHost) selector.consider(local.source, local.finding, { detail: local.why });
   selector.consider(
     'ECS metadata file',
@@ -168,26 +169,16 @@ export function decideHostAddress(
     source: chosen.source,
     detail: chosen.detail,
     reach: isGateway || isHostLocal ? 'this-host' : 'everyone',
-    ...(detected !== undefined && { hostInterface: { name: detected.name, family: detected.family } }),
+    ...(detected !== undefined && {
+      hostInterface: {
+        name: detected.name,
+        family: detected.family,
+        address: detected.address,
+        prefixLength: detected.prefixLength,
+      },
+    }),
     candidates,
   };
-}
-
-/**
- * Chooses an address on the first of `usedInterfaces` that still has one. Without this preference, a VPN interface that
- * comes up later could provide the only private address or the default route, and all services would move to it.
- */
-function usedInterfaceAddress(
-  facts: EnvironmentFacts,
-  family: 4 | 6,
-  usedInterfaces: readonly HostInterface[],
-): LocalAddress | undefined {
-  for (const used of usedInterfaces) {
-    const narrowed = { ...facts, interfaces: facts.interfaces.filter(({ name }) => name === used.name) };
-    const available = [family, used.family].find((each) => externalAddresses(narrowed, each).length > 0);
-    if (available !== undefined) return { ...interfaceAddress(narrowed, available), why: 'it was already in use' };
-  }
-  return undefined;
 }
 
 /**

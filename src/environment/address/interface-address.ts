@@ -3,7 +3,7 @@ import { inNetwork } from '../../lib/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
 import { isContainerBridge } from './container-bridges.ts';
-import { isPrivateIpv4, isPublicIpv6, whyNotAdvertisable } from './address-rules.ts';
+import { isPrivate, isPrivateIpv4, isPublicIpv6, whyNotAdvertisable } from './address-rules.ts';
 
 export interface LocalAddress {
   readonly source: string;
@@ -11,6 +11,9 @@ export interface LocalAddress {
   readonly why: string;
   readonly error: string;
 }
+
+/** An interface of the host, and the address that was chosen on it. */
+export type HostInterface = Pick<InterfaceAddress, 'name' | 'family' | 'address' | 'prefixLength'>;
 
 /**
  * Returns the container's overlay address. The default route is not used, because it leads through the gateway bridge,
@@ -41,6 +44,30 @@ function usableAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly Inter
   return facts.interfaces.filter(
     (each) => each.up && !each.loopback && each.family === family && whyNotAdvertisable(each.address) === undefined,
   );
+}
+
+/**
+ * Finds the host's current address on a network that it has used. The address may have changed, and so may the name of
+ * the interface. A private address is never replaced by a public one, even on the same interface.
+ * @param family is tried first, because an interface often gets its IPv6 address before its IPv4 address.
+ */
+export function addressOnNetwork(facts: EnvironmentFacts, family: 4 | 6, used: HostInterface): LocalAddress {
+  for (const each of [family, used.family]) {
+    const usable = externalAddresses(facts, each).filter(
+      ({ address }) => isPrivate(address) || !isPrivate(used.address),
+    );
+    const inSubnet = usable.filter(({ address }) => inNetwork(address, `${used.address}/${used.prefixLength}`));
+    const match =
+      usable.find(({ address }) => address === used.address) ??
+      inSubnet.find(({ name }) => name === used.name) ??
+      inSubnet[0] ??
+      usable.find(({ name }) => name === used.name);
+    if (match === undefined) continue;
+    const finding = { state: 'found', value: match.address } as const;
+    return { source: `interface ${match.name}`, finding, why: 'it was already in use', error: '' };
+  }
+  const error = `${used.name} has lost the address ${used.address}`;
+  return { source: `interface ${used.name}`, finding: { state: 'absent', why: error }, why: '', error };
 }
 
 /**

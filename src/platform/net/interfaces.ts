@@ -2,10 +2,10 @@
  * Lists the host's interface addresses. Node.js reports only interfaces that are up, running and have an address, which
  * are also the ones that can be advertised.
  */
-import { readFileSync } from 'node:fs';
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
 import { defaultRouteInterface } from '../../environment/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
+import { readRouteTable } from './no-carrier-interfaces.ts';
 
 /** Reads the interfaces now, in the system's order. */
 export function listInterfaces(): readonly InterfaceAddress[] {
@@ -33,9 +33,5 @@ export function toInterfaceAddresses(
  * route or without `/proc/net/route`.
  */
 export function findDefaultInterface(): string | undefined {
-  try {
-    return defaultRouteInterface(readFileSync('/proc/net/route', 'utf8')) ?? undefined;
-  } catch {
-    return undefined;
-  }
+  return defaultRouteInterface(readRouteTable()) ?? undefined;
 }

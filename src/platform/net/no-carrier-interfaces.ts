@@ -3,9 +3,10 @@
  * starts. Node.js does not list them, so they are derived from the kernel's routes and local addresses.
  */
 import { readFileSync } from 'node:fs';
+import { parseRoutes } from '../../environment/index.ts';
+import { cidrContains, parseIp } from '../../lib/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
 
-const isUp = 1;
 /**
  * Matches a local address of the host in `/proc/net/fib_trie`. Such an address is followed by a `/32 host LOCAL` line.
  */
@@ -44,28 +45,18 @@ export function idleInterfaces(
 ): readonly InterfaceAddress[] {
   const known = new Set(listed.flatMap(({ name, address }) => [name, address]));
   const addresses = [...new Set([...trie.matchAll(local)].map(([, address]) => address!))];
-  return routes
-    .split('\n')
-    .slice(1)
-    .map((line) => line.trim().split(/\s+/))
-    .filter(([name = '', , gateway, flags = '0']) => {
-      return !known.has(name) && gateway === '00000000' && (Number.parseInt(flags, 16) & isUp) !== 0;
-    })
-    .flatMap(([name = '', network = '', , , , , , mask = '']) => {
-      const bits = parseRouteAddress(mask);
-      return addresses
-        .filter((address) => !known.has(address) && (ipv4ToNumber(address) & bits) >>> 0 === parseRouteAddress(network))
+  return parseRoutes(routes)
+    .filter(({ device, isDirect }) => isDirect && !known.has(device))
+    .flatMap(({ device: name, destination }) =>
+      addresses
+        .filter((address) => !known.has(address) && cidrContains(destination, parseIp(address)!))
         .map((address) => ({
           name,
           address,
-          prefixLength: bits.toString(2).replaceAll('0', '').length,
-          family: 4 as const,
+          prefixLength: destination.prefixLength,
+          family: 4,
           up: true,
           loopback: false,
-        }));
-    });
+        })),
+    );
 }
-
-/** Parses a hex address from `/proc/net/route`. The kernel prints it in host byte order, which is little-endian. */
-const parseRouteAddress = (hex: string): number => Buffer.from(hex, 'hex').readUInt32LE();
-const ipv4ToNumber = (address: string): number => Buffer.from(address.split('.').map(Number)).readUInt32BE();

@@ -10,12 +10,10 @@ import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
 import { dockerConfigDir, engineEnv } from '../../helpers/engine/engine-programs.ts';
 import { pollCommand } from '../support/poll-command.ts';
-import { dnsmasq } from '../support/router.ts';
+import { dnsmasq, exampleAddress } from '../support/router.ts';
 
 const run = promisify(execFile);
 
-/** The address of the LAN's gateway and DNS server. It has no route to any other network. */
-const gateway = '10.0.0.1';
 /** How long Docker may take to start or stop on a busy machine, in ms. */
 const daemonMsMax = 90_000;
 
@@ -59,21 +57,24 @@ class Namespaces {
 }
 
 export class Switch {
+  /** The address of the LAN's gateway and DNS server. It has no route to any other network. */
+  readonly gateway: string;
   readonly #namespaces: Namespaces;
 
-  private constructor(namespaces: Namespaces) {
+  private constructor(namespaces: Namespaces, gateway: string) {
     this.#namespaces = namespaces;
+    this.gateway = gateway;
   }
 
-  static async create(): Promise<Switch> {
+  static async create(gateway = '10.0.0.1'): Promise<Switch> {
     const namespaces = await Namespaces.create();
     await namespaces.sh(`
       ip link set lo up
       ip link add lan type bridge
       ip address add ${gateway}/24 dev lan
       ip link set lan up
-      ${dnsmasq.join(' ')} '--local=/#/' >/dev/null 2>&1 &`);
-    return new Switch(namespaces);
+      ${dnsmasq.join(' ')} '--local=/#/' --host-record=www.example.org,${exampleAddress} >/dev/null 2>&1 &`);
+    return new Switch(namespaces, gateway);
   }
 
   /** A process in the switch's network namespace. */
@@ -122,7 +123,7 @@ export class Switch {
 
 export interface MachineOptions {
   readonly name: string;
-  /** An address in 10.0.0.0/24. */
+  /** An address in the /24 network of the gateway. */
   readonly address: string;
   /** The directory for the machine's disk. Its file `pid` names a process of the machine while it runs. */
   readonly directory: string;
@@ -144,7 +145,7 @@ export class Machine {
     this.name = options.name;
     this.address = options.address;
     mkdirSync(join(options.directory, 'home'), { recursive: true });
-    writeFileSync(join(options.directory, 'resolv.conf'), `nameserver ${gateway}\n`);
+    writeFileSync(join(options.directory, 'resolv.conf'), `nameserver ${lan.gateway}\n`);
   }
 
   get isRunning(): boolean {
@@ -164,7 +165,7 @@ export class Machine {
       ip link set lo up
       ip link set eth0 address 02:00:00:00:00:${address.split('.')[3]} up
       ip address add ${address}/24 dev eth0
-      ip route add default via ${gateway}`);
+      ip route add default via ${this.#lan.gateway}`);
     await this.startDocker();
   }
 

@@ -18,6 +18,8 @@ export interface WorkstationOptions {
   readonly lan: Switch;
   readonly dockerHost: string;
   readonly repository: string;
+  /** The address at which SSH logs in to a host, if that differs from its name. */
+  readonly hostNames?: Readonly<Record<string, string>>;
 }
 
 export class Workstation {
@@ -30,7 +32,7 @@ export class Workstation {
   readonly #repository: string;
   readonly #env: NodeJS.ProcessEnv;
 
-  constructor({ directory, lan, dockerHost, repository }: WorkstationOptions) {
+  constructor({ directory, lan, dockerHost, repository, hostNames = {} }: WorkstationOptions) {
     this.clusterDirectory = join(directory, 'cluster');
     this.key = join(directory, 'key');
     this.onLan = ['nsenter', `--target=${lan.pid}`, '--net'];
@@ -38,7 +40,7 @@ export class Workstation {
     const bin = join(directory, 'bin');
     mkdirSync(bin, { recursive: true });
     execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', this.key]);
-    writeFileSync(join(directory, 'known_hosts'), `10.0.0.* ${readFileSync(`${this.key}.pub`, 'utf8')}`);
+    writeFileSync(join(directory, 'known_hosts'), `* ${readFileSync(`${this.key}.pub`, 'utf8')}`);
     const settings = [
       `User ${login.name}`,
       `IdentityFile ${this.key}`,
@@ -46,6 +48,7 @@ export class Workstation {
       'BatchMode yes',
       // The default key exchange takes several times as much CPU time.
       'KexAlgorithms curve25519-sha256',
+      ...Object.entries(hostNames).map(([name, address]) => `Host ${name}\nHostName ${address}`),
     ];
     writeFileSync(join(directory, 'ssh_config'), settings.join('\n'));
     // The wrapper is needed because ssh ignores $HOME when it looks for its configuration.

@@ -17,6 +17,10 @@ command -v mmdebstrap >/dev/null 2>&1 || missing="$missing mmdebstrap"
 # The workstation script is checked with ShellCheck, and reaches its hosts over SSH.
 command -v shellcheck >/dev/null 2>&1 || missing="$missing shellcheck"
 [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
+# The hosts of one test are connected by WireGuard, and their public side is captured.
+command -v wireguard-go >/dev/null 2>&1 || missing="$missing wireguard-go"
+command -v wg >/dev/null 2>&1 || missing="$missing wireguard-tools"
+command -v tcpdump >/dev/null 2>&1 || missing="$missing tcpdump"
 # These programs call each other by name.
 command -v dnsmasq >/dev/null 2>&1 || missing="$missing dnsmasq-base"
 command -v ufw >/dev/null 2>&1 || missing="$missing ufw"

@@ -6,13 +6,13 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import {
   collectFacts,
-  defaultRouteInterface,
   type CollectOptions,
   type HttpRequest,
   type ProbeDeps,
   probesTotalMs,
 } from '../../../src/environment/index.ts';
 import { interfaceNamesOf } from '../../../src/environment/probes.ts';
+import { defaultRouteInterface } from '../../../src/environment/routes.ts';
 import { type ContainerInspect, type DockerEngine, EngineError } from '../../../src/interfaces/index.ts';
 import { requestOverHttp } from '../../../src/platform/probe-dependencies.ts';
 import { toInterfaceAddresses } from '../../../src/platform/net/interfaces.ts';

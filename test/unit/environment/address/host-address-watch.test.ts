@@ -153,7 +153,7 @@ describe('HostAddressWatch on a host whose interfaces change', () => {
     let facts: EnvironmentFacts = { ...host, interfaces: first, defaultInterface: 'eth0' };
     const watch = new HostAddressWatch({
       first: decideHostAddress(facts, settings),
-      decide: async (usedInterfaces) => decideHostAddress(facts, settings, usedInterfaces),
+      decide: async (used) => decideHostAddress(facts, settings, used),
       clock,
       logger: recordingLogger().logger,
     });
@@ -189,15 +189,16 @@ describe('HostAddressWatch on a host whose interfaces change', () => {
   });
 
   test.each([
-    ['a VPN', vpn],
-    ['IPv6', eth0Ipv6],
-  ])(
-    'the host address moves to %s only if its address is missing twice, and returns afterwards',
-    async (_title, other) => {
-      const up = [eth0, other];
-      const addresses = await addressesAfter([eth0], [other], up, [other], [other], up, up);
-      expect(addresses.slice(0, 4)).toEqual([eth0.address, eth0.address, eth0.address, other.address]);
-      expect(addresses.at(-1)).toBe(eth0.address);
-    },
-  );
+    ['a VPN', eth0, vpn],
+    ['IPv6', eth0, eth0Ipv6],
+    ['the public interface', eth1, eth0],
+    ['a public address of its own interface', eth1, address('eth1', '198.51.100.11/24')],
+  ])('the host address never moves to %s while it is missing', async (_title, used, other) => {
+    const addresses = await addressesAfter([used], [other], [other], [other], [used, other]);
+    expect(addresses).toEqual(Array(4).fill(used.address));
+  });
+
+  test('the host address follows a new lease on a renamed interface', async () => {
+    expect(await addressesAfter([eth0, eth1], [eth0, address('lan0', '10.1.2.4/24')])).toEqual(['10.1.2.4']);
+  });
 });

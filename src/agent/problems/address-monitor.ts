@@ -1,0 +1,98 @@
+/** Reports an address that the host has lost, and a public address in a cluster that uses a private network. */
+import {
+  type EnvironmentFacts,
+  type HostAddressWatch,
+  type HostNetwork,
+  isPrivate,
+  onOtherHosts,
+} from '../../environment/index.ts';
+import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { type InterfaceAddress, type Member, memberStatus } from '../../model/index.ts';
+
+/** The interval between checks, in ms. Listing the interfaces takes several milliseconds on a host with many containers. */
+const intervalMs = 10_000;
+/** An address that is missing at only one check is not reported, because a restart of a VPN takes a few seconds. In ms. */
+const missingGraceMs = intervalMs + 1000;
+
+const setting = '-advertise and -bind (PORTOLAN_ADVERTISE_ADDR and PORTOLAN_BIND_ADDR with compose/host)';
+
+export function missingAddressProblem(
+  { address, name }: { readonly address: string; readonly name?: string },
+  state: 'waiting' | 'running',
+): ProblemReport {
+  const [effect, change] =
+    state === 'waiting'
+      ? ['It waits for that network, so that calls do not move to another one.', `set ${setting} to the new one`]
+      : ['Other hosts cannot reach the agent or its services there.', `restart the agent, and correct any ${setting}`];
+  return {
+    code: 'address_missing',
+    cause: `The agent's address ${address}${name === undefined ? '' : ` on ${name}`} is missing. ${effect}`,
+    remedy: `Start the VPN, or connect the interface. If the host's address has changed, ${change}.`,
+  };
+}
+
+interface AddressMonitorOptions {
+  readonly addresses: {
+    readonly facts: EnvironmentFacts;
+    readonly network: HostNetwork | undefined;
+    readonly hostAddress: Pick<HostAddressWatch, 'current'>;
+  };
+  /** Whether `registrator.ip` sets the address of services. */
+  readonly hasServiceAddressSetting: boolean;
+  readonly interfaces: () => readonly InterfaceAddress[];
+  readonly members: () => readonly Pick<Member, 'Addr' | 'Status'>[];
+  readonly clock: Clock;
+  readonly problems: ProblemReporter;
+}
+
+export class AddressMonitor {
+  readonly #options: AddressMonitorOptions;
+  #timer: Timer | undefined;
+
+  constructor(options: AddressMonitorOptions) {
+    this.#options = options;
+  }
+
+  /** An agent on loopback or on a container network has nothing to monitor. */
+  start(): void {
+    const { addresses, clock } = this.#options;
+    const { network } = addresses;
+    if (network === undefined) return;
+    this.#timer = clock.after(intervalMs, () => {
+      this.start();
+      this.#checkPresence(network);
+      this.#checkPrivacy();
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #checkPresence(network: HostNetwork): void {
+    const { addresses, interfaces, members, problems } = this.#options;
+    // The services follow a new DHCP lease, and without other members nothing depends on the node's address.
+    const needed = members().length > 1 ? network : (addresses.hostAddress.current.hostInterface ?? network);
+    if (interfaces().some(({ address }) => address === needed.address)) problems.clear('address_missing');
+    else problems.raise({ ...missingAddressProblem(needed, 'running'), graceMs: missingGraceMs });
+  }
+
+  #checkPrivacy(): void {
+    const { addresses, hasServiceAddressSetting, members, problems } = this.#options;
+    // Only a detected address has an interface.
+    const used = addresses.hostAddress.current.hostInterface;
+    if (used === undefined || isPrivate(used.address) || hasServiceAddressSetting)
+      return problems.clear('public_address');
+    const alive = members().filter(({ Addr, Status }) => Status === memberStatus.alive && isPrivate(Addr));
+    const [other] = onOtherHosts(
+      alive.map(({ Addr }) => Addr),
+      addresses.facts,
+    );
+    if (other === undefined) return problems.clear('public_address');
+    problems.raise({
+      code: 'public_address',
+      cause: `This host's services use the public address ${used.address} on ${used.name}, although other hosts use private addresses such as ${other}. Calls to them are not encrypted.`,
+      remedy: `Set ${setting} to this host's private address, and restart the agent. If the public address is intended, set -advertise to it.`,
+    });
+  }
+}

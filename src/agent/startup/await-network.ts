@@ -1,0 +1,109 @@
+/** Delays the agent's start until the network that it has used before is there. */
+import type { Config } from '../../config/index.ts';
+import {
+  chooseNetwork,
+  decideAdvertise,
+  type EnvironmentFacts,
+  type JoinRoute,
+  type NetworkChoice,
+  type NetworkHistory,
+  type ProbeDeps,
+} from '../../environment/index.ts';
+import { type ProblemReporter, sleep } from '../../interfaces/index.ts';
+import { ipFamily, isUnspecified, splitHostPort, waitAtMost } from '../../lib/index.ts';
+import { missingAddressProblem } from '../problems/address-monitor.ts';
+
+/** The interval at which a waiting agent lists the interfaces, in ms. */
+const pollIntervalMs = 1000;
+/** The longest pause between two complete detections, in ms. A route can change without a change of the interfaces. */
+const detectionIntervalMs = 10_000;
+/** The time limit for resolving the join addresses, in ms. Without them, the agent chooses by the default route. */
+const resolveTimeoutMs = 2000;
+
+export interface NetworkWaitDeps {
+  readonly probes: Pick<ProbeDeps, 'clock' | 'interfaces'>;
+  readonly problems: ProblemReporter;
+  readonly resolveHost: (name: string) => Promise<readonly string[]>;
+  readonly sourceAddressTo: (destination: string) => Promise<string | undefined>;
+  readonly isBindable: (address: string) => Promise<boolean>;
+  /** Starts what must work during the wait. @returns the function that stops it. */
+  readonly startStandby: () => Promise<() => Promise<void>>;
+}
+
+/** Returns the facts with which the agent can start, and the address that it prefers among its interfaces. */
+export async function awaitNetwork(
+  config: Config,
+  history: NetworkHistory,
+  collect: () => Promise<EnvironmentFacts>,
+  deps: NetworkWaitDeps,
+): Promise<Pick<NetworkChoice, 'preferred'> & { readonly facts: EnvironmentFacts }> {
+  let joinAddresses: Promise<readonly string[]> | undefined;
+  const joinRoutes = async (): Promise<readonly JoinRoute[]> => {
+    const destinations = await (joinAddresses ??= resolveJoinEntries(config, deps));
+    const sources = await Promise.all(destinations.map(deps.sourceAddressTo));
+    return destinations.map((destination, index) => ({ destination, source: sources[index] ?? '' }));
+  };
+  let stopStandby: (() => Promise<void>) | undefined;
+  for (;;) {
+    const facts = await collect();
+    const { missing, ...choice } = isUnspecified(config.addresses.bind)
+      ? await chooseInterface(config, facts, history, joinRoutes)
+      : await checkBindAddress(config.addresses.bind, history, deps);
+    if (missing === undefined) {
+      await stopStandby?.();
+      deps.problems.clear('address_missing');
+      return { facts, ...choice };
+    }
+    deps.problems.raise(missingAddressProblem(missing, 'waiting'));
+    stopStandby ??= await deps.startStandby();
+    await untilInterfacesChange(facts, deps.probes);
+  }
+}
+
+async function chooseInterface(
+  { addresses: { advertise: advertiseAddr, bind: bindAddr }, ports }: Config,
+  facts: EnvironmentFacts,
+  history: NetworkHistory,
+  joinRoutes: () => Promise<readonly JoinRoute[]>,
+): Promise<NetworkChoice> {
+  const { mode, source, address } = decideAdvertise(facts, { advertiseAddr, bindAddr, ports });
+  // A setting or a variable overrides the interfaces, and a container's own network is new at every start.
+  if (mode !== 'host' || (address !== null && !source.startsWith('interface '))) return {};
+  return chooseNetwork(facts, bindAddr, history, await joinRoutes());
+}
+
+/** A bind address that the agent has never used is probably a mistake, so it is left to fail at once. */
+async function checkBindAddress(
+  address: string,
+  { network, earlierAgent }: NetworkHistory,
+  { isBindable }: NetworkWaitDeps,
+): Promise<NetworkChoice> {
+  const used = network ?? earlierAgent;
+  return used?.address === address && !(await isBindable(address)) ? { missing: network ?? { address } } : {};
+}
+
+/** Returns the IP addresses of the join entries. Cloud auto-join queries are omitted, because they can take long. */
+async function resolveJoinEntries(
+  { join }: Config,
+  { resolveHost, probes }: NetworkWaitDeps,
+): Promise<readonly string[]> {
+  const hosts = [...join.start, ...join.retry]
+    .filter((entry) => !entry.includes('='))
+    .map((entry) => splitHostPort(entry)?.host ?? entry.replace(/^\[(.*)\]$/, '$1'));
+  const addresses = hosts.map((host): readonly string[] => (ipFamily(host) === 0 ? [] : [host]));
+  const lookUp = async (host: string, index: number): Promise<void> => {
+    if (ipFamily(host) === 0) addresses[index] = await resolveHost(host);
+  };
+  await waitAtMost(probes.clock, resolveTimeoutMs, Promise.allSettled(hosts.map(lookUp)));
+  return addresses.flat();
+}
+
+async function untilInterfacesChange(
+  facts: EnvironmentFacts,
+  { clock, interfaces }: NetworkWaitDeps['probes'],
+): Promise<void> {
+  for (let waitedMs = 0; waitedMs < detectionIntervalMs; waitedMs += pollIntervalMs) {
+    await sleep(clock, pollIntervalMs);
+    if (JSON.stringify(interfaces()) !== JSON.stringify(facts.interfaces)) return;
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Chooses the network of an agent that runs on its host's network. The agent keeps the network that it has used before,
+ * because a private network that is late or down would otherwise be replaced by a public one.
+ */
+import { isIP } from 'node:net';
+import { inNetwork } from '../../lib/index.ts';
+import { type EnvironmentFacts, found } from '../environment-facts.ts';
+import { isPrivate, whyNotAdvertisable } from './address-rules.ts';
+import { addressFamily } from './advertise.ts';
+import { isContainerBridge } from './container-bridges.ts';
+import {
+  addressOnNetwork,
+  externalAddresses,
+  type HostInterface,
+  interfaceAddress,
+  type LocalAddress,
+} from './interface-address.ts';
+
+/** The network of the agent's address, and what distinguishes it from the host's other networks. */
+export interface HostNetwork extends HostInterface {
+  readonly hasDefaultRoute: boolean;
+  /** The names of the other interfaces that other hosts could reach at that time. */
+  readonly otherInterfaces: readonly string[];
+}
+
+/** What the data directory and the configuration tell about the agent's cluster. */
+export interface NetworkHistory {
+  /** The network of the previous start. */
+  readonly network?: HostNetwork | undefined;
+  /** Set if an agent that stored no network has used the data directory. Its address is not always known. */
+  readonly earlierAgent?: { readonly address: string | undefined } | undefined;
+  /** Whether the agent has neither join addresses nor members that it knew before. */
+  readonly isAlone: boolean;
+}
+
+/** A join address, and the local address from which the kernel would send to it. */
+export interface JoinRoute {
+  readonly destination: string;
+  readonly source: string;
+}
+
+export interface NetworkChoice {
+  /** The address that takes precedence over the ordinary choice among the interfaces. */
+  readonly preferred?: LocalAddress;
+  /** Set if the agent must wait for the private network that it has used. `name` is undefined if it was not stored. */
+  readonly missing?: { readonly address: string; readonly name?: string };
+}
+
+/** Describes the network of an address. Returns undefined unless other hosts can reach its interface. */
+export function hostNetworkOf(facts: EnvironmentFacts, address: string): HostNetwork | undefined {
+  const all = [...externalAddresses(facts, 4), ...externalAddresses(facts, 6)];
+  const own = all.find((each) => each.address === address);
+  if (own === undefined) return undefined;
+  const { name, family, prefixLength } = own;
+  const otherInterfaces = [...new Set(all.map((each) => each.name))].filter((each) => each !== name);
+  return { name, family, address, prefixLength, hasDefaultRoute: name === facts.defaultInterface, otherInterfaces };
+}
+
+/** @param bindAddr `0.0.0.0` or `::`, which selects the preferred IP family. */
+export function chooseNetwork(
+  facts: EnvironmentFacts,
+  bindAddr: string,
+  history: NetworkHistory,
+  joinRoutes: readonly JoinRoute[],
+): NetworkChoice {
+  const { network, earlierAgent } = history;
+  const family = addressFamily(facts, bindAddr);
+  const routed = routedNetworks(facts, family, joinRoutes);
+  if (network !== undefined) return keepNetwork(facts, bindAddr, network, history.isAlone, routed.dedicated);
+  if (earlierAgent !== undefined) return keepEarlierAddress(facts, family, earlierAgent.address, history.isAlone);
+  const isAmbiguous = externalAddresses(facts, family).filter(({ address }) => isPrivate(address)).length !== 1;
+  const joined = routed.dedicated ?? routed.first;
+  return isAmbiguous && joined !== undefined ? prefer(joined, joinReason) : {};
+}
+
+const joinReason = 'it has the route to the join address';
+
+function prefer({ name, address }: HostInterface, why: string): NetworkChoice {
+  return { preferred: { source: `interface ${name}`, finding: found(address), why, error: '' } };
+}
+
+/**
+ * Returns the networks that lead to the join addresses. The default route also leads to those of a missing network, so
+ * only a private network with a route of its own, `dedicated`, is evidence of where the cluster is.
+ */
+function routedNetworks(
+  facts: EnvironmentFacts,
+  family: 4 | 6,
+  joinRoutes: readonly JoinRoute[],
+): { readonly first: HostNetwork | undefined; readonly dedicated: HostNetwork | undefined } {
+  const routes = joinRoutes.flatMap(({ destination, source }) => {
+    const network = hostNetworkOf(facts, source);
+    return network?.family === family ? [{ destination, network }] : [];
+  });
+  const dedicated = routes.find(
+    ({ destination, network: { address, prefixLength, hasDefaultRoute } }) =>
+      isPrivate(address) && (!hasDefaultRoute || inNetwork(destination, `${address}/${prefixLength}`)),
+  );
+  return { first: routes[0]?.network, dedicated: dedicated?.network };
+}
+
+function keepNetwork(
+  facts: EnvironmentFacts,
+  bindAddr: string,
+  used: HostNetwork,
+  isAlone: boolean,
+  joined: HostNetwork | undefined,
+): NetworkChoice {
+  const kept = addressOnNetwork(facts, isIP(bindAddr) === 6 ? 6 : 4, used);
+  const isUnchanged = kept.finding.state === 'found' && kept.finding.value === used.address;
+  if (joined !== undefined) {
+    // The agent has taken a public address at a start when the cluster's network did not exist yet.
+    const hasAppeared =
+      !isPrivate(used.address) && joined.name !== used.name && !used.otherInterfaces.includes(joined.name);
+    const isOtherNetwork = kept.finding.state === 'found' && used.otherInterfaces.includes(joined.name);
+    if (hasAppeared || (!isUnchanged && !isOtherNetwork)) return prefer(joined, joinReason);
+  }
+  if (kept.finding.state === 'found') return { preferred: kept };
+  if (!isPrivate(used.address)) return {};
+  const next = ordinaryChoice(facts, addressFamily(facts, bindAddr));
+  const mayStart = next === undefined ? isAlone : isPrivate(next.address) && replaces(next, used, isAlone);
+  return mayStart ? {} : { missing: used };
+}
+
+/**
+ * Returns whether a private network is the successor of a missing one, as on a laptop in another place or on a new
+ * machine. Otherwise it is only a network that the host has besides the missing one.
+ */
+function replaces(next: HostNetwork, used: HostNetwork, isAlone: boolean): boolean {
+  if (next.family !== used.family) return false;
+  if (used.hasDefaultRoute) return next.hasDefaultRoute && (isAlone || !used.otherInterfaces.includes(next.name));
+  return ![next.name, ...next.otherInterfaces].some((name) => used.otherInterfaces.includes(name));
+}
+
+/** Keeps the address across an upgrade. If it is unknown or gone, the rules that chose it apply, without join routes. */
+function keepEarlierAddress(
+  facts: EnvironmentFacts,
+  family: 4 | 6,
+  address: string | undefined,
+  isAlone: boolean,
+): NetworkChoice {
+  if (address === undefined) return {};
+  const network = hostNetworkOf(facts, address);
+  if (network !== undefined) return prefer(network, 'it was already in use');
+  if (isHostLocal(facts, address)) return {};
+  const next = ordinaryChoice(facts, family);
+  const mayStart = !isPrivate(address) || (next === undefined ? isAlone : isPrivate(next.address));
+  return mayStart ? {} : { missing: { address } };
+}
+
+function isHostLocal(facts: EnvironmentFacts, address: string): boolean {
+  return (
+    whyNotAdvertisable(address) !== undefined ||
+    // Docker's default bridge is not listed while it has no container.
+    inNetwork(address, '172.17.0.0/16') ||
+    facts.interfaces.some(
+      (each) => isContainerBridge(facts, each.name) && inNetwork(address, `${each.address}/${each.prefixLength}`),
+    )
+  );
+}
+
+function ordinaryChoice(facts: EnvironmentFacts, family: 4 | 6): HostNetwork | undefined {
+  const { finding } = interfaceAddress(facts, family);
+  return finding.state === 'found' ? hostNetworkOf(facts, finding.value) : undefined;
+}

@@ -1,0 +1,75 @@
+// Starts the built agent without an address setting in network namespaces that have several addresses.
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { describe, expect, test } from 'vitest';
+import { bundle } from '../helpers/agents/bundle.ts';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+
+/**
+ * `link NAME ADDRESS...` creates an interface. `start` runs an agent until it has started, waits or fails, and `report`
+ * prints its address or the word `waits`. The agent sees the bridge docker0, as on any Docker host.
+ */
+const functions = `
+  data=$(mktemp -d)
+  trap 'rm -r "$data"' EXIT
+  link() {
+    name=$1 && shift
+    ip link add "$name" up type veth peer name "veth-$name" && ip link set "veth-$name" up
+    for address; do ip address add "$address" dev "$name"; done
+  }
+  await() { timeout 60 sh -c 'until grep -qE "$1" "$2"; do sleep 0.1; done' - "$1" "$data/log" || { cat "$data/log" >&2; exit 1; }; }
+  start() {
+    : >"$data/log"
+    "$NODE" "$BUNDLE" agent -data-dir="$data/agent" -node=one -retry-join=10.8.0.1 >"$data/log" 2>&1 &
+    await 'agent running|It waits'
+  }
+  report() { sed -n 's/.*Cluster Addr: \\([^ ]*\\).*/\\1/p' "$data/log" | grep . || echo waits; }
+  stop() { kill $! && wait $! || true; }
+  ip link set lo up
+  link docker0 172.17.0.1/16`;
+
+async function inNamespace(script: string): Promise<readonly string[]> {
+  const env = { ...process.env, NODE: process.execPath, BUNDLE: bundle, DOCKER_HOST: 'unix:///nonexistent' };
+  const options = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+  const { stdout } = await promisify(execFile)('unshare', [...options, 'sh', '-ec', `${functions}\n${script}`], {
+    env,
+  });
+  return stdout.trim().split('\n');
+}
+
+const publicInterface = 'link eth0 203.0.113.5/24; ip route add default via 203.0.113.1';
+
+describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a host', { timeout: 180_000 }, () => {
+  test.each([
+    ['Tailscale', `${publicInterface}; link tailscale0 100.64.0.5/32`, 'link eth1 10.8.0.5/24'],
+    ['a floating address', publicInterface, 'link eth1 10.8.0.5/24 10.8.0.99/32'],
+    ['an anchor address', `${publicInterface}; ip address add 10.10.0.5/16 dev eth0`, 'link eth1 10.8.0.5/24'],
+    [
+      'a LAN behind NAT and a VPN with policy routing',
+      'link eth0 192.168.1.5/24; ip route add default via 192.168.1.1; ip rule add lookup 52',
+      'link eth1 10.8.0.5/32; ip route add 10.8.0.0/24 dev eth1 table 52',
+    ],
+  ])('with %s is on the network of the join address, and the agent waits for it', async (_title, others, network) => {
+    const reports = await inNamespace(`
+      ${others}; ${network}
+      start; report; stop
+      ip link delete eth1
+      start; report
+      ${network}
+      await 'agent running'; report; stop`);
+    expect(reports).toEqual(['10.8.0.5', 'waits', '10.8.0.5']);
+  });
+
+  test('survives an upgrade from a release that stored no network, and the waiting agent can be stopped', async () => {
+    const reports = await inNamespace(`
+      ${publicInterface}; link eth1 10.9.0.5/24
+      start; report; await 'joining'; stop
+      rm "$data/agent/network.json"
+      link wg0 10.8.0.5/24
+      start; report; stop
+      ip link delete eth1; ip link delete wg0
+      start; report
+      kill $!; wait $! && echo stopped`);
+    expect(reports).toEqual(['10.9.0.5', '10.9.0.5', 'waits', 'stopped']);
+  });
+});

@@ -1,0 +1,104 @@
+import { describe, expect, test } from 'vitest';
+import {
+  chooseNetwork,
+  decideAdvertise,
+  type EnvironmentFacts,
+  hostNetworkOf,
+  type JoinRoute,
+  type NetworkHistory,
+} from '../../../../src/environment/index.ts';
+import { address, host, settings } from '../fixtures.ts';
+
+/** Builds a host from texts such as `eth0 10.0.0.1/24`. The interface with a final `*` has the default route. */
+function hostWith(...specs: readonly string[]): EnvironmentFacts {
+  const interfaces = specs.map((spec) => address(spec.split(' ')[0]!, spec.split(' ')[1]!));
+  const defaultInterface = specs.find((spec) => spec.endsWith('*'))?.split(' ')[0] ?? null;
+  return { ...host, interfaces: [address('lo', '127.0.0.1/8'), ...interfaces], defaultInterface };
+}
+
+/** Returns the address with which the agent starts, or `waits`. */
+function start(facts: EnvironmentFacts, history: NetworkHistory, joinSource?: string): string | null {
+  const routes: JoinRoute[] = joinSource === undefined ? [] : [{ destination: '10.8.0.1', source: joinSource }];
+  const { preferred, missing } = chooseNetwork(facts, '0.0.0.0', history, routes);
+  return missing === undefined ? decideAdvertise(facts, settings, preferred).address : 'waits';
+}
+
+const publicEth0 = 'eth0 203.0.113.5/24 *';
+const lan = 'eth0 192.168.1.5/24 *';
+const wg0 = 'wg0 10.8.0.5/24';
+const eth1 = 'eth1 10.8.0.5/24';
+const tailscale = 'tailscale0 100.64.0.5/32';
+
+describe.each([
+  ['a private interface and Tailscale', [publicEth0, eth1, tailscale], '203.0.113.5'],
+  ['a floating private address', [publicEth0, 'eth1 10.8.0.99/24', eth1], '203.0.113.5'],
+  ['a private anchor address on the public interface', [publicEth0, 'eth0 10.10.0.5/16', eth1], '10.10.0.5'],
+  ['a LAN behind NAT and WireGuard', [lan, wg0], '192.168.1.5'],
+])('a host with %s', (_title, specs, releasedChoice) => {
+  const facts = hostWith(...specs);
+
+  test('takes the address from which it reaches the join address', () => {
+    expect(start(facts, { isAlone: false }, '10.8.0.5')).toBe('10.8.0.5');
+  });
+
+  test('waits while that network is missing', () => {
+    const network = hostNetworkOf(facts, '10.8.0.5');
+    const rest = hostWith(...specs.filter((spec) => !spec.includes(' 10.8.')));
+    expect(start(rest, { network, isAlone: false }, rest.interfaces[1]!.address)).toBe('waits');
+    expect(start(rest, { network, isAlone: true })).toBe('waits');
+  });
+
+  test('keeps the address of an earlier release at the upgrade and at later starts', () => {
+    for (const history of [
+      { earlierAgent: { address: releasedChoice } },
+      { earlierAgent: { address: undefined } },
+      { network: hostNetworkOf(facts, releasedChoice) },
+    ]) {
+      expect(start(facts, { ...history, isAlone: false }, '10.8.0.5')).toBe(releasedChoice);
+    }
+  });
+});
+
+test('the only private address is taken even if the join address is public', () => {
+  expect(start(hostWith(publicEth0, eth1), { isAlone: false }, '203.0.113.5')).toBe('10.8.0.5');
+});
+
+test.each<[string, string[], string[], string, { isAlone?: true; joinSource?: string }?]>([
+  ['a new DHCP lease', [lan], ['eth0 192.168.1.77/24 *'], '192.168.1.77'],
+  ['a lease in another LAN', [lan, tailscale], ['eth0 10.20.0.7/16 *', tailscale], '10.20.0.7'],
+  ['a renamed interface', [eth1, publicEth0], [publicEth0, 'ens7 10.8.0.5/24'], '10.8.0.5'],
+  ['swapped interface names', [eth1, lan], ['eth0 10.8.0.6/24', 'eth1 192.168.1.5/24 *'], '10.8.0.6'],
+  ['a new machine', [lan], ['ens5 172.31.4.4/20 *'], '172.31.4.4'],
+  ['a new machine without a default route', ['eth0 10.1.0.5/24'], ['ens5 10.2.0.5/24'], '10.2.0.5'],
+  [
+    'a new machine that reaches the cluster through another interface',
+    [wg0, publicEth0],
+    [publicEth0, 'eth1 10.9.0.7/24'],
+    '10.9.0.7',
+    { joinSource: '10.9.0.7' },
+  ],
+  ['an undocked laptop', [lan, 'wlan0 10.3.0.5/24'], ['wlan0 10.3.0.5/24 *'], '10.3.0.5', { isAlone: true }],
+  ['a laptop without any network', [lan], [], '127.0.0.1', { isAlone: true }],
+  ['a VPN that was installed later', [publicEth0], [publicEth0, tailscale], '203.0.113.5'],
+  ['a new public address', [publicEth0], ['ens3 198.51.100.7/24 *'], '198.51.100.7'],
+  ['a tunnel that the first start lacked', [publicEth0], [publicEth0, wg0], '10.8.0.5', { joinSource: '10.8.0.5' }],
+  ['late DHCP', [lan], [], 'waits'],
+  ['late DHCP beside a storage network', [lan, 'eth1 10.50.0.5/24'], ['eth1 10.50.0.5/24'], 'waits'],
+  ['late DHCP beside IPv6', [lan], ['eth0 fd00::5/64 *'], 'waits'],
+  ['a backup default route', [lan, 'eth1 10.50.0.5/24'], ['eth1 10.50.0.5/24 *'], 'waits'],
+  ['a late tunnel beside a new VPN', [wg0, publicEth0], [publicEth0, tailscale], 'waits'],
+  ['only the public address of the same interface', ['eth0 10.8.0.5/24 *'], [publicEth0], 'waits'],
+])('a restart with %s', (_title, before, after, expected, { isAlone = false, joinSource } = {}) => {
+  const network = hostNetworkOf(hostWith(...before), /\s([^/]+)/.exec(before[0]!)![1]!);
+  expect(start(hostWith(...after), { network, isAlone }, joinSource)).toBe(expected);
+});
+
+test.each([
+  ['a VPN that connected after its start', '10.8.0.5', [publicEth0, eth1, tailscale], '10.8.0.5'],
+  ['a late tunnel', '10.8.0.5', [publicEth0], 'waits'],
+  ['a new DHCP lease', '192.168.1.4', [lan], '192.168.1.5'],
+  ['an agent that ran on a bridge', '172.17.0.2', [publicEth0], '203.0.113.5'],
+  ['an agent that ran on loopback', '127.0.0.1', [publicEth0], '203.0.113.5'],
+])('an upgrade with %s', (_title, earlier, specs, expected) => {
+  expect(start(hostWith(...specs), { earlierAgent: { address: earlier }, isAlone: false })).toBe(expected);
+});
