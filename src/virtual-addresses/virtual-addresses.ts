@@ -11,6 +11,7 @@ import type { InterfaceAddress, VirtualAddress } from '../model/index.ts';
 import { CatalogReader, type CatalogReaderOptions } from './catalog-reader.ts';
 import { DeadHosts, type DeadHostsOptions } from './failures/dead-hosts.ts';
 import { FailedCalls } from './failures/failed-calls.ts';
+import { MemberAddresses, type MemberAddressesOptions } from './failures/member-addresses.ts';
 import { LocalContainers, type LocalContainersOptions } from './host/local-containers.ts';
 import { memberMetaOf } from './host/members.ts';
 import { NetworkRules, type NetworkRulesOptions } from './host/network-rules.ts';
@@ -35,6 +36,7 @@ type PartOptions = CatalogReaderOptions &
   DeadHostsOptions &
   KernelTableOptions &
   LocalContainersOptions &
+  MemberAddressesOptions &
   NameTableOptions &
   NetworkRulesOptions;
 
@@ -55,7 +57,8 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   readonly #networkRules: NetworkRules;
   readonly #containers: LocalContainers;
   readonly #names: NameTable;
-  readonly #deadHosts: DeadHosts<WatchedName>;
+  readonly #deadHosts: Readonly<Record<'local' | 'remote', DeadHosts<WatchedName>>>;
+  readonly #members: MemberAddresses;
   readonly #failedCalls: FailedCalls;
   #host: { readonly bridges: ContainerNetworks['bridges']; readonly facts: HostFacts } | undefined;
   #ownAddresses: ReadonlySet<string> = new Set();
@@ -74,7 +77,12 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#kernel = kernel;
     this.#networkRules = new NetworkRules(options, kernel);
     this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
-    this.#deadHosts = new DeadHosts(options, kernel, signal, (name) => name.update());
+    // Several hosts of another datacenter may share one WAN address, so connections to it are never reset.
+    this.#deadHosts = {
+      local: new DeadHosts(options, kernel, signal, (name) => name.update()),
+      remote: new DeadHosts(options, undefined, signal, (name) => name.update()),
+    };
+    this.#members = new MemberAddresses(options, signal);
     const onChange = (): void => this.#names.ownServicesChanged();
     this.#containers = new LocalContainers(options, { kernel, catalog, signal, onChange });
     this.#names = new NameTable(options, {
@@ -84,7 +92,10 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       facts: () => this.#host!.facts,
       realNetworks: () => this.#networkRules.realNetworks,
       isLocalAddress: (address) => this.#ownAddresses.has(address) || options.networks.bridgeOf(address) !== undefined,
-      onNodes: (name, failed, alive) => this.#deadHosts.report(name, failed, alive),
+      onNodes: (name, failed, alive) => {
+        const isLocal = name.entry.name.datacenter === options.datacenter;
+        this.#deadHosts[isLocal ? 'local' : 'remote'].report(name, failed, alive);
+      },
     });
   }
 
@@ -124,6 +135,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     ]);
     await this.#containers.start(inherited !== undefined);
     this.#readHost();
+    this.#followMembers();
     this.#names.start(inherited);
     this.#networkRules.inherit(inherited?.interfaces ?? []);
     this.#networkRules.update();
@@ -203,10 +215,18 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       containerSubnets: bridges.flatMap(({ subnets }) => subnets),
       pathTo: (serviceId) => this.#containers.pathTo(serviceId),
       ownerOf: (target) => this.#containers.ownerOf(target),
-      isDead: (address) => this.#deadHosts.isDead(address),
+      isDead: (address) => this.#deadHosts.local.isDead(address) || this.#deadHosts.remote.isDead(address),
+      members: this.#members,
     };
     this.#host = { bridges, facts };
     return true;
+  }
+
+  /** Only the last resort depends on the members. */
+  #followMembers(): void {
+    if (!this.#options.usesLastResort || !this.#members.update()) return;
+    const { local, remote } = this.#deadHosts;
+    for (const name of new Set([...local.names, ...remote.names])) name.update();
   }
 
   async #checkUntilStopped(): Promise<void> {
@@ -222,6 +242,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   async #check(): Promise<void> {
     await this.#options.networks.settled();
     if (this.#readHost()) for (const name of this.#names.all) name.update();
+    this.#followMembers();
     this.#networkRules.update();
     this.#names.updateIdleNames();
     void this.#names.save();

@@ -43,6 +43,7 @@ export function assembleVirtualAddresses(
     token: () => tokens.dns,
     memberCount: () => membership.memberCount,
     hasOnlyPortolanServers: () => hasOnlyPortolanServers(membership),
+    members: () => membership.members({ wan: false }),
     ownInstances: role.ownInstances,
     localServices: () => [...local.state.services.values()].map(({ service }) => service),
     containerPorts: local.containerPorts,

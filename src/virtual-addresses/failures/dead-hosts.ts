@@ -2,13 +2,10 @@
  * Tells a host that has lost power from one whose agent alone has failed. The kernel resets open connections to a dead
  * host, which would otherwise stay silent for about 15 minutes.
  */
-import { type Clock, type SocketAddress, type Logger, sleep, type StreamNetwork } from '../../interfaces/index.ts';
+import { type Clock, type SocketAddress, type Logger, sleep } from '../../interfaces/index.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
+import { probe, type ProbeNetwork, probeTimeoutMs, silentRoundsMin } from './probe.ts';
 
-/** The duration of a round of probes, in ms. The kernel sends each SYN up to three times meanwhile. */
-const probeTimeoutMs = 2500;
-/** The number of rounds without a reply after which a host is dead. One is too few on a link that loses packets. */
-const silentRoundsMin = 2;
 /** The number of instances of one host that a round probes. */
 const probesMax = 8;
 /** The lifetime of an element in the kernel, in seconds. It outlasts a few rounds, but not the agent. */
@@ -17,7 +14,7 @@ const elementSeconds = 15;
 const forgetAfterMs = 20 * 60_000;
 
 export interface DeadHostsOptions {
-  readonly streams: Pick<StreamNetwork, 'connect'>;
+  readonly streams: ProbeNetwork;
   /** The gossip port, which the firewalls between the members let through. */
   readonly gossipPort: number;
   readonly clock: Clock;
@@ -34,18 +31,31 @@ interface Suspect<Name> {
 
 export class DeadHosts<Name> {
   readonly #options: DeadHostsOptions;
-  readonly #kernel: KernelTable;
+  readonly #kernel: KernelTable | undefined;
   readonly #signal: AbortSignal;
   readonly #onChange: (name: Name) => void;
   readonly #suspects = new Map<string, Suspect<Name>>();
   #isProbing = false;
 
-  /** @param onChange is called for each name with an instance on a host that has died or has come back. */
-  constructor(options: DeadHostsOptions, kernel: KernelTable, signal: AbortSignal, onChange: (name: Name) => void) {
+  /**
+   * @param kernel is undefined if no connection may be reset.
+   * @param onChange is called for each name with an instance on a host that has died or has come back.
+   */
+  constructor(
+    options: DeadHostsOptions,
+    kernel: KernelTable | undefined,
+    signal: AbortSignal,
+    onChange: (name: Name) => void,
+  ) {
     this.#options = options;
     this.#kernel = kernel;
     this.#signal = signal;
     this.#onChange = onChange;
+  }
+
+  /** The names that have an instance on a failed node. */
+  get names(): readonly Name[] {
+    return [...this.#suspects.values()].flatMap(({ reports }) => [...reports.keys()]);
   }
 
   isDead(address: string): boolean {
@@ -85,16 +95,13 @@ export class DeadHosts<Name> {
 
   /** A live host refuses its closed gossip port. The instances are probed only otherwise, because databases log probes. */
   async #probe(address: string, suspect: Suspect<Name>): Promise<void> {
-    const { clock, gossipPort, logger } = this.#options;
+    const { clock, streams, gossipPort, logger } = this.#options;
     if (suspect.reports.size > 0) {
       suspect.ports = [...new Set([...suspect.reports.values()].flat())].slice(0, probesMax);
       suspect.reportedAtMs = clock.monotonicMs();
     }
     const ports = suspect.silentRounds === 0 ? [gossipPort] : [gossipPort, ...suspect.ports];
-    const responds = await Promise.any(ports.map((port) => this.#connect({ address, port }))).then(
-      () => true,
-      () => false,
-    );
+    const responds = await probe(streams, address, ports, this.#signal);
     if (this.#signal.aborted) return;
     const wasDead = this.isDead(address);
     suspect.silentRounds = responds ? 0 : suspect.silentRounds + 1;
@@ -102,21 +109,13 @@ export class DeadHosts<Name> {
     if (suspect.reports.size === 0 && isForgotten) this.#suspects.delete(address);
     if (wasDead === this.isDead(address)) return;
     if (wasDead) this.#write();
-    else logger.warn('a failed host does not respond; resetting the connections to it', { address });
+    else if (this.#kernel !== undefined)
+      logger.warn('a failed host does not respond; resetting the connections to it', { address });
     for (const name of [...suspect.reports.keys()]) this.#onChange(name);
-  }
-
-  /** Resolves if the host accepts or refuses the connection. */
-  async #connect(to: SocketAddress): Promise<void> {
-    try {
-      (await this.#options.streams.connect(to, { timeoutMs: probeTimeoutMs, signal: this.#signal })).destroy();
-    } catch (error) {
-      if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code !== 'ECONNREFUSED') throw error;
-    }
   }
 
   #write(): void {
     const dead = [...this.#suspects.keys()].filter((address) => this.isDead(address));
-    this.#kernel.setExpiring('dead', dead, elementSeconds);
+    this.#kernel?.setExpiring('dead', dead, elementSeconds);
   }
 }

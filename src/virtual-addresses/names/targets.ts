@@ -13,7 +13,7 @@ import {
   readServiceMeta,
 } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
-import { hasReusableHostPort } from '../../registrator/index.ts';
+import type { MemberAddresses } from '../failures/member-addresses.ts';
 import type { LocalPath } from '../host/local-containers.ts';
 import { isPort } from '../ipv4.ts';
 import { endpointText } from '../table/routes.ts';
@@ -29,6 +29,7 @@ export interface HostFacts {
   readonly ownerOf: (target: SocketAddress) => string | undefined;
   /** Returns whether an address has stopped responding to probes. */
   readonly isDead: (address: string) => boolean;
+  readonly members: Pick<MemberAddresses, 'historyOf' | 'isTakenFrom'>;
   /** `virtual_addresses.last_resort`. */
   readonly usesLastResort: boolean;
 }
@@ -65,19 +66,14 @@ export function candidatesOf(
     name,
     endpoints.map(({ instance }) => instance),
   );
-  return endpoints.map((endpoint, index) => {
-    const target = targetOf(name, endpoint, host, inherited);
-    const isLastResort =
-      endpoint.health === 'agent-failed' && 'address' in target && mayBeLastResort(name, endpoint, target, host);
-    return {
-      endpoint,
-      target,
-      weight: endpoint.weight,
-      host: endpoint.instance.Node.Node,
-      ...rules[index]!,
-      use: endpoint.health === 'healthy' ? 'always' : isLastResort ? 'last-resort' : 'never',
-    };
-  });
+  return endpoints.map((endpoint, index) => ({
+    endpoint,
+    target: targetOf(name, endpoint, host, inherited),
+    weight: endpoint.weight,
+    host: endpoint.instance.Node.Node,
+    ...rules[index]!,
+    use: endpoint.health === 'healthy' ? 'always' : 'never',
+  }));
 }
 
 function targetOf(
@@ -120,22 +116,4 @@ function reasonAgainst(ip: IpNumber, isLocal: boolean, host: HostFacts): string 
   if (cidrContains(host.range, ip)) return 'Its address is in the range of the virtual addresses.';
   if (isLocal || !host.containerSubnets.some((subnet) => cidrContains(subnet, ip))) return undefined;
   return "It runs on another host, but its address is in one of this host's container networks.";
-}
-
-/**
- * Without its agent, a change of the instance is not reported. A tag such as `primary` may have moved, and Docker may
- * have given a port or a container's address to another service.
- */
-function mayBeLastResort(
-  name: VirtualName,
-  { instance }: InstanceEndpoint,
-  target: SocketAddress,
-  host: HostFacts,
-): boolean {
-  if (!host.usesLastResort || name.tag !== '' || host.isDead(target.address)) return false;
-  const { Meta, Port } = instance.Service;
-  const { container, clusterPort } = readServiceMeta(Meta);
-  if (container === undefined) return true;
-  if (clusterPort !== undefined) return target.port === clusterPort;
-  return !hasReusableHostPort({ meta: Meta ?? {}, port: Port }) && target.address === instance.Node.Address;
 }

@@ -5,13 +5,14 @@
 import { type DnsOptions, endpointsOf, type VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
 import { belongsTo } from '../../lib/index.ts';
-import { type CheckServiceNode, serfHealthCheckId, type VirtualInstance } from '../../model/index.ts';
+import { type CheckServiceNode, type VirtualInstance } from '../../model/index.ts';
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import { endpointText, noRoutes, type Routes } from '../table/routes.ts';
 import type { AddressBook, Entry } from './address-book.ts';
 import type { CatalogWatches, FirstRead, ServiceWatch } from './catalog-watches.ts';
+import { hasFailedNode, LastResort } from './last-resort.ts';
 import type { OwnServices } from './own-services.ts';
 import { inheritedCandidates, select } from './selection.ts';
 import { type Candidate, candidatesOf, type HostFacts, isOwn } from './targets.ts';
@@ -45,6 +46,7 @@ export class WatchedName {
   /** The nodes of the targets that the name had last. */
   lastNodes: readonly string[] = [];
   readonly #context: NameContext;
+  readonly #lastResort: LastResort;
   readonly #watches = new Map<string, ServiceWatch>();
   readonly #listener = (): void => this.update();
   /** The routes in the table of an earlier process. They stay in use until the catalog responds. */
@@ -59,6 +61,7 @@ export class WatchedName {
   ) {
     this.entry = entry;
     this.#context = context;
+    this.#lastResort = new LastResort(entry.name);
     this.#inherited = known.inherited;
     this.firstRead = new Promise((resolve) => (this.#onRead = resolve));
     // The file is outdated if the earlier process has ended just after the name got an instance.
@@ -117,7 +120,8 @@ export class WatchedName {
 
     const inherited = this.#inherited === undefined ? [] : inheritedCandidates(this.#inherited);
     const inheritedTargets = new Set(inherited.map(({ target }) => endpointText(target as SocketAddress)));
-    const candidates = candidatesOf(name, endpointsOf(instances, name.datacenter, dns()), facts, inheritedTargets);
+    const ordinary = candidatesOf(name, endpointsOf(instances, name.datacenter, dns()), facts, inheritedTargets);
+    const candidates = this.#lastResort.apply(ordinary, facts, inheritedTargets);
     const isRemote = ({ target }: Candidate): boolean =>
       !this.#context.isLocalAddress((target as SocketAddress).address);
     const isRead = isComplete || this.instances !== undefined;
@@ -129,7 +133,7 @@ export class WatchedName {
     const nodes = selection.instances.filter(({ excluded }) => excluded === '').map(({ node }) => node);
     if (nodes.length > 0) this.lastNodes = [...new Set(nodes)];
     kernel.set(this.owner, (numberOf) => nameElements(address, selection.routes, numberOf));
-    if (name.datacenter === facts.datacenter) this.#reportNodes(candidates);
+    this.#reportNodes(candidates);
   }
 
   /** Returns the instances of the name's own service and of those with a port suffix, as far as they are known. */
@@ -182,9 +186,6 @@ export function domainNameOf({ tag, service, datacenter, project }: VirtualName,
   ];
   return labels.filter((label) => label !== '').join('.');
 }
-
-const hasFailedNode = ({ Checks }: CheckServiceNode): boolean =>
-  Checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'critical');
 
 /** With `EnableTagOverride`, the catalog owns the tags. While it is unknown, the local ones may be outdated. */
 function withCatalogTags(local: CheckServiceNode, stored: CheckServiceNode | undefined): CheckServiceNode {

@@ -1,6 +1,6 @@
 // Tests what the agent does about failed nodes, and which failed calls it reports.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { restoredCheckPrefix } from '../../../src/model/index.ts';
+import { memberStatus, restoredCheckPrefix } from '../../../src/model/index.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
 
 const failed = { agent: 'critical' };
@@ -10,7 +10,26 @@ beforeEach(async () => void (host = await SimulatedHost.start()));
 afterEach(() => host.virtual.stop());
 
 describe('the last resort', () => {
-  beforeEach(() => void host.responding.add('10.0.0.1'));
+  const member = { Name: 'node-10.0.0.1', Addr: '10.0.0.1' };
+  const [alive, failedMember] = [
+    { ...member, Status: memberStatus.alive },
+    { ...member, Status: memberStatus.failed },
+  ];
+  const fixedPort = { Port: 8080, Meta: containerMeta('a', 80) };
+  const clusterPort = { Port: 32_768, Meta: containerMeta('a', 80, { 'portolan-cluster-port': '56001' }) };
+  /** Lets the host be silent until it counts as dead. Another machine then answers at its address. */
+  const replaceHost = async (): Promise<void> => {
+    host.responding.clear();
+    await host.clock.advance(12_000);
+    host.responding.add('10.0.0.1');
+    await host.clock.advance(6000);
+  };
+
+  beforeEach(async () => {
+    host.responding.add('10.0.0.1');
+    await host.setMembers(alive);
+    await host.setMembers(failedMember);
+  });
 
   test('an instance whose agent has failed is used only while the name has no healthy one', async () => {
     await host.register('db', '10.0.0.1', failed);
@@ -24,12 +43,8 @@ describe('the last resort', () => {
   });
 
   test.each([
-    [
-      'a cluster port',
-      { Port: 32_768, Meta: containerMeta('a', 80, { 'portolan-cluster-port': '56001' }) },
-      ['10.0.0.1:56001'],
-    ],
-    ['a fixed port', { Port: 8080, Meta: containerMeta('a', 80) }, ['10.0.0.1:8080']],
+    ['a cluster port', clusterPort, ['10.0.0.1:56001']],
+    ['a fixed port', fixedPort, ['10.0.0.1:8080']],
     ['a high fixed port', { Port: 50_051, Meta: containerMeta('a', 50_051) }, ['10.0.0.1:50051']],
     ['a port that Docker chose', { Port: 32_768, Meta: containerMeta('a', 80) }, []],
     [
@@ -43,6 +58,69 @@ describe('the last resort', () => {
   ])('an instance with %s', async (_, fields, targets) => {
     await host.register('db', '10.0.0.1', { ...failed, ...fields });
     expect(await host.targets('db')).toEqual(targets);
+  });
+
+  describe.each([
+    ['a fixed port', fixedPort, '10.0.0.1:8080'],
+    ['a cluster port', clusterPort, '10.0.0.1:56001'],
+    ['a registration through the API', {}, '10.0.0.1:3000'],
+  ])('with %s', (_, fields, target) => {
+    beforeEach(() => host.register('db', '10.0.0.1', { ...failed, ...fields }));
+
+    test('a host that was dead is not used until its node has been alive again', async () => {
+      expect(await host.targets('db')).toEqual([target]);
+      await replaceHost();
+      expect(await host.targets('db')).toEqual([]);
+      await host.register('db', '10.0.0.1', fields);
+      await host.register('db', '10.0.0.1', { ...failed, ...fields });
+      expect(await host.targets('db')).toEqual([target]);
+    });
+
+    test('a host that was dead before the first lookup is not used', async () => {
+      await replaceHost();
+      expect(await host.targets('db')).toEqual([]);
+    });
+
+    test('an address that a live node has is not used, also after that node has left', async () => {
+      expect(await host.targets('db')).toEqual([target]);
+      await host.setMembers(failedMember, { ...alive, Name: 'successor' });
+      expect(await host.targets('db')).toEqual([]);
+      await host.setMembers(failedMember);
+      expect(await host.targets('db')).toEqual([]);
+    });
+
+    test("the target stays in use after a restart of the caller's agent", async () => {
+      await host.lookUp('db');
+      await host.setMembers();
+      await host.restart();
+      expect(await host.targets('db')).toEqual([target]);
+    });
+  });
+
+  test("a fixed port of a host that was dead stays unused after a restart of the caller's agent", async () => {
+    await host.register('db', '10.0.0.1', { ...failed, ...fixedPort });
+    await host.lookUp('db');
+    await replaceHost();
+    await host.restart();
+    expect(await host.targets('db')).toEqual([]);
+  });
+
+  test('of a node that this agent has never seen alive, only a cluster port is used', async () => {
+    await host.restart();
+    await host.register('db', '10.0.0.1', { ...failed, ...fixedPort });
+    await host.register('web', '10.0.0.1', { ...failed, ...clusterPort });
+    expect([await host.targets('db'), await host.targets('web')]).toEqual([[], ['10.0.0.1:56001']]);
+  });
+
+  test('a host of another datacenter is used until it is dead, and its connections are not reset', async () => {
+    const targets = () => host.targets('db', 1, { datacenter: 'dc2' });
+    await host.register('db', '10.0.0.1', fixedPort);
+    await targets();
+    await host.register('db', '10.0.0.1', { ...failed, ...fixedPort });
+    expect(await targets()).toEqual(['10.0.0.1:8080']);
+    await replaceHost();
+    expect(await targets()).toEqual([]);
+    expect(host.kernel.batches.join('')).not.toContain('dead { 10');
   });
 
   test('an instance stays in use while its returning agent compares it with Docker', async () => {
@@ -68,7 +146,7 @@ describe('dead hosts', () => {
     address = await host.lookUp('db');
   });
 
-  test('a failed host that is silent for five seconds is dead until it replies', async () => {
+  test('a failed host that is silent for five seconds has its connections reset until its address replies', async () => {
     await host.register('db', '10.0.0.1', failed);
     await host.clock.advance(4000);
     expect(host.kernel.keys('dead')).toEqual([]);
@@ -78,7 +156,7 @@ describe('dead hosts', () => {
     expect(host.kernel.batches.at(-1)).toContain('dead { 10.0.0.1 timeout 15s }');
     host.responding.add('10.0.0.1');
     await host.clock.advance(5000);
-    expect([host.kernel.keys('dead'), host.kernel.targets(address)]).toEqual([[], { '10.0.0.1:3000': 1 }]);
+    expect([host.kernel.keys('dead'), host.kernel.targets(address)]).toEqual([[], {}]);
   });
 
   test('a host that refuses its gossip port is alive, and its instances are not probed', async () => {

@@ -268,10 +268,9 @@ describe('other datacenters', () => {
     expect(await host.targets('web', 1, inBranch)).toEqual(['192.0.2.1:3000']);
   });
 
-  test("a node with this node's name is not local, and a failed node is not probed", async () => {
+  test("a node with this node's name is not local", async () => {
     await host.register('web', '10.0.0.1', { Node: 'here' });
-    await host.register('web', '10.0.0.2', { agent: 'critical' });
-    expect([await host.targets('web', 1, inBranch), host.probes]).toEqual([['10.0.0.1:3000'], []]);
+    expect(await host.targets('web', 1, inBranch)).toEqual(['10.0.0.1:3000']);
   });
 
   test('outdated targets are reported', async () => {

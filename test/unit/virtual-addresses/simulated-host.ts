@@ -4,7 +4,7 @@ import { ContainerNetworks } from '../../../src/environment/index.ts';
 import type { ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
 import { parseCidr } from '../../../src/lib/index.ts';
 import { CallError, methodNotFound } from '../../../src/model/index.ts';
-import type { CheckServiceNode, HealthCheck, InterfaceAddress, NamedCaller } from '../../../src/model/index.ts';
+import type { CheckServiceNode, HealthCheck, InterfaceAddress, Member, NamedCaller } from '../../../src/model/index.ts';
 import { HostPrograms, VirtualAddresses, type VirtualAddressesOptions } from '../../../src/virtual-addresses/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { silentMetrics } from '../../helpers/metrics.ts';
@@ -39,6 +39,7 @@ export class SimulatedHost {
   containerNetworks!: ContainerNetworks;
   interfaces: InterfaceAddress[] = [];
   procFiles: Record<string, string> = {};
+  members: readonly Member[] = [];
   nodeMeta: Readonly<Record<string, string>> = {};
   releases = 0;
   memberCount = 3;
@@ -92,6 +93,7 @@ export class SimulatedHost {
       dns: () => this.dns,
       memberCount: () => this.memberCount,
       hasOnlyPortolanServers: () => this.servers !== 'Consul',
+      members: () => this.members,
       networks: this.containerNetworks,
       interfaces: () => this.interfaces,
       readFile: async (path) => this.procFiles[path],
@@ -152,6 +154,12 @@ export class SimulatedHost {
     await this.settle();
   }
 
+  /** Replaces the members of the gossip pool, and waits until the agent has read them. */
+  async setMembers(...members: readonly Pick<Member, 'Name' | 'Addr' | 'Status'>[]): Promise<void> {
+    this.members = members.map((member) => ({ Port: 8301, ...member }) as Member);
+    await this.clock.advance(2000 + settleMs);
+  }
+
   /** Replaces this node's local state and container ports. Undefined ports have not been compared with the engine. */
   async setLocal(services: readonly Record<string, unknown>[], ports: readonly Partial<ContainerPort>[] | undefined) {
     this.#local = services.map(({ status = 'passing', check = 'check', ...fields }) => ({
@@ -161,7 +169,7 @@ export class SimulatedHost {
     })) as never;
     this.#ports = ports?.map((port) => ({
       ...{ serviceId: '', address: '172.17.0.2', port: 80, hardwareAddress: 'aa:00:00:00:00:01', run: 'first' },
-      ...{ engine: 'docker' as const, clusterPort: undefined, publishedOn: ownAddress },
+      ...{ engine: 'docker' as const, firewall: 'iptables' as const, clusterPort: undefined, publishedOn: ownAddress },
       ...port,
     }));
     for (const listener of this.#listeners) listener();
