@@ -59,7 +59,7 @@ services:
         until call 2>/dev/null; do
           attempts=$$((attempts + 1))
           if [ $$attempts = 15 ]; then
-            echo 'Calls by name do not work on this machine. They need a Linux kernel with nftables, which Docker Desktop may lack.'
+            echo 'Calls by name do not work on this machine yet. The caller keeps trying.'
             echo 'This command shows the cause: docker exec portolan portolan doctor'
           fi
           sleep 1

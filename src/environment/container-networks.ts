@@ -84,6 +84,17 @@ export class ContainerNetworks {
     return this.#isAnswered;
   }
 
+  /** Whether Docker masquerades its default network. With `"iptables": false`, it does not, and writes no rules. */
+  get hasMasquerading(): boolean {
+    return ![...this.#listed.values()]
+      .flat()
+      .some(
+        ({ Options }) =>
+          Options?.['com.docker.network.bridge.default_bridge'] === 'true' &&
+          Options['com.docker.network.bridge.enable_ip_masquerade'] === 'false',
+      );
+  }
+
   /** Resolves when the engines have responded about the new interfaces, or have failed to. */
   async settled(): Promise<void> {
     if (this.routes.length > 0) await this.#listing;

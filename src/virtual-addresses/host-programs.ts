@@ -65,6 +65,8 @@ export class HostPrograms {
     if (exitCode === null || exitCode > shellExitCodes.signal) {
       throw new ProgramError(`${program} was ended by signal ${signal ?? exitCode! - shellExitCodes.signal}`, output);
     }
-    throw new ProgramError(`${program} failed: ${output.split('\n', 1)[0]!.slice(0, errorLengthMax)}`, output);
+    // iptables prints its warnings first.
+    const reason = /^(?!(?:# )?Warning: ).+/m.exec(output)?.[0] ?? '';
+    throw new ProgramError(`${program} failed: ${reason.slice(0, errorLengthMax)}`, output);
   }
 }

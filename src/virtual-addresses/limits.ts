@@ -9,6 +9,7 @@ type Subject =
   | 'kernel'
   | 'elements'
   | 'docker-filter'
+  | 'docker-rules'
   | 'bridge-ports'
   | `datacenter ${string}`;
 

@@ -1,5 +1,5 @@
 /** Removes everything that calls by name have put into the kernel. */
-import { DockerFilter } from './host/docker-filter.ts';
+import { removeAcceptRules } from './host/accept-rule.ts';
 import type { HostPrograms } from './host-programs.ts';
 import { deleteCommands } from './table/commands.ts';
 import { bridgeTable, table } from './table/ruleset.ts';
@@ -22,5 +22,5 @@ export async function removeRules(programs: HostPrograms): Promise<void> {
   await remove(table);
   // A kernel that rejects the family has no such table.
   await remove(bridgeTable).catch(() => undefined);
-  await new DockerFilter(programs).close();
+  await removeAcceptRules(programs);
 }

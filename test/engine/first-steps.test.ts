@@ -81,7 +81,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
 
     await inClone(remove);
     expect(await machine.docker('ps', '--all', '--quiet')).toBe('');
-    expect(await rules()).not.toMatch(/portolan|0x0?1000000/);
+    expect(await rules()).not.toMatch(/portolan|connlabel|0x0?1000000/);
   });
 
   test('the quick start says so if the agent cannot load its rules', async () => {
@@ -127,7 +127,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   test("uninstalling the README's agent leaves no rule, volume or image", async () => {
     expect(await rules()).toContain('portolan');
     await machine.sh(commandsOf('docs/installation.md', 'Uninstall')[0]!);
-    expect(await rules()).not.toMatch(/portolan|0x0?1000000/);
+    expect(await rules()).not.toMatch(/portolan|connlabel|0x0?1000000/);
     expect(await machine.sh('docker ps -a; docker volume ls; docker images')).not.toContain('portolan');
   });
 });

@@ -178,7 +178,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(failedCalls(calls)).toEqual([]);
     expect(await members()).toMatch(/^host-d +\S+ +left /m);
     const remains = 'nft list ruleset; iptables-save; docker ps -a; docker images; docker volume ls; find .';
-    expect(await spare.sh(remains)).not.toMatch(/portolan|0x0?1000000|secret/);
+    expect(await spare.sh(remains)).not.toMatch(/portolan|connlabel|0x0?1000000|secret/);
     await spare.docker('rm', '--force', 'shop-web-1');
     await spare.cutPower();
   });

@@ -1,66 +1,83 @@
 /**
- * Keeps the agent's rule in DOCKER-USER, the chain that Docker provides for rules of others. Without it, Docker drops
- * packets to an unpublished port and between two networks.
+ * Lets the table's packets pass Docker's filter, which drops packets to an unpublished port and between two networks.
+ * The method depends on the firewall that Docker says it uses.
  */
+import type { ContainerNetworks } from '../../environment/index.ts';
+import type { DockerFirewall } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
-import type { HostPrograms, ProgramError } from '../host-programs.ts';
+import type { ProgramError } from '../host-programs.ts';
 import { acceptMark } from '../table/ruleset.ts';
+import { AcceptRule, type AcceptRuleOptions } from './accept-rule.ts';
 
-const chain = 'DOCKER-USER';
-/** Other programs use the same bit of the mark, so the rule also requires a translation. */
-const rule = `-m conntrack --ctstate DNAT -m mark --mark ${acceptMark}/${acceptMark} -j ACCEPT`;
-/** Docker uses one of the two backends of iptables. Some hosts install only one, without a suffix. */
-const backends = ['iptables-nft', 'iptables-legacy', 'iptables'];
+export interface DockerFilterOptions extends AcceptRuleOptions {
+  /** `cluster_ports.docker_accepts_mark`. */
+  readonly dockerAcceptsMark: boolean;
+  readonly networks: ContainerNetworks;
+}
+
+export interface FilterState {
+  /** It is `uncertain` if Docker's rules are gone, and the host drops what its remaining rules do not accept. */
+  readonly passage: 'open' | 'uncertain' | 'closed';
+  /** Whether the packets need the mark. Other firewalls compare the whole mark, so it is otherwise left alone. */
+  readonly needsMark: boolean;
+  /** What is wrong. A closed filter always has a fault. The cause is a clause without a full stop. */
+  readonly fault?: { readonly cause: string; readonly remedy: string };
+}
+
+export const openFilter: FilterState = { passage: 'open', needsMark: false };
+
+const withoutSettings: FilterState = {
+  passage: 'closed',
+  needsMark: false,
+  fault: {
+    cause: 'Docker uses its nftables backend, and cluster_ports.docker_accepts_mark is not set',
+    remedy:
+      `Set "bridge-accept-fwmark": "${acceptMark}/${acceptMark}" in daemon.json and restart Docker. ` +
+      'Then start the agent with the setting "cluster_ports { docker_accepts_mark = true }".',
+  },
+};
+
+const missingRules = {
+  cause: "Docker's iptables rules are missing, as after a reload of the host's firewall",
+  remedy: 'Restart Docker, which writes its rules again. Until then, containers may not reach other hosts.',
+};
 
 export class DockerFilter {
-  readonly #programs: HostPrograms;
-  /** The backend that had the chain at the last check. */
-  #known: string | undefined;
+  readonly #options: DockerFilterOptions;
+  readonly #rule: AcceptRule;
 
-  constructor(programs: HostPrograms) {
-    this.#programs = programs;
+  constructor(options: DockerFilterOptions) {
+    this.#options = options;
+    this.#rule = new AcceptRule(options);
   }
 
-  /** Adds the rule if it is missing. @returns why that is impossible, or undefined if the rule is in place. */
-  async open(): Promise<string | undefined> {
-    const errors: unknown[] = [];
-    // The known backend gets a second attempt, because a concurrent change of Docker can make one fail.
-    for (const backend of [...(this.#known === undefined ? [] : [this.#known]), ...backends]) {
-      try {
-        await this.#addRule(backend);
-        this.#known = backend;
-        return undefined;
-      } catch (error) {
-        errors.push(error);
-      }
+  /** Opens the filter as far as possible. If Docker has not named its firewall, the setting decides. */
+  async open(firewall: DockerFirewall | undefined): Promise<FilterState> {
+    const { dockerAcceptsMark, networks } = this.#options;
+    if (firewall === 'nftables' || (firewall === undefined && dockerAcceptsMark)) {
+      return dockerAcceptsMark ? { passage: 'open', needsMark: true } : withoutSettings;
     }
-    const isDenied = (error: unknown): boolean =>
-      /Permission denied|not permitted/.test((error as ProgramError).output);
-    return messageOf(errors.find(isDenied) ?? errors[0]);
-  }
-
-  /** Removes the rule, if there is one. @throws ProgramError */
-  async close(): Promise<void> {
-    for (const backend of backends) {
-      const rules = await this.#run(backend, '-S', chain).catch(() => undefined);
-      if (rules?.includes(rule) === true) await this.#run(backend, '-D', chain, ...rule.split(' '));
-      if (rules !== undefined) return;
+    try {
+      const { hasDockerRules, hasUserChain, dropsByDefault } = await this.#rule.maintain();
+      const { needsMark } = this.#rule;
+      if ((hasDockerRules && hasUserChain) || !networks.hasMasquerading) return { passage: 'open', needsMark };
+      const mayDrop = !hasUserChain && (hasDockerRules || dropsByDefault);
+      return { passage: mayDrop ? 'uncertain' : 'open', needsMark, fault: missingRules };
+    } catch (error) {
+      const fault = {
+        cause: `The agent cannot add its rule to DOCKER-USER (${messageOf(error)})`,
+        remedy: remedyFor(error as ProgramError),
+      };
+      // Docker 29 can accept the mark with iptables too.
+      return { passage: dockerAcceptsMark ? 'open' : 'closed', needsMark: dockerAcceptsMark, fault };
     }
   }
+}
 
-  /** The rule comes after those of the user, but before the RETURN with which older versions of Docker end the chain. */
-  async #addRule(backend: string): Promise<void> {
-    const rules = (await this.#run(backend, '-S', chain)).split('\n').filter((line) => line.startsWith('-A '));
-    const returnAt = rules.indexOf(`-A ${chain} -j RETURN`);
-    const reachable = returnAt < 0 ? rules : rules.slice(0, returnAt);
-    const ownAt = reachable.indexOf(`-A ${chain} ${rule}`);
-    if (ownAt >= 0 && ownAt === reachable.length - 1) return;
-    await this.#run(backend, '-I', chain, String(reachable.length + 1), ...rule.split(' '));
-    // The user has appended rules since. Deleting removes the first copy, so no packet meets a chain without the rule.
-    if (ownAt >= 0) await this.#run(backend, '-D', chain, ...rule.split(' '));
+function remedyFor({ isMissing, output }: ProgramError): string {
+  if (isMissing) return 'Install the package iptables.';
+  if (/Permission denied|not permitted/.test(output)) {
+    return 'Give the agent the capability NET_RAW, which the legacy backend of iptables needs.';
   }
-
-  #run(backend: string, ...args: readonly string[]): Promise<string> {
-    return this.#programs.run([backend, '--wait', ...args]);
-  }
+  return 'Run "iptables -S DOCKER-USER" on the host. If the chain has rules that were written with nft, add them with iptables instead.';
 }

@@ -1,27 +1,34 @@
 /** Makes this host's containers reachable: for its own callers, and through cluster ports for other hosts. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerPort, ContainerPortSource, SocketAddress, FileStore, Logger } from '../../interfaces/index.ts';
-import { type StateFile, waitAtMost } from '../../lib/index.ts';
+import { readServiceMeta, type StateFile, waitAtMost } from '../../lib/index.ts';
+import type { NodeService } from '../../model/index.ts';
 import { CatalogList, type CatalogListOptions } from '../catalog-list.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { reportLimit } from '../limits.ts';
-import { clusterPortElements, localTargetElements, memberElements } from '../table/elements.ts';
+import { clusterPortElements, localTargetElements, markElements, memberElements } from '../table/elements.ts';
+import { readMarking } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import { endpointText } from '../table/routes.ts';
 import { BridgePorts, type BridgePortsOptions } from './bridge-ports.ts';
-import { DockerFilter } from './docker-filter.ts';
+import { DockerFilter, type DockerFilterOptions, type FilterState, openFilter } from './docker-filter.ts';
+import { readInheritedPorts, unknownRun } from './inherited-ports.ts';
 import { memberAddressesOf } from './members.ts';
 import { isValidPort, type SavedState, savedStateFile } from './saved-state.ts';
 
 /** How long the registration of the first unpublished port waits for the list of members, in ms. */
 const membersWaitMs = 1000;
 /** Docker creates its chains within this time after a reload of the firewall, in ms. */
-const closedFilterGraceMs = 10_000;
+const filterGraceMs = 10_000;
 
-export interface LocalContainersOptions extends BridgePortsOptions, CatalogListOptions {
+const missingPart = {
+  cause: 'The kernel lacks a part of the table',
+  remedy: 'Use a kernel with NFT_FIB_IPV4 and NF_CONNTRACK_LABELS, and restart the agent.',
+};
+
+export interface LocalContainersOptions extends BridgePortsOptions, CatalogListOptions, DockerFilterOptions {
   readonly containerPorts: ContainerPortSource;
-  /** `cluster_ports.docker_accepts_mark`. */
-  readonly dockerAcceptsMark: boolean;
+  readonly localServices: () => readonly Pick<NodeService, 'ID' | 'Service' | 'Meta'>[];
   readonly datacenter: string;
   readonly files: FileStore | undefined;
   readonly logger: Logger;
@@ -54,8 +61,9 @@ export class LocalContainers {
   #listedIds: ReadonlySet<string> | undefined;
   #members: readonly string[] = [];
   #firstMembers: Promise<void> | undefined;
-  /** Why Docker's filter drops the table's packets, if it does. */
-  #filterError: string | undefined;
+  /** The services without a cluster port, if the saved state was lost. The table does not tell their containers. */
+  #withoutSavedPort: ReadonlySet<string> = new Set();
+  #filterState: FilterState = openFilter;
   #hasUserlandProxy = true;
   /** The end of the queue of updates, and the one that has not started yet. */
   #updates: Promise<void> = Promise.resolve();
@@ -71,7 +79,7 @@ export class LocalContainers {
     this.#catalog = parts.catalog;
     this.#signal = parts.signal;
     this.#onChange = parts.onChange;
-    this.#filter = new DockerFilter(options.programs);
+    this.#filter = new DockerFilter(options);
     this.#bridgePorts = new BridgePorts(options);
     this.#file = savedStateFile(options.files, options.logger);
   }
@@ -82,9 +90,13 @@ export class LocalContainers {
 
   /** @param hasTable whether the kernel has a table. After a restart of the host, the saved containers are gone. */
   async start(hasTable: boolean): Promise<void> {
-    const saved = (await this.#file.read()).value ?? { ports: [], members: [] };
-    this.#setMembers(saved.members);
-    if (hasTable) this.#setPorts(saved.ports);
+    const saved = (await this.#file.read()).value ?? (hasTable ? await this.#readKernel() : undefined);
+    this.#setMembers(saved?.members ?? []);
+    if (hasTable) {
+      // The rule that an earlier process has left may need the mark, until this one has checked it.
+      this.#setFilterState({ ...openFilter, needsMark: await readMarking(this.#options.nft) });
+      this.#setPorts(saved?.ports ?? []);
+    }
     this.#kernel.onRewrite(() => {
       this.#bridgePorts.forgetTable();
       this.#writePorts();
@@ -98,6 +110,7 @@ export class LocalContainers {
     const { containerPorts } = this.#options;
     const port = this.#ports.get(serviceId);
     if (port === undefined) {
+      if (this.#listedIds === undefined && this.#withoutSavedPort.has(serviceId)) return { kind: 'proxy' };
       if (this.#listedIds?.has(serviceId) !== false) return { kind: 'unconfirmed' };
       if (!containerPorts.isRoutingMesh(serviceId)) return { kind: 'other' };
       return { kind: 'none', reason: "It is a port of this host's routing mesh, which calls by name cannot enter." };
@@ -158,23 +171,43 @@ export class LocalContainers {
     return [...listed, ...kept.filter((port) => !isReplaced(port))];
   }
 
+  #readKernel(): Promise<SavedState> {
+    const { nft, localServices } = this.#options;
+    const services = localServices().map(({ ID, Meta }) => ({ id: ID, port: readServiceMeta(Meta).clusterPort }));
+    this.#withoutSavedPort = new Set(services.filter(({ port }) => port === undefined).map(({ id }) => id));
+    return readInheritedPorts(
+      nft,
+      new Map(services.flatMap(({ id, port }) => (port === undefined ? [] : [[port, id]]))),
+    );
+  }
+
   async #prepareHost(): Promise<void> {
-    const { readFile, dockerAcceptsMark } = this.#options;
+    const { readFile } = this.#options;
     const prepared = this.#currentPorts()?.filter(isValidPort);
     const ports = prepared ?? [...this.#ports.values()];
-    const hasDocker = ports.some(({ engine }) => engine === 'docker');
+    const dockerPort = ports.find(({ engine, run }) => engine === 'docker' && run !== unknownRun);
     const hasRules = this.#kernel.has('containers');
-    const before = [this.#filterError, this.#hasUserlandProxy];
-    if (hasDocker && hasRules && !dockerAcceptsMark) this.#filterError = await this.#filter.open();
-    if (hasDocker && (!hasRules || this.#filterError !== undefined)) {
+    const before = [this.#filterState.passage, this.#hasUserlandProxy];
+    if (dockerPort === undefined) {
+      if (prepared !== undefined) this.#setFilterState(openFilter);
+    } else if (hasRules || dockerPort.firewall === 'nftables') {
+      // The state of the nftables backend needs no program, so it is known before the first write.
+      this.#setFilterState(await this.#filter.open(dockerPort.firewall));
+    }
+    if (dockerPort !== undefined && (!hasRules || this.#filterState.passage !== 'open')) {
       // Without its userland proxy, Docker lets the bridge route loopback addresses. It has no API for the setting.
       this.#hasUserlandProxy = (await readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1';
     }
     if (prepared !== undefined && hasRules) await this.#bridgePorts.update(prepared);
     if (prepared !== undefined) this.#setPorts(inSameRuns(this.#currentPorts() ?? [], prepared));
-    if (!isDeepStrictEqual(before, [this.#filterError, this.#hasUserlandProxy])) this.#writePorts();
+    if (!isDeepStrictEqual(before, [this.#filterState.passage, this.#hasUserlandProxy])) this.#writePorts();
     this.#report();
     this.#save();
+  }
+
+  #setFilterState(state: FilterState): void {
+    this.#filterState = state;
+    this.#kernel.set("the mark for Docker's filter", () => (state.needsMark ? markElements : []));
   }
 
   #setPorts(list: readonly ContainerPort[]): void {
@@ -197,8 +230,12 @@ export class LocalContainers {
     this.#onChange();
   }
 
-  #isDirect({ engine }: ContainerPort): boolean {
-    return this.#kernel.expects('containers') && (engine === 'podman' || this.#filterError === undefined);
+  #isDirect({ engine, publishedOn }: ContainerPort): boolean {
+    if (!this.#kernel.expects('containers')) return false;
+    const { passage } = this.#filterState;
+    if (engine === 'podman' || passage === 'open') return true;
+    // Docker's proxy does not depend on forwarding, so it is the safer path where it exists.
+    return passage === 'uncertain' && (publishedOn === undefined || !this.#hasUserlandProxy);
   }
 
   #followMembers(): Promise<void> {
@@ -233,33 +270,27 @@ export class LocalContainers {
         .filter(({ publishedOn }) => (publishedOn !== undefined) === isPublished)
         .map(({ serviceId }) => serviceId)
         .join(', ');
-    const cause = this.#filterError === undefined ? 'the kernel lacks a part of the table' : this.#filterError;
-    const remedy =
-      'Install the package iptables. With its legacy backend, the agent also needs the capability NET_RAW. With the nftables ' +
-      'backend of Docker, set bridge-accept-fwmark to 0x1000000/0x1000000 in daemon.json, and set cluster_ports.docker_accepts_mark.';
+    const { passage, fault } = this.#filterState;
+    const { cause, remedy } = fault ?? missingPart;
+    const reportOf = (text: string) => ({ cause: text, remedy, graceMs: filterGraceMs });
+    reportLimit(problems, 'docker-rules', passage !== 'closed' && fault !== undefined && reportOf(`${cause}.`));
     reportLimit(
       problems,
       'docker-filter',
-      idsOf(false) !== '' && {
-        cause: `The agent cannot open Docker's filter (${cause}), so these unpublished ports refuse connections: ${idsOf(false)}.`,
-        remedy,
-        graceMs: closedFilterGraceMs,
-      },
+      idsOf(false) !== '' && reportOf(`${cause}, so these unpublished ports refuse connections: ${idsOf(false)}.`),
     );
     reportLimit(
       problems,
       'userland-proxy',
-      idsOf(true) !== '' && {
-        cause: `The agent cannot reach containers directly (${cause}), and there is no userland proxy. This host's own calls leave out ${idsOf(true)}.`,
-        remedy,
-        graceMs: closedFilterGraceMs,
-      },
+      idsOf(true) !== '' &&
+        reportOf(`${cause}, and there is no userland proxy. This host's own calls leave out ${idsOf(true)}.`),
     );
   }
 }
 
 /** Returns the ports of the container runs for which the host is prepared. A service ID changes with `docker rename`. */
 function inSameRuns(ports: readonly ContainerPort[], prepared: readonly ContainerPort[]): readonly ContainerPort[] {
-  const runs = new Set(prepared.map(({ run }) => run));
-  return ports.filter(({ run }) => runs.has(run));
+  const interfaceOf = ({ address, hardwareAddress }: ContainerPort): string => `${address} ${hardwareAddress}`;
+  const runs = new Set(prepared.map((port) => (port.run === unknownRun ? interfaceOf(port) : port.run)));
+  return ports.filter((port) => runs.has(port.run) || runs.has(interfaceOf(port)));
 }

@@ -73,6 +73,9 @@ export function localTargetElements(port: ContainerPort, numberOf: NumberOf): re
   return [...targetElements(port, numberOf), { set: 'local_targets', key: String(numberOf(keyOf(port))) }];
 }
 
+/** Gives the mark to the connections to local containers, and to their ICMP errors. */
+export const markElements: readonly Element[] = ['tcp', 'icmp'].map((key) => ({ set: 'marked', key }));
+
 export function interfaceElements(names: readonly string[]): readonly Element[] {
   invariant(names.every(isInterfaceName), 'an interface name was not validated');
   return names.map((name) => ({ set: 'containers', key: `"${name}"` }));

@@ -23,6 +23,14 @@ export async function readInheritance(nft: Nft): Promise<Inheritance | undefined
   }
 }
 
+/** Returns whether the table marks packets. That of version 0.3.0 lacks the set, and always does. */
+export function readMarking(nft: Nft): Promise<boolean> {
+  return nft.list('marked').then(
+    (protocols) => protocols.length > 0,
+    () => true,
+  );
+}
+
 export const connectionsOf = (names: readonly ListedElement[]): ReadonlyMap<string, number> =>
   new Map(names.map(({ key, packets }) => [key[0]!, packets]));
 

@@ -6,7 +6,7 @@
 export const table = 'ip portolan';
 export const bridgeTable = 'bridge portolan';
 
-/** The bit in the packet mark that the rule in Docker's chain DOCKER-USER accepts. */
+/** The bit in the packet mark that Docker's filter accepts where it cannot match the connection label. */
 export const acceptMark = '0x1000000';
 /** The priority with which the bridge table marks a reply from the wrong bridge port. No target has this number. */
 const wrongPortPriority = 'ffff:fffe';
@@ -42,6 +42,7 @@ export type SetName =
   | 'cluster_ports'
   | 'port_owners'
   | 'open_ports'
+  | 'marked'
   | 'members'
   | 'allowed_networks'
   | 'dead'
@@ -114,6 +115,8 @@ const tableText = (range: string): string => `table ${table} {
   set open_ports { typeof ip daddr . tcp dport; }
   set members { typeof ip saddr; }
   set allowed_networks { typeof ip saddr; flags interval; }
+  # The protocols whose packets get the mark for Docker's filter. It is empty wherever the label is enough.
+  set marked { typeof meta l4proto; }
 
   # The hosts that have stopped responding, and the DNS address of an agent that is restarting. The elements expire.
   set dead { typeof ip daddr; flags timeout; }
@@ -267,12 +270,12 @@ const tableText = (range: string): string => `table ${table} {
     goto refuse
   }
   # Docker drops packets to an unpublished port and between two networks, and another table cannot overrule that. The
-  # mark lets the agent's rule in DOCKER-USER accept them.
+  # agent's rule in DOCKER-USER accepts them by their label. Docker's nftables backend can accept them only by a mark.
   chain forward {
     type filter hook forward priority -10
     ip daddr ${range} ip daddr != @real_networks iifname @containers goto record_and_refuse
     ip daddr ${range} ip daddr != @real_networks goto refuse
-    ct label 126 oifname @containers meta mark set meta mark | ${acceptMark} # if containers
+    ct label 126 oifname @containers meta l4proto @marked meta mark set meta mark | ${acceptMark} # if containers
   }
   # Refuses the untranslated packets of the host's programs. A packet that conntrack rejects has no direction.
   chain output {

@@ -16,6 +16,10 @@ export class FakeKernel implements ProcessRunner {
   bridgeTable = '';
   /** The rules of DOCKER-USER by backend. A backend without an entry has no such chain. */
   dockerUser: Record<string, string[]> = { 'iptables-nft': ['-j RETURN'] };
+  /** The chain FORWARD by backend. By default, it has Docker's rules in each backend that has DOCKER-USER. */
+  forward: Record<string, string[]> = {};
+  /** Returns how iptables fails for a command, if it does. */
+  rejectIptables: (command: string) => Partial<ProcessResult> | string | undefined = () => undefined;
   /** The bridge port of each hardware address. */
   fdb: Record<string, string> = {};
   /** Returns how nft fails for a batch, if it does. */
@@ -33,7 +37,8 @@ export class FakeKernel implements ProcessRunner {
     const result = { exitCode: 0, signal: null, outputBytesTotal: 0, timedOut: false };
     const batch = input === undefined ? undefined : Buffer.from(input).toString();
     // Several versions of nft cannot read the socket that Node.js provides.
-    const failure = batch === undefined ? undefined : argv[0] === 'nft' ? 'Not a regular file' : this.reject(batch);
+    const nftFailure = batch === undefined ? undefined : argv[0] === 'nft' ? 'Not a regular file' : this.reject(batch);
+    const failure = program.startsWith('iptables') ? this.rejectIptables(this.commands.at(-1)!) : nftFailure;
     if (typeof failure === 'object') return { ...result, output: new Uint8Array(), ...failure };
     try {
       if (failure !== undefined) throw new Error(failure);
@@ -147,12 +152,17 @@ export class FakeKernel implements ProcessRunner {
     return '';
   }
 
-  #iptables(backend: string, [, verb, , ...rest]: readonly string[]): string {
+  #iptables(backend: string, [, verb, chain, ...rest]: readonly string[]): string {
     const rules = this.dockerUser[backend];
+    const dockerRules = rules === undefined ? [] : ['-A FORWARD -j DOCKER-USER', '-A FORWARD -j DOCKER-FORWARD'];
+    if (chain === 'FORWARD') return (this.forward[backend] ?? dockerRules).join('\n');
     if (rules === undefined) throw new Error('iptables: No chain/target/match by that name.');
     if (verb === '-I') rules.splice(Number(rest[0]) - 1, 0, rest.slice(1).join(' '));
     if (verb === '-D') rules.splice(rules.indexOf(rest.join(' ')), 1);
-    return ['-N DOCKER-USER', ...rules.map((rule) => `-A DOCKER-USER ${rule}`)].join('\n');
+    return [
+      '-N DOCKER-USER',
+      ...rules.map((rule) => `-A DOCKER-USER ${rule.replace(/--label (\d+)/, '--label "$1"')}`),
+    ].join('\n');
   }
 
   #bridge(): string {

@@ -3,7 +3,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parseCidr } from '../../../src/lib/index.ts';
 import { containerMeta, ownAddress, SimulatedHost } from './simulated-host.ts';
 
-const acceptRule = '-m conntrack --ctstate DNAT -m mark --mark 0x1000000/0x1000000 -j ACCEPT';
 const web = { Service: 'web', Port: 32_768, Meta: containerMeta('a', 80, { 'portolan-cluster-port': '56001' }) };
 const webPort = { serviceId: 'web', clusterPort: 56_001 };
 const db = { Service: 'db', Port: 56_002, Meta: containerMeta('b', 5432, { 'portolan-cluster-port': '56002' }) };
@@ -86,6 +85,43 @@ describe('local instances', () => {
     expect([host.kernel.clusterPort(56_002), host.kernel.keys('members')]).toEqual(['172.17.0.3:5432', ['10.0.0.1']]);
   });
 
+  test.each([
+    ['empty', ''],
+    ['truncated', '{"ports":[{"serviceId"'],
+  ])('if the saved state is %s, the ports of the running table stay until the engine responds', async (_, text) => {
+    const fixed = { Service: 'fixed', Port: 8080, Meta: containerMeta('c', 80) };
+    const ports = [
+      webPort,
+      dbPort,
+      { serviceId: 'fixed', address: '172.17.0.4', hardwareAddress: 'aa:00:00:00:00:03' },
+    ];
+    await addNode('peer', '10.0.0.1');
+    await host.setLocal([web, db, fixed], ports);
+    const addresses = [await host.lookUp('db'), await host.lookUp('fixed')];
+    host.virtual.stop();
+    host.cutOff();
+    await host.setLocal([web, db, fixed], undefined);
+    await host.files.write('cluster-port-rules.json', text);
+    await host.restart();
+    expect(addresses.map((address) => host.kernel.targets(address))).toEqual([
+      { '172.17.0.3:5432': 1 },
+      { [`${ownAddress}:8080`]: 1 },
+    ]);
+    expect([host.kernel.clusterPort(56_001), host.kernel.clusterPort(56_002)]).toEqual([
+      '172.17.0.2:80',
+      '172.17.0.3:5432',
+    ]);
+    expect([host.kernel.keys('members'), host.kernel.keys('open_ports')]).toEqual([
+      ['10.0.0.1'],
+      [`${ownAddress} . 56001`],
+    ]);
+
+    const earlierBatches = host.kernel.batches.length;
+    await host.setLocal([db, fixed], ports.slice(1));
+    expect(host.kernel.batches.slice(earlierBatches).join()).not.toMatch(/delete element \S+ \S+ cluster_ports.*56002/);
+    expect(host.kernel.keys('cluster_ports')).toEqual(['56002']);
+  });
+
   test('after a restart of the host, nothing leads to a container until the engine has confirmed it', async () => {
     await host.setLocal([web], [webPort]);
     const address = await host.lookUp('web');
@@ -130,7 +166,7 @@ describe('cluster ports', () => {
 
   test('a host without unpublished ports does not follow the nodes', async () => {
     await host.setLocal([web], [webPort]);
-    expect(host.requests.map(({ method }) => method)).not.toContain('Catalog.ListNodes');
+    expect(host.requests.map(({ method }) => method)).not.toContain('Internal.MemberChanges');
   });
 
   test('a host announces its other addresses, without those of container bridges', async () => {
@@ -145,52 +181,6 @@ describe('cluster ports', () => {
       allowedNetworks: ['10.1.2.0/24', '10.1.0.0/16', '192.0.2.0/24'].map((text) => parseCidr(text)!),
     });
     expect(host.kernel.keys('allowed_networks')).toEqual(['10.1.0.0/16', '192.0.2.0/24']);
-  });
-});
-
-describe("Docker's filter", () => {
-  test("the rule follows the user's rules, precedes Docker's RETURN, and is restored", async () => {
-    host.kernel.dockerUser = { 'iptables-legacy': ['-i eth1 -j DROP', '-j RETURN'] };
-    await host.setLocal([db], [dbPort]);
-    expect(host.kernel.dockerUser['iptables-legacy']).toEqual(['-i eth1 -j DROP', acceptRule, '-j RETURN']);
-    for (const rules of [[acceptRule, '-i eth2 -j DROP'], ['-i eth2 -j DROP']]) {
-      host.kernel.dockerUser = { 'iptables-legacy': rules };
-      await host.clock.advance(2000);
-      expect(rules).toEqual(['-i eth2 -j DROP', acceptRule]);
-    }
-  });
-
-  test('without the chain, a published port works through the proxy, and an unpublished one is refused', async () => {
-    host.kernel.dockerUser = {};
-    await host.setLocal([web], [webPort]);
-    expect([await host.targets('web'), host.problems.current]).toEqual([[`${ownAddress}:32768`], []]);
-    await host.setLocal([web, db], [webPort, dbPort]);
-    expect([await host.targets('db'), host.kernel.keys('cluster_ports')]).toEqual([[], ['56001']]);
-    expect(host.problems.current).toMatchObject([
-      { subject: 'docker-filter', cause: expect.stringMatching(/: db\.$/) },
-    ]);
-
-    host.kernel.dockerUser = { 'iptables-nft': [] };
-    await host.clock.advance(2500);
-    expect([await host.targets('db'), host.problems.current]).toEqual([['172.17.0.3:5432'], []]);
-  });
-
-  test('without the chain and the proxy, a local instance is skipped and reported', async () => {
-    host.kernel.dockerUser = {};
-    host.procFiles['/proc/sys/net/ipv4/conf/docker0/route_localnet'] = '1\n';
-    await host.setLocal([web], [webPort]);
-    expect([await host.targets('web'), host.problems.current]).toMatchObject([[], [{ subject: 'userland-proxy' }]]);
-  });
-
-  test.each([
-    ['Podman', 'podman', false],
-    ['docker_accepts_mark', 'docker', true],
-  ] as const)('with %s, no rule is needed', async (_, engine, dockerAcceptsMark) => {
-    host.kernel.dockerUser = {};
-    await host.restart({ dockerAcceptsMark });
-    await host.setLocal([db], [{ ...dbPort, engine }]);
-    expect(await host.targets('db')).toEqual(['172.17.0.3:5432']);
-    expect(host.kernel.commands.filter((command) => command.startsWith('iptables'))).toEqual([]);
   });
 });
 

@@ -101,8 +101,12 @@ test.each([
   [{ Driver: 'nftables+firewalld' }, 'nftables'],
   [{ Driver: 'iptables+firewalld' }, 'iptables'],
   [undefined, 'iptables'],
-])('the firewall backend %j means %s', async (FirewallBackend, firewall) => {
-  const { settings } = await dryRun([], {}, { info: async () => ({ ID: 'engine', FirewallBackend }) });
+])('the firewall backend %j means %s', async (backend, firewall) => {
+  const { settings } = await dryRun(
+    [],
+    {},
+    { info: async () => ({ ID: 'engine', ...(backend && { FirewallBackend: backend }) }) },
+  );
   expect(settings.engine.firewall).toBe(firewall);
 });
 

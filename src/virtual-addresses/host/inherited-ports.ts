@@ -1,0 +1,38 @@
+/** Reads the cluster ports and members from the table of an earlier process, if the saved state is damaged or lost. */
+import type { ContainerPort } from '../../interfaces/index.ts';
+import { type Nft, parsePriority } from '../table/nft.ts';
+import type { SavedState } from './saved-state.ts';
+
+/** The table does not tell the run of a container. */
+export const unknownRun = '';
+
+/** @param serviceIds the IDs of the local services, by their cluster port. */
+export async function readInheritedPorts(nft: Nft, serviceIds: ReadonlyMap<number, string>): Promise<SavedState> {
+  // The table of version 0.2.0 has none of these sets.
+  const list: Nft['list'] = (name) => nft.list(name).catch(() => []);
+  const members = (await list('members')).map(({ key }) => key[0]!);
+  const clusterPorts = await list('cluster_ports');
+  if (clusterPorts.length === 0) return { ports: [], members };
+  const [targets, owners, openPorts] = await Promise.all([list('targets'), list('port_owners'), list('open_ports')]);
+  const endpoints = new Map(targets.map(({ key, value }) => [parsePriority(key[0]!), value]));
+  const hardwareAddresses = new Map(owners.map(({ key }) => [parsePriority(key[0]!), key[1]!]));
+  const publishedOn = new Map(openPorts.map(({ key }) => [Number(key[1]), key[0]!]));
+  const localTargets = new Set((await list('local_targets')).map(({ key }) => parsePriority(key[0]!)));
+  const ports = clusterPorts.map(({ key, value }): ContainerPort => {
+    const [clusterPort, number] = [Number(key[0]), parsePriority(value[0]!)];
+    const [address = '', port] = endpoints.get(number) ?? [];
+    // With its service's ID, the port receives this host's own calls directly. It must have done so before.
+    const serviceId = localTargets.has(number) ? serviceIds.get(clusterPort) : undefined;
+    return {
+      serviceId: serviceId ?? `cluster port ${clusterPort}`,
+      address,
+      port: Number(port),
+      hardwareAddress: hardwareAddresses.get(number) ?? '',
+      run: unknownRun,
+      engine: 'docker',
+      clusterPort,
+      publishedOn: publishedOn.get(clusterPort),
+    };
+  });
+  return { ports, members };
+}
