@@ -30,8 +30,9 @@ export interface Disk {
   /** Returns the sorted names in a directory, or an empty list if it does not exist. */
   list(directory: string): Promise<readonly string[]>;
   /**
-   * Creates a directory and its parents. An existing directory is not an error.
-   * @param options.parents If it is false, the parent must exist and the directory must not.
+   * Creates a directory and its parents durably. An existing directory is not an error.
+   * @param options.parents If it is false, the parent must exist and the directory must not. The new entry is
+   * then durable only after `syncDirectory` of the parent.
    */
   makeDirectory(path: string, options?: { readonly parents: boolean }): Promise<void>;
   /** Atomically renames a file or directory, replacing any file. It is durable after `syncDirectory` of the parent. */

@@ -2,13 +2,13 @@
  * Implements {@link AppendFile} on disk. Operations run one at a time. Queued appends are merged into one write, and a
  * replacement discards the appends that were queued before it.
  */
-import { type FileHandle, mkdir, open, readFile, rename } from 'node:fs/promises';
+import { type FileHandle, open, readFile, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AppendFile } from '../../interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
+import { createDirectories, syncDirectory } from './disk.ts';
 
 /** The directory is private to the agent. The file is world-readable, as in Consul. */
-const directoryMode = 0o700;
 const fileMode = 0o644;
 
 /** @param path absolute, or relative to the working directory. The first write creates its directory. */
@@ -92,7 +92,7 @@ class DiskAppendFile implements AppendFile {
   }
 
   async #rewrite(text: string): Promise<void> {
-    await mkdir(dirname(this.#path), { recursive: true, mode: directoryMode });
+    await createDirectories(dirname(this.#path));
     const temporary = `${this.#path}.compact`;
     const file = await open(temporary, 'w', fileMode);
     try {
@@ -104,12 +104,14 @@ class DiskAppendFile implements AppendFile {
     await this.#handle?.close();
     this.#handle = undefined;
     await rename(temporary, this.#path);
+    await syncDirectory(dirname(this.#path));
   }
 
   async #opened(): Promise<FileHandle> {
     if (this.#handle === undefined) {
-      await mkdir(dirname(this.#path), { recursive: true, mode: directoryMode });
+      await createDirectories(dirname(this.#path));
       this.#handle = await open(this.#path, 'a', fileMode);
+      await syncDirectory(dirname(this.#path));
     }
     return this.#handle;
   }

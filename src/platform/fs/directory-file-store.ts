@@ -4,10 +4,9 @@ import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../codec/index.ts';
 import type { FileStore } from '../../interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
-import { syncDirectory } from './disk.ts';
+import { createDirectories, syncDirectory } from './disk.ts';
 
 const fileMode = 0o600;
-const directoryMode = 0o700;
 /** The directories from which temporary files are removed after a crash. */
 const directories = ['', 'services', 'checks', 'checks/state'] as const;
 /** Matches temporary files. The process ID and a counter make their names unique. */
@@ -88,7 +87,7 @@ function directoryFileStore(root: string): FileStore {
     async write(path, text, { sync }) {
       const target = join(root, path);
       const directory = dirname(target);
-      await mkdir(directory, { recursive: true, mode: directoryMode });
+      await createDirectories(directory);
       const temporary = `${target}.${process.pid}.${++temporaryCount}.tmp`;
       try {
         const file = await open(temporary, 'w', fileMode);

@@ -1,7 +1,7 @@
 /** Implements {@link Disk} on a directory. All reads and writes run in the thread pool. */
 import { constants, fstatSync } from 'node:fs';
 import { lstat, mkdir, open, readdir, rename, rm, statfs, type FileHandle } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
 
@@ -27,7 +27,10 @@ export function nodeDisk(root: string): Disk {
       }
     },
     async makeDirectory(path, options) {
-      await onDisk(() => mkdir(join(root, path), { recursive: options?.parents ?? true, mode: directoryMode }));
+      const target = join(root, path);
+      await onDisk(() =>
+        options?.parents === false ? mkdir(target, { mode: directoryMode }) : createDirectories(target),
+      );
     },
     async rename(from, to) {
       await onDisk(() => rename(join(root, from), join(root, to)));
@@ -46,6 +49,15 @@ async function removeTree(path: string): Promise<void> {
   const isDirectory = (await lstat(path).catch(() => undefined))?.isDirectory() === true;
   if (isDirectory) for (const name of await readdir(path)) await removeTree(join(path, name));
   await rm(path, { force: true, recursive: true });
+}
+
+/** Creates a directory with its parents. Each new entry is synced, because a power cut would otherwise lose its files. */
+export async function createDirectories(path: string): Promise<void> {
+  const first = await mkdir(path, { recursive: true, mode: directoryMode });
+  if (first === undefined) return;
+  for (let created = resolve(path); created.startsWith(resolve(first)); created = dirname(created)) {
+    await syncDirectory(dirname(created));
+  }
 }
 
 export async function syncDirectory(directory: string): Promise<void> {
