@@ -210,7 +210,7 @@ function createRegistrators(
   if (problems.length > 0) throw new Error(`registrator: ${problems.join(' ')}`);
   const ecsAgent = new EcsIntrospection({
     ...context.probes,
-    files: context.files,
+    storage: { files: context.files, logger: context.logger },
     hostAddress: () => hostAddress.current.ipv4,
   });
   const clusterPortAccess = clusterPortAccessOf(settings.config);

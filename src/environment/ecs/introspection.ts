@@ -1,9 +1,9 @@
 /** A client for the introspection API of the ECS agent on this host. */
-import type { Clock, EcsAgent, FileStore, TaskAddress } from '../../interfaces/index.ts';
+import type { Clock, EcsAgent, TaskAddress } from '../../interfaces/index.ts';
 import { trimTrailing } from '../../lib/index.ts';
 import { type HttpRequest, withProbeTimeout } from '../probe-dependencies.ts';
 import { addressOf, type JsonObject, objectsOf, parseObject, textOf } from './json-fields.ts';
-import { TaskAddressCache } from './task-address-cache.ts';
+import { TaskAddressCache, type TaskAddressStorage } from './task-address-cache.ts';
 
 const introspectionPort = 51_678;
 /** The request timeout, in ms. The ECS agent is local and responds from memory. */
@@ -14,7 +14,7 @@ interface IntrospectionDeps {
   readonly http: HttpRequest;
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** The data directory, in which task addresses are kept across restarts. */
-  readonly files?: FileStore | undefined;
+  readonly storage?: TaskAddressStorage;
   /**
    * Returns the host's address. When Portolan runs in a container, it needs this address because it cannot reach the
    * ECS agent on loopback.
@@ -30,7 +30,7 @@ export class EcsIntrospection implements EcsAgent {
 
   constructor(deps: IntrospectionDeps) {
     this.#deps = deps;
-    this.#addresses = new TaskAddressCache(deps.files);
+    this.#addresses = new TaskAddressCache(deps.storage);
   }
 
   /**
