@@ -28,6 +28,8 @@ export function summarizeOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'O
 /** Returns a check's output as one line. A command often prints its cause last, as curl does after its progress meter. */
 export function quoteOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'>): string {
   const isSummarized = check.Output.startsWith('HTTP ') || check.Output.trim() === '';
-  const text = (isSummarized ? summarizeOutput(check) : check.Output).replaceAll(/\s+/g, ' ').trim();
+  const text = (isSummarized ? summarizeOutput(check) : check.Output)
+    .trim()
+    .replaceAll(/\s+/g, (space) => (space.includes('\n') ? '; ' : ' '));
   return text.length > 2 * quotedLength ? `${text.slice(0, quotedLength)} … ${text.slice(-quotedLength)}` : text;
 }

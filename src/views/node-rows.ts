@@ -69,7 +69,7 @@ export function nodeRows(input: {
       isRevoked,
       isInCatalog: node !== undefined,
       status: hasLeft ? leftStatus : isRevoked ? revokedStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
-      serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft),
+      serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft || isRevoked),
       serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
     };
   };
