@@ -138,6 +138,17 @@ describe('DNS rebinding', () => {
     expect(verdict).toEqual({ refusal: expect.stringContaining('allowed_origins = ["rebound.example"]') });
   });
 
+  test.each([
+    'rebound.myconsul',
+    'node.consul.rebound.example',
+    'rebound.mylocalhost',
+    'localhost.rebound.example',
+    'harbour-1.rebound.example',
+    '10.0.0.5.rebound.example',
+  ])('the host name %s, which only resembles a trusted one, is rejected', (name) => {
+    expect(check({ ...browser, host: `${name}:8500` })).toEqual({ refusal: expect.stringContaining(name) });
+  });
+
   test('an unknown host name is allowed over TLS', () => {
     expect(check({ ...browser, host }, {}, 'GET', true)).toBeNull();
   });

@@ -57,6 +57,17 @@ describe('a login with a JWT', () => {
     });
   });
 
+  test.each([
+    ['exp', -1],
+    ['nbf', 1],
+    ['iat', 1],
+  ])('the claim %s may be wrong by the clock skew of 60 s, and by no more', async (claim, direction) => {
+    const validate = (seconds: number) =>
+      validator.validate(es256({ ...validClaims, [claim]: now + direction * seconds }), nowMs);
+    await expect(validate(60)).resolves.toBeDefined();
+    await expect(validate(61)).rejects.toThrow(`(${claim})`);
+  });
+
   test('selectors treat a missing JWT claim as absent, and bind names treat it as an empty string', async () => {
     expect(validator.variables).toEqual(['value.app', 'value.deep']);
     const { app: _, groups: __, ...rest } = validClaims;
