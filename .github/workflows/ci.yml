@@ -55,6 +55,9 @@ jobs:
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
       - uses: actions/cache@v4
         with:
@@ -62,9 +65,11 @@ jobs:
             .cache/base-images
             .cache/clients
             .cache/engines
+            .cache/nftables
             .cache/peer
             .cache/tools
-          key: system-${{ hashFiles('test/**/*.sh') }}
+          # Each job installs only what its suites need, so each has its own cache.
+          key: system-${{ matrix.suites }}-${{ hashFiles('test/**/*.sh') }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run ${{ matrix.suites }}
 
