@@ -54,4 +54,6 @@ fi
 
 support=$(dirname "$0")
 sh "$support/nftables-versions.sh" "$support/../../../.cache/nftables"
-[ "${PORTOLAN_TEST_DOCKER:-}" = system ] || sh "$support/newer-engines.sh" "$support/../../../.cache/engines"
+[ "${PORTOLAN_TEST_DOCKER:-}" != system ] || exit 0
+sh "$support/newer-engines.sh" "$support/../../../.cache/engines"
+sh "$support/check-engine-versions.sh" "$support/../../../.cache/engines"
