@@ -30,11 +30,15 @@ export interface ContainerDnsOptions
   readonly options: () => DnsOptions;
   /** Returns the host's address on the default bridge, or undefined if there is no such bridge. */
   readonly gateway: () => string | undefined;
-  /**
-   * Returns whether the address belongs to this host or to a container that may use this server. A promise delays the
-   * query, and must not reject.
-   */
-  readonly isLocalClient: (address: string) => boolean | Promise<boolean>;
+  readonly networks: {
+    /**
+     * Returns whether the address belongs to this host or to a container that may use this server. A promise delays the
+     * query, and must not reject.
+     */
+    isLocal(address: string): boolean | Promise<boolean>;
+  };
+  /** Returns a promise if the query of a local client must wait until its network can connect. It must not reject. */
+  readonly prepareFor?: (client: string) => Promise<void> | undefined;
   /** Is awaited before the socket at `address` is closed. It must not reject. */
   readonly beforeClose?: ((address: string) => Promise<void>) | undefined;
   /** Containers can use only the default, which is 53. */
@@ -172,9 +176,18 @@ export class ContainerDns {
     };
   }
 
+  /** Only local clients are served, because the server would otherwise be an open resolver. */
+  #admits(client: string): boolean | Promise<boolean> {
+    const { networks, prepareFor } = this.#deps;
+    const admit = (isLocal: boolean): boolean | Promise<boolean> =>
+      isLocal && (prepareFor?.(client)?.then(() => true) ?? true);
+    const isLocal = networks.isLocal(client);
+    return typeof isLocal === 'boolean' ? admit(isLocal) : isLocal.then(admit);
+  }
+
   async #listen(address: string, options: DnsOptions): Promise<void> {
     const admits = (client: string, packet?: Buffer): boolean | Promise<boolean> =>
-      (packet === undefined || !this.#resolvers.isProbe(packet)) && this.#deps.isLocalClient(client);
+      (packet === undefined || !this.#resolvers.isProbe(packet)) && this.#admits(client);
     const { shortNames, projectOf } = this.#deps;
     const containers = { gate: this.#gate, shortNames, projectOf };
     const server = createDnsServer({ ...this.#deps, options, admits, containers });

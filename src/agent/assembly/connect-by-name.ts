@@ -34,13 +34,6 @@ export function assembleConnectByName(
   const networks = createContainerNetworks(context);
 
   const virtualAddresses = assembleVirtualAddresses(context, cluster, local, { dns: options, networks });
-  // The first query from a new network waits until the table lets its containers connect.
-  const isLocalClient = (address: string): boolean | Promise<boolean> => {
-    const admit = (isLocal: boolean): boolean | Promise<boolean> =>
-      isLocal && (virtualAddresses?.prepareFor(address)?.then(() => true) ?? true);
-    const isLocal = networks.isLocal(address);
-    return typeof isLocal === 'boolean' ? admit(isLocal) : isLocal.then(admit);
-  };
   const projects = new ContainerProjects({ ...context, interfaces: probes.interfaces, readInterfaceIndexes });
   const containerDns = config.containerDns
     ? new ContainerDns({
@@ -51,7 +44,8 @@ export function assembleConnectByName(
         readFile: probes.readFile,
         projectOf: (address) => projects.projectOf(address),
         gateway: () => containerGateway(config),
-        isLocalClient,
+        networks,
+        prepareFor: (client) => virtualAddresses?.prepareFor(client),
         beforeClose: async (gateway) => await virtualAddresses?.holdLookups(gateway),
         shortNames: virtualAddresses?.shortNames,
       })

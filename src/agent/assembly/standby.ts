@@ -70,7 +70,7 @@ function createForwarder(context: StandbyContext): ContainerDns {
     options: () => options,
     readFile: probes.readFile,
     gateway: () => containerGateway(config),
-    isLocalClient: (address) => networks.isLocal(address),
+    networks,
     caller: { call: unavailable },
     projectOf: unavailable,
     shortNames: config.virtualAddresses.enabled ? { isKnown: () => false, addressOf: unavailable } : undefined,

@@ -85,7 +85,7 @@ export async function startContainerDns(
     options: () => options,
     port,
     gateway: () => gateway,
-    isLocalClient: () => true,
+    networks: { isLocal: () => true },
     projectOf: () => Promise.resolve(undefined),
     problems,
     readFile: () => Promise.resolve(undefined),

@@ -1,4 +1,5 @@
 // Tests whom container DNS serves, what it reports, and how it behaves while the agent starts and stops.
+import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
 import { defaultDnsOptions } from '../../../../src/dns/index.ts';
 import { responseCode } from '../../../../src/dns/wire/message.ts';
@@ -16,7 +17,8 @@ describe.each([
 ])('if a client is classified %s', (_, classify) => {
   test.runIf(hasLoopbackRange)('another machine gets no response over UDP, and nothing is forwarded', async () => {
     const { client, connect, upstream } = await startContainerDns({
-      isLocalClient: (address) => classify(address === gateway),
+      networks: { isLocal: (address) => classify(address === gateway) },
+      prepareFor: () => Promise.resolve(),
     });
     const stranger = await connect('127.0.0.2');
     void stranger.ask('stranger.example.org');
@@ -27,9 +29,20 @@ describe.each([
   });
 
   test.each([true, false])('a TCP connection is served only if the client is local (%s)', async (isLocal) => {
-    const { port } = await startContainerDns({ isLocalClient: () => classify(isLocal) });
+    const { port } = await startContainerDns({ networks: { isLocal: () => classify(isLocal) } });
     expect((await queryTcp(port, queryFor('n1.node.consul'), timeoutMs)) !== null).toBe(isLocal);
   });
+});
+
+test('the query of a new network waits until its containers can connect', async () => {
+  let isPrepared = false;
+  const prepareFor = async (): Promise<void> => {
+    await setTimeout(20);
+    isPrepared = true;
+  };
+  const { client } = await startContainerDns({ prepareFor });
+  await client.ask('n1.node.consul');
+  expect(isPrepared).toBe(true);
 });
 
 test('new recursors take effect within 2 s, and the responses of the old ones are discarded', async () => {
