@@ -1,7 +1,11 @@
-// Tests that the catalog never offers a returning host's old ports, which Docker may have given to other containers.
+// Tests that a restart loses no service and keeps no dead one. In particular, the catalog never offers a returning host's
+// old ports, which Docker may have given to other containers.
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { promisify } from 'node:util';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import { untilSaved } from '../../helpers/agents/saved-files.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { MockEngine } from '../../helpers/mocks/mock-engine.ts';
@@ -14,10 +18,33 @@ interface Instance {
 
 const registrator = { enabled: true, loopback: true, hostname: 'host' };
 
+/** Runs a container on a host port that Docker has chosen. */
+function runOnChosenPort(engine: MockEngine, name: string, port: number, labels = {}): string {
+  const HostConfig = { NetworkMode: 'bridge', PortBindings: { '80/tcp': [{ HostIp: '127.0.0.1', HostPort: '' }] } };
+  return engine.run({
+    ...{ name, ports: { 80: `127.0.0.1:${port}` }, labels: { SERVICE_NAME: name, ...labels } },
+    inspect: { HostConfig },
+  });
+}
+
 function publish(engine: MockEngine, port: number): void {
   engine.removeAll();
-  engine.run({ name: 'billing', ports: { 80: `127.0.0.1:${port}` }, labels: { SERVICE_NAME: 'billing' } });
+  runOnChosenPort(engine, 'billing', port);
 }
+
+const moveTo = (engine: MockEngine, id: string, port: number) =>
+  engine.republish(id, { '80/tcp': [{ HostIp: '127.0.0.1', HostPort: String(port) }] });
+
+async function passingPorts(agent: TestAgent, service: string, token?: string): Promise<number[]> {
+  const { json } = await agent.get(`/v1/health/service/${service}?passing`, token);
+  return (json as Instance[]).map(({ Service }) => Service.Port);
+}
+
+const untilPassing = (agent: TestAgent, service: string, ports: number[], token?: string) =>
+  waitUntil(
+    `${service} to pass on [${ports.join()}]`,
+    async () => (await passingPorts(agent, service, token)).join() === ports.join(),
+  );
 
 const isHealthy = ({ Checks }: Instance) => Checks.every(({ Status }) => Status === 'passing');
 const statusOf = (instance: Instance | undefined, id: string) =>
@@ -93,6 +120,24 @@ describe('a client agent that was declared failed', () => {
     await engine.listen();
     expect(await watching).toEqual([32_771]);
   });
+
+  test('withholds only the container that cannot be inspected, and only if Docker chose its port', async () => {
+    engine.removeAll();
+    const [billing, mail] = [runOnChosenPort(engine, 'billing', 32_772), runOnChosenPort(engine, 'mail', 32_773)];
+    const fixed = engine.run({ name: 'fixed', ports: { 80: '127.0.0.1:8080' }, labels: { SERVICE_NAME: 'fixed' } });
+    for (const port of [32_772, 32_773, 8080]) await untilSaved(client, 'services', `"Port":${port},`);
+    await untilPassing(server, 'billing', [32_772]);
+    await client.stop();
+    await untilPassing(server, 'billing', []);
+    moveTo(engine, billing, 32_773);
+    moveTo(engine, mail, 32_772);
+    engine.inspectFaults.set(billing, 'fails').set(fixed, 'hangs');
+    client.launch();
+    await untilPassing(server, 'mail', [32_772]);
+    expect([await passingPorts(server, 'billing'), await passingPorts(server, 'fixed')]).toEqual([[], [8080]]);
+    engine.inspectFaults.clear();
+    expect(await healthyPortsUntil(server, isHealthyOn(32_773))).toEqual([32_773]);
+  });
 });
 
 describe('a sole server', () => {
@@ -111,16 +156,12 @@ describe('a sole server', () => {
     await once(other, 'listening');
     const { port } = other.address() as AddressInfo;
     const labels = { SERVICE_CHECK_TCP: 'true', SERVICE_CHECK_INTERVAL: '1h' };
-    const id = engine.run({
-      name: 'billing',
-      ports: { 80: `127.0.0.1:${port}` },
-      labels: { SERVICE_NAME: 'billing', ...labels },
-    });
+    const id = runOnChosenPort(engine, 'billing', port, labels);
     await healthyPortsUntil(server, isHealthyOn(port));
     await killWhenSaved(server, port);
     await engine.stop();
     // Nothing listens on the container's new port.
-    engine.republish(id, { '80/tcp': [{ HostIp: '127.0.0.1', HostPort: '1' }] });
+    moveTo(engine, id, 1);
     await engine.listen();
     await server.start();
     const isCompared = ({ Service, Checks }: Instance) => Service.Port === 1 && Checks.length === 2;
@@ -140,4 +181,70 @@ describe('a sole server', () => {
     ]);
     await engine.listen();
   });
+});
+
+test('after a leave, a client whose token may not write its node gets its node and its services back', async () => {
+  const acl = { enabled: true, default_policy: 'deny' };
+  const config = { primary_datacenter: 'dc1', registrator: { enabled: false } };
+  const engine = await MockEngine.start();
+  onTestFinished(() => engine.close());
+  const server = await TestAgent.start({
+    config: { ...config, acl: { ...acl, tokens: { master: 'root', agent: 'root' } } },
+  });
+  onTestFinished(() => server.close());
+  const Rules = 'service_prefix "" { policy = "write" } node_prefix "" { policy = "read" }';
+  await waitUntil(
+    'ACLs',
+    async () => (await server.put('/v1/acl/policy', { Name: 'p', Rules }, 'root')).status === 200,
+  );
+  const { SecretID } = (await server.put('/v1/acl/token', { Policies: [{ Name: 'p' }] }, 'root')).json as {
+    SecretID: string;
+  };
+  publish(engine, 32_768);
+  const retry_join = [`127.0.0.1:${server.ports.serf_lan}`];
+  const client = await TestAgent.start({
+    mode: 'client',
+    config: { ...config, registrator, retry_join, acl: { ...acl, tokens: { default: SecretID } } },
+    env: { DOCKER_HOST: engine.host },
+  });
+  onTestFinished(() => client.close());
+  await untilPassing(server, 'billing', [32_768], 'root');
+  await untilSaved(client, '.', 'socketCreatedMs');
+  await client.stop('SIGINT');
+  await untilPassing(server, 'billing', [], 'root');
+  await client.start();
+  // A rejected service would otherwise wait for the next full sync, which takes longer than this wait.
+  await untilPassing(server, 'billing', [32_768], 'root');
+  expect(client.log).toContain('Node info update blocked by ACLs');
+});
+
+test('a restarted server keeps a running client, and fails one that has died with it', async () => {
+  const config = { registrator: { enabled: false } };
+  const server = await TestAgent.start({ config });
+  onTestFinished(() => server.close());
+  const startClient = async (node_name: string, port: number) => {
+    const join = { retry_join: [`127.0.0.1:${server.ports.serf_lan}`], services: [{ name: 'web', port }] };
+    const client = await TestAgent.start({ mode: 'client', config: { ...config, ...join, node_name } });
+    onTestFinished(() => client.close());
+    await untilSaved(server, 'serf', `alive: ${node_name} `);
+    return client;
+  };
+  const [dead, running] = await Promise.all([startClient('dead', 1), startClient('running', 2)]);
+  await untilPassing(server, 'web', [1, 2]);
+  const external = { Node: 'external', Address: '192.0.2.1', Service: { Service: 'web', Port: 3 } };
+  await server.put('/v1/catalog/register', external);
+  const { ID } = (await server.put('/v1/session/create', { Node: 'running' })).json as { ID: string };
+  await Promise.all([server.stop(), dead.stop(), running.stop()]);
+  // After this restart no agent lists the dead client, so gossip itself cannot probe it.
+  running.launch();
+  await waitUntil('the client', () => running.get('/v1/agent/self').then(Boolean, () => false));
+  await server.start();
+  await untilPassing(server, 'web', [3, 2]);
+  expect((await server.get(`/v1/session/info/${ID}`)).json).toHaveLength(1);
+
+  const forceLeave = (node: string) =>
+    promisify(execFile)(process.execPath, [bundle, 'force-leave', `-http-addr=127.0.0.1:${running.ports.http}`, node]);
+  await expect(forceLeave('external')).rejects.toThrow('No node found');
+  await forceLeave('dead');
+  await waitUntil('the removal of the node', async () => (await server.get('/v1/catalog/node/dead')).json === null);
 });
