@@ -236,9 +236,9 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
       const rules = await host.sh(
         'iptables-nft-save 2>&1; iptables-legacy-save; for family in ip bridge; do nft list table $family portolan 2>/dev/null || true; done',
       );
-      expect(rules, host.name).not.toMatch(/portolan|0x1000000/);
+      expect(rules, host.name).not.toMatch(/portolan|connlabel|0x1000000/);
     }
   });
 });
 
-if (isSoak) describeUpgrade(skipReason);
+if (isSoak) for (const version of ['0.2.0', '0.3.0'] as const) describeUpgrade(version, skipReason);

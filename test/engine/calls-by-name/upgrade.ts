@@ -1,4 +1,4 @@
-/** Upgrades a cluster of the last release under load, and rolls it back. It is part of the soak run of cluster.test.ts. */
+/** Upgrades a cluster of an earlier release under load, and rolls it back. It is part of the soak run of cluster.test.ts. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -6,12 +6,12 @@ import type { VirtualAddressesView } from '../../../src/model/index.ts';
 import type { Machine } from '../production/machine.ts';
 import { serve, wrongAnswers } from './checked-calls.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
-import { currentRelease, earlierRelease, type Release } from './releases.ts';
+import { currentRelease, earlierRelease, type Release, type ReleasedVersion } from './releases.ts';
 
 const timeout = 900_000;
 
-export function describeUpgrade(skipReason: string | undefined): void {
-  describe.skipIf(skipReason !== undefined)('an upgrade from the last release', { timeout }, () => {
+export function describeUpgrade(version: ReleasedVersion, skipReason: string | undefined): void {
+  describe.skipIf(skipReason !== undefined)(`an upgrade from ${version}`, { timeout }, () => {
     let cluster: ComposeCluster;
     let branch: Machine;
     let current: Release, last: Release;
@@ -24,8 +24,22 @@ export function describeUpgrade(skipReason: string | undefined): void {
           return view.addresses.map(({ name, address }) => `${name} ${address}`);
         }),
       );
+    /** The log lines in which an agent has declared a node of the LAN pool failed. */
+    const nodeFailures = new Set<string>();
+    const recordNodeFailures = async (host: Machine): Promise<void> => {
+      const lines = await host.sh("docker logs portolan 2>&1 | grep 'serf.lan.*EventMemberFailed' || true");
+      for (const line of lines.split('\n').filter(Boolean)) nodeFailures.add(`${host.name}: ${line}`);
+    };
+    /** An agent that starts too slowly is declared failed, and callers of 0.2.0 then refuse calls to its host. */
+    const describeNodeFailures = async (): Promise<string> => {
+      for (const host of cluster.hosts) await recordNodeFailures(host);
+      if (nodeFailures.size === 0) return 'No node was declared failed.';
+      return `A node was declared failed:\n${[...nodeFailures].join('\n')}`;
+    };
     const replaceAgents = async (release: Release): Promise<void> => {
       for (const host of cluster.hosts) {
+        // The log is removed together with the container.
+        await recordNodeFailures(host);
         await cluster.startAgent(host, release);
         await cluster.untilHealthy();
         await cluster.untilAnswered(responses);
@@ -64,13 +78,13 @@ export function describeUpgrade(skipReason: string | undefined): void {
     }
 
     beforeAll(async () => {
-      [current, last] = [await currentRelease(), await earlierRelease('0.2.0')];
+      [current, last] = [await currentRelease(), await earlierRelease(version)];
       cluster = await ComposeCluster.create([hostKinds.plain, hostKinds.plain, hostKinds.ufw]);
       const [a, , c] = cluster.hosts;
       branch = cluster.addMachine('branch', hostKinds.plain);
       await cluster.start(last, current);
-      // The last release needs this rule for calls to a host's own containers.
-      await c.sh('ufw allow proto tcp from 172.16.0.0/12 to any port 32768:60999');
+      // Version 0.2.0 needs this rule for calls to a host's own containers.
+      if (version === '0.2.0') await c.sh('ufw allow proto tcp from 172.16.0.0/12 to any port 32768:60999');
       await startBranch();
       for (const host of cluster.hosts) await serve(host, 'shop', '-p', '80');
       await serve(a, 'billing', '-p', '80');
@@ -86,9 +100,15 @@ export function describeUpgrade(skipReason: string | undefined): void {
 
     test('one host at a time, with its old Compose file, fails no call and keeps the addresses', async () => {
       const before = await addresses();
-      const calls = await cluster.callsDuring(() => replaceAgents(current));
+      const calls = await cluster
+        .callsDuring(() => replaceAgents(current))
+        .catch(async (error: Error) => {
+          throw new Error(`${await describeNodeFailures()}\n${error.message}`, { cause: error });
+        });
       const failures = calls.filter(({ error }) => error !== undefined);
-      expect([wrongAnswers(calls), failures], await cluster.logs()).toEqual([[], []]);
+      const summary = `${failures.length} of ${calls.length} calls failed. ${await describeNodeFailures()}`;
+      console.log(`the upgrade from ${version}: ${summary}`);
+      expect([wrongAnswers(calls), failures], `${summary}\n${await cluster.logs()}`).toEqual([[], []]);
       expect(await addresses()).toEqual(before);
       const { addresses: names } = await cluster.read<VirtualAddressesView>(
         cluster.hosts[1],
