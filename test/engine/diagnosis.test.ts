@@ -102,9 +102,9 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
     );
     await untilSays(['doctor', 'http://stokc.virtual.consul/'], 1, /No service is named stokc\. Did you mean stock\?/);
     await untilSays(['ps', '-cluster'], 1, /orders-1 of orders .* crashed[^]*search-1 .* not registered/);
-    await untilSays(['ps', 'payments'], 1, /image app:1\npayments is critical since[^]*label SERVICE_NAME/);
-    await untilSays(['ps', 'search'], 1, /search-1 is not registered/);
-    await untilSays(['ps', 'orders'], 1, /crashed/);
+    await untilSays(['ps', 'payments'], 2, /image app:1\npayments is critical since[^]*label SERVICE_NAME/);
+    await untilSays(['ps', 'search'], 2, /search-1 is not registered/);
+    await untilSays(['ps', 'orders'], 2, /crashed/);
 
     await other.docker('start', 'orders-1');
     await other.docker('rm', '-f', 'reports-1', 'mailer-1', 'search-1', 'billing-1');

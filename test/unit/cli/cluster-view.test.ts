@@ -244,12 +244,14 @@ test('with Consul servers, the commands show the catalog and call the other host
   expect(hosts).toMatchObject([{ state: 'up' }, { node: 'h2', state: 'unknown', reportAgeMs: null }, { node: 'h3' }]);
 });
 
-test('ps NAME finds a service on another host, and its JSON rows name the node', async () => {
+test('ps NAME shows a service of another host but exits with 2, and its JSON rows name the node', async () => {
   const web = instance('h2', 'web');
   const reports = [report('h2', { containers: [container(web)] })];
-  const { exit, stdout } = await run(['ps', 'web'], [web], reports);
+  const { exit, stdout, stderr } = await run(['ps', 'web'], [web], reports);
+  expect(stderr).toContain('No such container or service on this host: web. To accept any host, add -cluster.');
+  expect((await run(['ps', '-cluster', 'web'], [web], reports)).exit).toBe(0);
   expect([exit, stdout]).toEqual([
-    0,
+    2,
     expect.stringMatching(/^On h2 \(reported 5 s ago\)\nContainer web-1, image acme/),
   ]);
   const rows = JSON.parse((await run(['ps', '-format=json', 'web'], [web], reports)).stdout);
