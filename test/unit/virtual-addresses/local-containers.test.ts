@@ -122,6 +122,18 @@ describe('local instances', () => {
     expect(host.kernel.keys('cluster_ports')).toEqual(['56002']);
   });
 
+  test('a container that cannot be inspected stays until another one has its address, and is not replaced by its port', async () => {
+    await host.setLocal([web], [webPort]);
+    host.uncomparedIds = new Set(['web']);
+    await host.setLocal([web, db], [dbPort]);
+    expect([await host.targets('web'), host.kernel.clusterPort(56_001)]).toEqual([['172.17.0.2:80'], '172.17.0.2:80']);
+    await host.setLocal([web, db], [{ ...dbPort, address: '172.17.0.2', run: 'second' }]);
+    expect([await host.targets('web'), host.kernel.keys('cluster_ports')]).toEqual([
+      [],
+      [expect.stringContaining('56002')],
+    ]);
+  });
+
   test('after a restart of the host, nothing leads to a container until the engine has confirmed it', async () => {
     await host.setLocal([web], [webPort]);
     const address = await host.lookUp('web');
