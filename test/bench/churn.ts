@@ -2,11 +2,11 @@
  * Checks for memory leaks while 2,000 containers start and stop. At intervals, the benchmark removes all containers,
  * forces a garbage collection and measures memory, which must not grow with the number of containers so far.
  */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Context } from './support/context.ts';
 import { withEngine } from './support/engine-agent.ts';
+import { HeapProbe } from '../helpers/agents/heap-probe.ts';
 import type { EngineApi } from '../helpers/engine-api.ts';
 import { http } from './support/http.ts';
 import { progress, type Section, show } from './support/report.ts';
@@ -36,15 +36,15 @@ interface Sample {
 
 export async function measureChurn(context: Context): Promise<Section> {
   const total = context.quick ? quickContainers : containers;
-  const { hook, result } = collectionHook(context.root);
+  const heap = new HeapProbe(join(context.root, '.cache', 'bench'));
   const found = await withEngine(context, ['--userland-proxy=false'], async ({ api, startAgent }) => {
-    const agent = await startAgent(undefined, { NODE_OPTIONS: `--expose-gc --require=${hook}` });
+    const agent = await startAgent(undefined, heap.env);
     const points: Sample[] = [];
     for (let upTo = total / samples; upTo <= total; upTo += total / samples) {
       await Promise.all(
         Array.from({ length: parallel }, (_, worker) => cycles(api, agent, worker, total / samples / parallel)),
       );
-      points.push(await settled(agent, upTo, result));
+      points.push(await settled(agent, upTo, heap));
       const { heapBytes, residentBytes } = points.at(-1)!;
       progress(
         `churn: ${upTo} of ${total}, heap ${show(heapBytes / 1e6)} MB, resident ${show(residentBytes / 1e6)} MB`,
@@ -96,31 +96,8 @@ async function instances(agent: RunningSubject, service: string, count: number):
   throw new Error(`timed out waiting for ${count} instances of ${service}\n${agent.log}`);
 }
 
-async function settled(agent: RunningSubject, done: number, result: string): Promise<Sample> {
-  rmSync(result, { force: true });
-  agent.signal('SIGUSR2');
+async function settled(agent: RunningSubject, done: number, heap: HeapProbe): Promise<Sample> {
+  const heapBytes = await heap.measure(agent);
   await pause(settleMs);
-  return { cycles: done, heapBytes: Number(readFileSync(result, 'utf8')), residentBytes: agent.residentBytes() };
-}
-
-/**
- * Writes a preload script that runs a garbage collection on SIGUSR2 and then records the heap size. The agent itself
- * ignores that signal. The agent's own heap gauge is unsuitable, because it reports the last complete metrics interval,
- * during which containers still ran.
- */
-function collectionHook(root: string): { readonly hook: string; readonly result: string } {
-  const folder = join(root, '.cache', 'bench');
-  mkdirSync(folder, { recursive: true });
-  const hook = join(folder, 'collect-on-signal.cjs');
-  const result = join(folder, 'heap-after-collection');
-  writeFileSync(
-    hook,
-    `process.on('SIGUSR2', () => {
-  globalThis.gc();
-  globalThis.gc();
-  require('node:fs').writeFileSync(${JSON.stringify(result)}, String(process.memoryUsage().heapUsed));
-});
-`,
-  );
-  return { hook, result };
+  return { cycles: done, heapBytes, residentBytes: agent.residentBytes() };
 }

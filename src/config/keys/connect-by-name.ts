@@ -70,7 +70,7 @@ export const connectByNameKeys = {
     zero: 'error',
     negative: 'error',
     max: 65_536,
-    help: 'The maximum number of names that have a virtual address on this host.',
+    help: 'The maximum number of names that have a virtual address on this host. At the limit, a new name replaces the longest unused one without instances.',
   }),
   'virtual_addresses.retries': bool('virtualAddresses.retries', {
     default: true,

@@ -47,7 +47,7 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     'virtual.names': gauge('names', 'Number of names that have a virtual address on this host.'),
     'virtual.instances': gauge(
       'instances',
-      'Number of instances that receive the connections to a name.',
+      'Number of instances that receive the connections to a name. An unused name without instances has no series.',
       'name',
       'address',
     ),

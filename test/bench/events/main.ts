@@ -26,6 +26,7 @@ const twinPort = 8080;
 interface Event {
   readonly name: string;
   readonly hasProxyResult: boolean;
+  readonly isInReadme?: boolean;
   run(cluster: ComposeCluster): Promise<unknown>;
   repair?(cluster: ComposeCluster): Promise<unknown>;
 }
@@ -42,6 +43,7 @@ async function replaceAgents(cluster: ComposeCluster): Promise<void> {
 const events: readonly Event[] = [
   {
     name: 'A deployment with `drain`',
+    isInReadme: true,
     hasProxyResult: false,
     async run(cluster) {
       for (const host of cluster.hosts) {
@@ -76,17 +78,26 @@ const events: readonly Event[] = [
   },
   {
     name: 'A host loses power',
+    isInReadme: true,
     hasProxyResult: true,
     run: ({ hosts }) => hosts[2].cutPower().then(() => sleep(failureMs)),
   },
 ];
 
-function summarize(calls: readonly Call[], target: string): string {
+function outcomeOf(
+  calls: readonly Call[],
+  target: string,
+): { all: string; failed: number; delayed: number; longest: string | undefined } {
   const own = calls.filter((call) => call.target === target);
   const durations = own.filter(({ error }) => error === undefined).map(({ durationMs }) => durationMs!);
   const delayed = durations.filter((ms) => ms >= delayedMsMin);
-  const longest = delayed.length === 0 ? '' : ` (${(Math.max(...delayed) / 1000).toFixed(2)} s)`;
-  return `${own.length - durations.length} / ${delayed.length}${longest} of ${count(own.length)}`;
+  const longest = delayed.length === 0 ? undefined : `${(Math.max(...delayed) / 1000).toFixed(2)} s`;
+  return { all: count(own.length), failed: own.length - durations.length, delayed: delayed.length, longest };
+}
+
+function summarize(calls: readonly Call[], target: string): string {
+  const { all, failed, delayed, longest } = outcomeOf(calls, target);
+  return `${failed} / ${delayed}${longest === undefined ? '' : ` (${longest})`} of ${all}`;
 }
 
 async function startProxy(cluster: ComposeCluster): Promise<void> {
@@ -166,3 +177,10 @@ const tables = `${table}\n\n${lookupTable}`;
 console.log(tables);
 const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
 fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${tables}\n\n${machine}` });
+const headlines = events.flatMap(({ name, isInReadme }, at) => {
+  const { all, failed, longest = 'none' } = outcomeOf(current.calls[at]!, byName);
+  return isInReadme === true ? [{ cells: [name, `${failed} of ${all}`, longest] }] : [];
+});
+fillPage(join(repository, 'README.md'), {
+  events: markdownTable({ columns: ['Event', 'Failed connections', 'Longest delay'], rows: headlines }),
+});

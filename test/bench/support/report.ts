@@ -2,9 +2,11 @@
  * Writes benchmark reports as terminal tables, Markdown and JSON. Progress goes to stderr, so stdout contains only the
  * report.
  */
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { join } from 'node:path';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import { barChart, type BarChart } from './chart.ts';
 
 export type { Bar } from './chart.ts';
@@ -34,6 +36,8 @@ export interface Section {
 
 export interface Machine {
   readonly date: string;
+  /** The commit from which the measured agent was built. */
+  readonly revision: string;
   readonly cpu: string;
   readonly cores: number;
   readonly memoryGib: number;
@@ -47,6 +51,9 @@ export interface Machine {
 export function describeMachine(loadAtStart: number): Machine {
   return {
     date: new Date().toISOString().slice(0, 10),
+    revision:
+      /^Revision (.+)$/m.exec(execFileSync(process.execPath, [bundle, 'version'], { encoding: 'utf8' }))?.[1] ??
+      'unknown',
     cpu: cpus()[0]?.model.replaceAll(/\((?:R|TM)\)| Processor/g, '') ?? 'unknown',
     cores: cpus().length,
     memoryGib: Math.round(totalmem() / 2 ** 30),
@@ -124,9 +131,9 @@ function markdown(name: string, machine: Machine, sections: readonly Section[], 
 }
 
 export function machineText(machine: Machine, command: string): string {
-  const { date, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
+  const { date, revision, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
   return (
-    `\`${command}\` measured these results on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
+    `\`${command}\` measured commit ${revision} on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
     `memory, Linux ${kernel} and Node.js ${node}. Its load average was ${loadAtStart.toFixed(1)} before the run and ` +
     `${loadAtEnd.toFixed(1)} after it.`
   );

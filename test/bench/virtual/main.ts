@@ -1,4 +1,7 @@
-/** Compares a call by name with the published port itself and with HAProxy, and measures the cost of changes. */
+/**
+ * Compares a call by name with the published port itself and with HAProxy, and measures the cost of changes.
+ * `--only-connections` and `--only-changes` select one part, and `--quick` runs a smoke test.
+ */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,13 +21,14 @@ import {
   show,
   writeReport,
 } from '../support/report.ts';
+import { machineCpuMs } from '../support/cpu-time.ts';
+import { publishSections } from '../support/publish.ts';
 import { median, quantile } from '../support/stats.ts';
 import type { ChurnResult } from './churn-process.ts';
 
 const isQuick = process.argv.includes('--quick');
 const skipsConnections = process.argv.includes('--only-changes');
-/** The paths take turns in short runs, which vary much more than concurrent ones and therefore need more rounds. */
-const [concurrentRounds, alternatingRounds] = isQuick ? [1, 1] : [3, 15];
+const skipsChanges = process.argv.includes('--only-connections');
 const churnSeconds = isQuick ? 5 : 20;
 const changesPerSecond = 30;
 const [publishedPort, proxiedPort, proxyPort] = [8000, 8001, 8100];
@@ -35,29 +39,46 @@ const targetRatio = 0.9;
 const changeRatioMax = 1.5;
 const blockListLength = 50_000;
 
+/** One run of wrk. */
+interface Run {
+  readonly output: string;
+  /** The CPU time of the whole machine, because most of a connection's cost is in the kernel. */
+  readonly cpuMs: number;
+}
+
+interface Figure {
+  readonly name: string;
+  readonly isCost?: boolean;
+  read(run: Run): number;
+}
+
 const unitsUs: Readonly<Record<string, number>> = { us: 1, ms: 1000, s: 1e6 };
-const requestsPerSecond = (output: string): number => Number(/Requests\/sec: +([\d.]+)/.exec(output)![1]);
-const workloads = [
-  { name: 'Throughput (MiB/s)', seconds: 2, args: ['-c4'], path: '/large', read: requestsPerSecond },
-  {
-    name: 'Median latency (µs)',
-    seconds: 1,
-    args: ['-c1', '--latency'],
-    path: '/',
-    isCost: true,
-    read: (output: string): number => {
-      const [, value, unit = ''] = /50% +([\d.]+)(\w+)/.exec(output)!;
-      return Number(value) * unitsUs[unit]!;
-    },
+const requestsPerSecond = ({ output }: Run): number => Number(/Requests\/sec: +([\d.]+)/.exec(output)![1]);
+const throughput: Figure = { name: 'Throughput (MiB/s)', read: requestsPerSecond };
+const latency: Figure = {
+  name: 'Median latency (µs)',
+  isCost: true,
+  read: ({ output }) => {
+    const [, value, unit = ''] = /50% +([\d.]+)(\w+)/.exec(output)!;
+    return Number(value) * unitsUs[unit]!;
   },
-  // A socket stays in TIME_WAIT for a minute, so only a run of that length shows what those sockets cost.
+};
+const connectionRate: Figure = { name: 'New connections per second', read: requestsPerSecond };
+const connectionCpu: Figure = {
+  name: 'CPU time per new connection (µs)',
+  isCost: true,
+  read: ({ output, cpuMs }) => (1000 * cpuMs) / Number(/(\d+) requests in/.exec(output)![1]),
+};
+const workloads = [
+  { figures: [throughput], rounds: 7, seconds: 1, args: ['-c4'], path: '/large' },
+  { figures: [latency], rounds: 7, seconds: 1, args: ['-c1', '--latency'], path: '/' },
+  // A socket stays in TIME_WAIT for a minute, so the rounds together take longer than that.
   {
-    name: 'New connections per second',
-    seconds: isQuick ? 5 : 60,
+    figures: [connectionRate, connectionCpu],
+    rounds: 11,
+    seconds: 2,
     args: ['-c8', '-H', 'Connection: close'],
     path: '/',
-    isConcurrent: true,
-    read: requestsPerSecond,
   },
 ];
 
@@ -115,46 +136,66 @@ async function startPaths(haproxy: Client): Promise<readonly string[]> {
   return [`${target.hostAddress}:${publishedPort}`, ...byName, `${caller.hostAddress}:${proxyPort}`];
 }
 
-async function measureConnections(haproxy: Client): Promise<Section> {
+/** Formats the median of the rounds, followed by their range. */
+function showRounds(values: readonly number[], format: (value: number) => string = show): string {
+  return `${format(median(values))} (${format(Math.min(...values))} to ${format(Math.max(...values))})`;
+}
+
+const showRatio = (ratio: number): string => ratio.toFixed(2);
+
+/** Returns each figure's values by path and round. Only one path is in use at a time, so that none competes for the CPU. */
+async function sampleConnections(haproxy: Client): Promise<ReadonlyMap<Figure, readonly (readonly number[])[]>> {
   const addresses = await startPaths(haproxy);
   // Each path has its own caller, and therefore its own source ports.
   const containers = await Promise.all(paths.map(() => caller.run(...withPrograms)));
-  const rows = [];
-  const data: Record<string, unknown> = {};
-  for (const { name, seconds, args, path, read, isCost, isConcurrent } of workloads) {
-    progress(name);
-    const samples = paths.map((): number[] => []);
-    const sample = async (at: number): Promise<void> => {
-      const output = await caller.docker(
-        'exec',
-        containers[at]!,
-        'wrk',
-        '-t1',
-        `-d${seconds}`,
-        ...args,
-        `http://${addresses[at]}${path}`,
-      );
-      if (/Non-2xx|Socket errors/.test(output))
-        progress(`${paths[at]}: ${/(Non-2xx|Socket errors).*/.exec(output)![0]}`);
-      samples[at]!.push(read(output));
-    };
-    for (let round = 0; round < (isConcurrent ? concurrentRounds : alternatingRounds); round++) {
-      if (isConcurrent) await Promise.all(paths.map((_, at) => sample(at)));
-      else for (const at of paths.keys()) await sample(at);
+  const samples = new Map<Figure, number[][]>();
+  for (const { figures, rounds, seconds, args, path } of workloads) {
+    progress(figures[0]!.name);
+    const runs = paths.map((): Run[] => []);
+    for (let round = 0; round < (isQuick ? 1 : rounds); round++) {
+      // Each round starts with another path, so that none always follows the same one.
+      for (const at of paths.map((_, step) => (round + step) % paths.length)) {
+        const wrk = ['wrk', '-t1', `-d${seconds}`, ...args, `http://${addresses[at]}${path}`];
+        const startCpuMs = machineCpuMs();
+        const output = await caller.docker('exec', containers[at]!, ...wrk);
+        runs[at]!.push({ output, cpuMs: machineCpuMs() - startCpuMs });
+        const errors = /(Non-2xx|Socket errors).*/.exec(output);
+        if (errors !== null) progress(`${paths[at]}: ${errors[0]}`);
+      }
     }
-    data[name] = samples;
-    const ratios = samples.slice(1).map((values) => median(values.map((value, round) => value / samples[0]![round]!)));
-    rows.push({
-      cells: [name, show(median(samples[0]!)), ...ratios.map((ratio) => ratio.toFixed(2))],
-      withinThreshold: ratios.slice(0, 2).every((ratio) => (isCost ? ratio <= 1 / targetRatio : ratio >= targetRatio)),
-    });
+    for (const figure of figures)
+      samples.set(
+        figure,
+        runs.map((ofPath) => ofPath.map((run) => figure.read(run))),
+      );
   }
+  return samples;
+}
+
+async function measureConnections(haproxy: Client): Promise<{ section: Section; headline: string }> {
+  const samples = await sampleConnections(haproxy);
+  /** Returns the ratios to the published port, by path and round. */
+  const ratiosOf = (figure: Figure): readonly (readonly number[])[] => {
+    const [published, ...others] = samples.get(figure)!;
+    return others.map((values) => values.map((value, round) => value / published![round]!));
+  };
+  const rows = [...samples].map(([figure, [published]]) => ({
+    cells: [figure.name, showRounds(published!), ...ratiosOf(figure).map((ratios) => showRounds(ratios, showRatio))],
+    withinThreshold: ratiosOf(figure)
+      .slice(0, 2)
+      .every((ratios) => (figure.isCost === true ? 1 / median(ratios) : median(ratios)) >= targetRatio),
+  }));
+  const withRetries = (figure: Figure): readonly number[] => ratiosOf(figure)[1]!;
+  const [short, , long] = workloads;
   return {
-    title: 'Connections by name',
-    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own two nginx workers. A call by name goes to a cluster port. The name with retries has its workers in two containers, and the other paths have them in one. HAProxy runs in TCP mode on the caller's host. The paths take turns in ${alternatingRounds} rounds, except for new connections, which all make at the same time in ${concurrentRounds} rounds of a whole minute. The last three columns are ratios to the published port, and all figures are medians of the rounds.`,
-    columns: ['Benchmark', ...paths],
-    rows,
-    data,
+    section: {
+      title: 'Connections by name',
+      method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own two nginx workers. A call by name goes to a cluster port. The name with retries has its workers in two containers, and the other paths have them in one. HAProxy runs in TCP mode on the caller's host, and calls a published port. The paths take turns: in ${long!.rounds} rounds of ${long!.seconds} s for new connections, and in ${short!.rounds} rounds of ${short!.seconds} s otherwise. CPU time is that of the whole machine, so it includes the caller, nginx and the kernel of both hosts. The last three columns are ratios to the published port in the same round. A cell has the median of the rounds and their range.`,
+      columns: ['Benchmark', ...paths],
+      rows,
+      data: Object.fromEntries([...samples].map(([{ name }, values]) => [name, values])),
+    },
+    headline: `A call by name to one of two instances reaches ${showRatio(median(withRetries(throughput)))} times the throughput of a published port. A new connection takes ${showRounds(withRetries(connectionCpu), showRatio)} times the CPU time.`,
   };
 }
 
@@ -222,13 +263,30 @@ async function measureChanges(pid: number): Promise<Section> {
   };
 }
 
-async function publish(name: string, measure: () => Promise<Section>): Promise<void> {
+async function publishConnections(haproxy: Client, loadAtStart: number): Promise<void> {
+  const { section, headline } = await measureConnections(haproxy);
+  printSection(section);
+  if (isQuick) return;
+  const command = 'npm run bench -- virtual --only-connections';
+  publishSections({ report: 'virtual-addresses', command, loadAtStart }, [
+    { section, page: 'docs/reference/benchmarks.md', marker: 'connections', headline },
+  ]);
+  checkThresholds([section]);
+}
+
+async function publishChanges(pid: number): Promise<void> {
   const loadAtStart = loadavg()[0]!;
-  const section = await measure();
+  const section = await measureChanges(pid);
   printSection(section);
   if (isQuick) return;
   const results = join(process.cwd(), 'test/bench/results');
-  writeReport(results, name, describeMachine(loadAtStart), [section], 'npm run bench -- virtual');
+  writeReport(
+    results,
+    'virtual-changes',
+    describeMachine(loadAtStart),
+    [section],
+    'npm run bench -- virtual --only-changes',
+  );
   checkThresholds([section]);
 }
 
@@ -244,8 +302,8 @@ try {
   );
   const lookUpServer = ['dig', '+short', '@127.0.0.1', '-p', '8600', 'consul.service.consul'];
   await waitUntil('the join', () => runIn(caller.netns, ...lookUpServer).then(Boolean, () => false), 120_000);
-  if (!skipsConnections) await publish('virtual-addresses', () => measureConnections(haproxyProgram));
-  await publish('virtual-changes', () => measureChanges(pid));
+  if (!skipsConnections) await publishConnections(haproxyProgram, loadavg()[0]!);
+  if (!skipsChanges) await publishChanges(pid);
 } finally {
   await router.close();
   await Promise.all([caller.close(), target.close()]);
