@@ -70,7 +70,7 @@ export function startErrorFinding(node: string, container: ReportedContainer): C
     container: name,
     services,
     label,
-    cause: `${subjectOf(node, name, services)} ${label}: ${startError}`,
+    cause: `${subjectOf(node, name, services)} ${label}: ${startError.replace(/\.$/, '')}.`,
     remedy: `Remove that cause on ${node}, and then start or recreate the container. It has no logs of this attempt.`,
   };
 }

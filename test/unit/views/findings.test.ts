@@ -75,7 +75,7 @@ test("a failed start has one finding with Docker's reason, which a harmless cont
     exits: [{ ...crash, cause: 'stopped', hasRestarted: false }],
   });
   const expected = [
-    { code: 'container_start_failed', cause: 'The container web-1 on h2 could not be started: no such file' },
+    { code: 'container_start_failed', cause: 'The container web-1 on h2 could not be started: no such file.' },
   ];
   expect(findingsOf([], [report(failed(false))], nowMs)).toMatchObject(expected);
   expect(codesOf([], failed(true))).toEqual([]);
