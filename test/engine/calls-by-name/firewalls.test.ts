@@ -1,0 +1,229 @@
+// Calls an unpublished port on one Docker host while its firewall changes. The agent reaches Docker through the socket
+// filter of the manual. The tests run in order, and each starts with the state that the previous one has left.
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
+import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
+import { Machine, Switch } from '../production/machine.ts';
+import { pollCommand } from '../support/poll-command.ts';
+import { serve } from './checked-calls.ts';
+import { earlierRelease } from './releases.ts';
+import { SocketFilter } from './socket-filter.ts';
+
+const timeout = 600_000;
+/** Each attempt of a poll starts several programs. */
+const patiently = { timeout: 90_000, interval: 500 };
+const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+const answer = 'shop on host';
+const answered = { otherHost: answer, otherNetwork: answer };
+const restartAdvice = [{ subject: 'docker-rules', remedy: expect.stringMatching(/^Restart Docker/) }];
+
+/** The part of the table of Docker 29.7 that decides about a packet to the default bridge. */
+const docker29Table = (acceptsMark: boolean): string => `
+  add table ip docker-bridges
+  delete table ip docker-bridges
+  table ip docker-bridges {
+    chain filter-forward-in__docker0 {
+      ct state established,related accept
+      ${acceptsMark ? 'meta mark & 0x01000000 == 0x01000000 accept' : ''}
+      iifname "docker0" accept
+      drop
+    }
+    map filter-forward-in-jumps { type ifname : verdict; elements = { "docker0" : jump filter-forward-in__docker0 } }
+    chain filter-FORWARD { type filter hook forward priority filter; policy accept; oifname vmap @filter-forward-in-jumps; }
+  }`;
+
+describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall", { timeout }, () => {
+  let directory: string;
+  let lan: Switch;
+  let host: Machine;
+  let filter: SocketFilter;
+  let clusterPort: number;
+  let virtualAddress: string;
+
+  const api = async <T>(path: string): Promise<T> =>
+    JSON.parse(await host.sh(`curl -sSf --noproxy '*' http://127.0.0.1:8500/v1/${path}`));
+  const problems = async (): Promise<AgentProblem[]> => {
+    const all = (await api<{ problems: AgentProblem[] }>('agent/problems')).problems;
+    return all.filter(({ code }) => code.startsWith('virtual_addresses'));
+  };
+  const nft = (commands: string): Promise<string> => host.sh(`printf '%s\\n' "$1" | nft -f -`, commands);
+  const wget = (address: string): string =>
+    `busybox timeout 5 busybox wget -Y off -qO- http://${address}/ 2>&1 || echo failed`;
+  /** The switch is the other host. It calls the cluster port, as the table of a member would. */
+  const calls = async (): Promise<typeof answered> => {
+    const [otherHost, otherNetwork] = await Promise.all([
+      lan.sh(wget(`${host.address}:${clusterPort}`)),
+      host.docker('exec', 'caller', 'sh', '-c', wget('shop.virtual.consul')),
+    ]);
+    return { otherHost, otherNetwork };
+  };
+
+  const stopAgent = (): Promise<string> =>
+    host.sh('kill $(cat agent.pid); while kill -0 $(cat agent.pid) 2>/dev/null; do sleep 0.05; done');
+
+  async function startAgent({ program = bundle, settings = '' } = {}): Promise<void> {
+    const flags = [
+      ...['-server', '-bootstrap', '-data-dir=data', `-bind=${host.address}`, '-virtual-addresses', '-container-dns'],
+      ...['-registrator', `-docker-host=unix://${directory}/filter.sock`, '-hcl=performance { raft_multiplier = 1 }'],
+      `-hcl=cluster_ports { allowed_networks = ["10.0.0.1/32"] ${settings} }`,
+    ];
+    await host.sh('"$@" >>agent.log 2>&1 & echo $! >agent.pid', process.execPath, program, 'agent', ...flags);
+    let log = '';
+    const isHealthy = async (): Promise<boolean> => {
+      log = await host.sh('tail agent.log');
+      return (await api<unknown[]>('health/service/shop?passing').catch(() => [])).length === 1;
+    };
+    await pollCommand(() => `the service:\n${log}`, isHealthy, patiently.timeout);
+  }
+
+  /** Calls continuously during an event. It returns the distinct results, and counts the packets that Docker has dropped. */
+  async function callsDuring(event: () => Promise<unknown>): Promise<{ results: string[]; dropped: number }> {
+    const loop = (address: string): string =>
+      `until [ -e ${directory}/shared/done ]; do ${wget(address)}; sleep 0.05; done`;
+    await host.sh(`rm -f ${directory}/shared/done; iptables -Z`);
+    const loops = Promise.all([
+      lan.sh(loop(`${host.address}:${clusterPort}`)),
+      host.docker('exec', 'caller', 'sh', '-c', loop(virtualAddress)),
+    ]);
+    try {
+      await event();
+    } finally {
+      await host.sh(`touch ${directory}/shared/done`);
+    }
+    const results = [...new Set((await loops).flatMap((output) => output.split('\n')))];
+    const dropped = await host.sh(`iptables -nvxL 2>/dev/null | awk '$3 == "DROP" { sum += $1 } END { print sum }'`);
+    return { results, dropped: Number(dropped) };
+  }
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'portolan-firewalls-'));
+    lan = await Switch.create();
+    host = new Machine(lan, {
+      ...{ name: 'host', address: '10.0.0.11', directory: join(directory, 'host') },
+      dockerdArgs: ['--host=unix:///run/docker.sock', `--host=unix://${directory}/docker.sock`],
+      // Docker sets this policy wherever it has to enable forwarding itself.
+      beforeDocker: 'iptables -P FORWARD DROP',
+    });
+    filter = new SocketFilter(join(directory, 'docker.sock'));
+    await filter.listen(join(directory, 'filter.sock'));
+    await host.boot();
+    await host.docker('import', join(repository, '.cache/base-images/busybox-1.36.tar'), 'busybox');
+    await host.docker('network', 'create', 'callers');
+    await serve(host, 'shop', '--label=SERVICE_CLUSTER_PORTS=80', '--label=SERVICE_CHECK_INTERVAL=1s');
+    const shared = `--volume=${directory}/shared:${directory}/shared`;
+    await serve(host, 'caller', '--network=callers', '--label=SERVICE_IGNORE=1', shared);
+    await startAgent();
+    clusterPort = (await api<CheckServiceNode[]>('health/service/shop'))[0]!.Service.Port;
+    virtualAddress = await host.sh('dig +short @172.17.0.1 shop.virtual.consul');
+  }, timeout);
+
+  afterAll(async () => {
+    filter?.close();
+    await host?.sh('docker ps -aq | xargs -r docker rm -f').catch(() => undefined);
+    await host?.cutPower();
+    await lan?.close();
+    await rm(directory, { recursive: true, force: true });
+  }, timeout);
+
+  test("calls by name and checks in containers need only the manual's requests to Docker", async () => {
+    const labels = [
+      'SERVICE_NAME=worker',
+      'SERVICE_REGISTER=true',
+      'SERVICE_CHECK_EXEC=true',
+      'SERVICE_CHECK_INTERVAL=1s',
+    ];
+    await host.docker(
+      'run',
+      '-d',
+      '--name=worker',
+      ...labels.map((label) => `--label=${label}`),
+      'busybox',
+      'sleep',
+      '600',
+    );
+    await expect.poll(() => api('health/service/worker?passing'), patiently).toHaveLength(1);
+    await host.docker('rm', '-f', 'worker');
+    expect([await calls(), filter.refused, await problems()]).toEqual([answered, [], []]);
+  });
+
+  test('a firewall that compares whole marks lets the calls pass', async () => {
+    await nft(`table ip vpn {
+      chain permit { type filter hook prerouting priority -150; meta mark set 0x1bd20; }
+      chain enforce { type filter hook forward priority 0; meta mark != 0x1bd20 drop; }
+    }`);
+    const results = await calls();
+    await nft('delete table ip vpn');
+    expect(results).toEqual(answered);
+  });
+
+  test('a rollback to 0.3.0 and the upgrade from it lose no packet', async () => {
+    const program = join((await earlierRelease('0.3.0')).directory, 'dist/portolan.js');
+    const rules = (): Promise<string> => host.sh('iptables -S DOCKER-USER');
+    const rollBack = async (): Promise<void> => {
+      await stopAgent();
+      await startAgent({ program });
+      await expect.poll(rules, patiently).toContain('--mark');
+    };
+    expect(await callsDuring(rollBack)).toEqual({ results: [answer], dropped: 0 });
+
+    // A host that has only ever run 0.3.0 has only its rule.
+    await host.sh('iptables -D DOCKER-USER -m conntrack --ctstate DNAT -m connlabel --label 126 -j ACCEPT');
+    const upgrade = async (): Promise<void> => {
+      await stopAgent();
+      await startAgent();
+      await expect.poll(() => nft('list set ip portolan marked'), patiently).not.toContain('tcp');
+    };
+    expect(await callsDuring(upgrade)).toEqual({ results: [answer], dropped: 0 });
+    expect((await rules()).match(/-m (connlabel|mark)/g)).toEqual(['-m connlabel']);
+  });
+
+  test('a start with an empty cluster-port-rules.json refuses no call', async () => {
+    const restart = async (): Promise<void> => {
+      await stopAgent();
+      await host.sh('truncate --no-create --size=0 data/cluster-port-rules.json; test -e data/cluster-port-rules.json');
+      await startAgent();
+    };
+    expect(await callsDuring(restart)).toEqual({ results: [answer], dropped: 0 });
+  });
+
+  test('after "nft flush ruleset", calls work, and the restart of Docker that the agent advises ends the problem', async () => {
+    await nft('flush ruleset');
+    await expect.poll(problems, patiently).toMatchObject(restartAdvice);
+    expect([await calls(), await host.sh('cat /proc/net/ip_tables_names')]).toEqual([answered, '']);
+    await host.stopDocker();
+    await host.startDocker();
+    await expect.poll(problems, patiently).toEqual([]);
+    await expect.poll(calls, patiently).toEqual(answered);
+  });
+
+  test('after "iptables -F; iptables -X", only the policy of FORWARD blocks calls', async () => {
+    await host.sh('iptables -F; iptables -X');
+    await expect.poll(problems, patiently).toMatchObject(restartAdvice);
+    expect(await host.sh(wget(virtualAddress))).toBe(answer);
+    await host.sh('iptables -P FORWARD ACCEPT');
+    expect(await calls()).toEqual(answered);
+  });
+
+  test("with Docker's nftables backend, calls are refused at once until both settings are made", async () => {
+    // A switch from iptables leaves this chain behind.
+    await host.sh('iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER');
+    await nft(docker29Table(false));
+    filter.reportFirewall('nftables');
+    const remedy = expect.stringMatching(/bridge-accept-fwmark.*docker_accepts_mark/);
+    await expect.poll(problems, patiently).toMatchObject([{ subject: 'docker-filter', remedy }]);
+    const refused = expect.stringContaining('Connection refused');
+    expect(await calls()).toEqual({ otherHost: refused, otherNetwork: refused });
+
+    await nft(docker29Table(true));
+    await stopAgent();
+    await startAgent({ settings: 'docker_accepts_mark = true' });
+    await expect.poll(calls, patiently).toEqual(answered);
+    expect([await problems(), filter.refused]).toEqual([[], []]);
+  });
+});
