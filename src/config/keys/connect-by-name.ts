@@ -86,7 +86,7 @@ export const connectByNameKeys = {
     help: "The IPv4 networks that may connect to this host's unpublished cluster ports, in addition to the members of the datacenter.",
   }),
   'cluster_ports.docker_accepts_mark': bool('clusterPorts.dockerAcceptsMark', {
-    help: "Declares that Docker's filter accepts packets with the mark `0x1000000`, so that the agent needs no rule in `DOCKER-USER`. Set it with Docker's nftables backend and `bridge-accept-fwmark`.",
+    help: "Declares that Docker accepts packets with the mark `0x1000000`. Set it with Docker's nftables backend and `bridge-accept-fwmark`. With iptables, it applies only if the agent cannot add its rule to `DOCKER-USER`.",
   }),
   container_dns: bool('containerDns', {
     help: "Serves DNS to the host and its containers on port 53 of the default bridge's gateway. Other names go to `recursors`, or else to the host's resolvers.",
