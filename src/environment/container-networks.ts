@@ -6,6 +6,7 @@ import type { Clock, DockerEngine, NetworkInspect } from '../interfaces/index.ts
 import { type Cidr, cidrContains, formatIp, parseIp } from '../lib/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 import { withProbeTimeout } from './probe-dependencies.ts';
+import { parseRoutes, type Route } from './routes.ts';
 
 /** The routes are read again if they are older than this, in ms. A container takes longer to start on a new network. */
 const routesAgeMsMax = 100;
@@ -21,13 +22,6 @@ export const defaultBridges: readonly string[] = ['docker0', 'podman0'];
 const swarmBridge = 'docker_gwbridge';
 /** Matches the name that Docker gives to the bridge of a user-defined network, unless the user has chosen one. */
 const dockerBridge = /^br-[0-9a-f]{12}$/;
-
-export interface Route {
-  readonly device: string;
-  readonly destination: Cidr;
-  /** Whether the route has no gateway. */
-  readonly isDirect: boolean;
-}
 
 export interface ContainerBridge {
   readonly name: string;
@@ -186,21 +180,4 @@ function deviceOf({ Id = '', Options, IPAM }: NetworkInspect, routes: readonly R
   if (routes.some(({ device }) => device === name)) return name;
   const subnets = IPAM?.Config?.map(({ Subnet }) => Subnet) ?? [];
   return routes.find(({ destination, isDirect }) => isDirect && subnets.includes(subnetText(destination)))?.device;
-}
-
-/** Parses `/proc/net/route`, which prints addresses as little-endian hex. */
-function parseRoutes(text: string): readonly Route[] {
-  const numberOf = (hex: string): number => Buffer.from(hex, 'hex').readUInt32LE();
-  return text
-    .split('\n')
-    .map((line) => line.trim().split(/\s+/))
-    .filter((fields) => /^[0-9A-F]{8}$/.test(fields[7] ?? ''))
-    .map(([device = '', network = '', gateway = '', , , , , mask = '']) => ({
-      device,
-      destination: {
-        network: { family: 4, value: BigInt(numberOf(network)) },
-        prefixLength: Math.clz32(~numberOf(mask)),
-      },
-      isDirect: numberOf(gateway) === 0,
-    }));
 }
