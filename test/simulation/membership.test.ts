@@ -6,7 +6,7 @@ import { changeKinds, MembershipSimulation } from './support/membership/membersh
 const seeds = seedsOf({ quick: 6, soak: 2000 });
 
 test(
-  `clients keep their services and sessions, and dead voters never outlast their replacements (${seeds.length} seeds)`,
+  `running clients keep their services and sessions, dead ones fail in time, and dead voters never outlast their replacements (${seeds.length} seeds)`,
   { timeout: 60_000 + seeds.length * 5000 },
   async () => {
     const made = new Set<string>();

@@ -132,7 +132,54 @@ function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParamete
   return { clock, servers, state, antiEntropy, addService, lines, problems };
 }
 
+describe('the first sync', () => {
+  test('the first sync reads the catalog before any write, and starts as soon as a server is found', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    servers.down = true;
+    antiEntropy.start();
+    await clock.advance(1);
+    addService('web');
+    await clock.advance(1);
+    expect(servers.calls).not.toContain('Catalog.Register');
+    servers.down = false;
+    antiEntropy.serversChanged();
+    await clock.advance(1);
+    expect([...servers.services.keys()]).toEqual(['web']);
+  });
+
+  test('the first sync is repeated soon if only the leader may create the node, but not forever', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    const reads = () => servers.calls.filter((method) => method === 'Health.NodeChecks').length;
+    servers.reject = (method) => (method === 'Catalog.Register' ? 'Permission denied' : undefined);
+    addService('web');
+    antiEntropy.start();
+    await clock.advance(500);
+    expect(reads()).toBe(2);
+    await clock.advance(59_000);
+    expect(reads()).toBe(7);
+  });
+});
+
 describe('anti-entropy', () => {
+  test('a check is not removed from the catalog before its service has been updated there', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    addService('web', 80);
+    antiEntropy.start();
+    await clock.advance(1);
+    const portsWithoutCheck = new Set<number>();
+    servers.beforeResponse = async () => {
+      if (!servers.checks.has('service:web')) portsWithoutCheck.add(servers.services.get('web')!.Port);
+      await sleep(clock, 5_000);
+    };
+    // The round that sends this service has already chosen its services when `web` changes.
+    addService('other');
+    await clock.advance(1);
+    addService('web', 81);
+    state.removeCheck('service:web');
+    await clock.advance(20_000);
+    expect([...portsWithoutCheck]).toEqual([81]);
+  });
+
   test('anti-entropy sends the node and its services again if the catalog has the name in another case', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     addService('web');
