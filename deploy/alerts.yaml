@@ -166,12 +166,12 @@ groups:
           summary: "The servers reject catalog updates from {{ $labels.instance }}"
           description: DNS can omit new instances and return failed ones. `portolan doctor` names the error or the missing permission.
       - alert: PortolanConnectByNameFails
-        expr: consul_agent_problems{code=~"virtual_addresses_unavailable|container_dns_failure"} > 0
+        expr: consul_agent_problems{code=~"virtual_addresses_unavailable|ip_forwarding_disabled|container_dns_failure"} > 0
         for: 1m
         labels: { severity: page }
         annotations:
           summary: "Containers on {{ $labels.instance }} cannot connect by name"
-          description: The agent cannot write its nftables rules or serve DNS on port 53. `portolan doctor` names the cause.
+          description: The agent cannot write its nftables rules or serve DNS on port 53, or IP forwarding is off. `portolan doctor` names the cause.
       - alert: PortolanConnectByNameLimited
         expr: consul_agent_problems{code="virtual_addresses_limited"} > 0
         for: 10m

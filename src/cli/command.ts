@@ -121,6 +121,8 @@ export interface CommandDefinition<S extends FlagSpecs> {
   /** Paragraphs for the help. */
   readonly description: readonly string[];
   readonly flags: S;
+  /** Also accepts flags after the first positional argument, which Consul's commands do not. */
+  readonly allowsTrailingFlags?: true;
   /** The exit code for invalid flags. */
   readonly usageExitCode?: number;
   /**
@@ -199,7 +201,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
         return exitCode;
       };
       try {
-        const { values, args } = parseFlags(table, argv);
+        const { values, args } = parseArguments(table, argv, definition.allowsTrailingFlags === true);
         const exitCode = await definition.run({
           io,
           dependencies,
@@ -229,6 +231,17 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
       }
     },
   };
+}
+
+function parseArguments(
+  table: FlagTable,
+  argv: readonly string[],
+  allowsTrailingFlags: boolean,
+): { readonly values: FlagValues<FlagTable>; readonly args: readonly string[] } {
+  const { values, args } = parseFlags(table, argv);
+  if (!allowsTrailingFlags || args.length < 2) return { values, args };
+  const trailing = parseFlags(table, args.slice(1));
+  return { values: { ...values, ...trailing.values }, args: [args[0]!, ...trailing.args] };
 }
 
 function tokenHint(file: string): string {

@@ -182,6 +182,10 @@ export interface ContainerInspect {
     readonly NetworkMode?: string;
     readonly PortBindings?: Readonly<Record<string, readonly PortBinding[] | null>> | null;
     readonly RestartPolicy?: { readonly Name?: string; readonly MaximumRetryCount?: number };
+    readonly Dns?: readonly string[] | null;
+    readonly DnsOptions?: readonly string[] | null;
+    readonly DnsSearch?: readonly string[] | null;
+    readonly ExtraHosts?: readonly string[] | null;
     readonly PidMode?: string;
     readonly UsernsMode?: string;
     readonly Privileged?: boolean;
@@ -198,7 +202,14 @@ export interface ContainerInspect {
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>> | null;
     readonly Networks?: Readonly<Record<string, EndpointSettings | null>> | null;
   };
-  readonly Mounts?: readonly { readonly Source?: string; readonly Destination?: string }[] | null;
+  readonly Mounts?:
+    | readonly {
+        readonly Source?: string;
+        readonly Destination?: string;
+        readonly Type?: string;
+        readonly RW?: boolean;
+      }[]
+    | null;
 }
 
 export interface ImageInspect {

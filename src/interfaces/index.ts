@@ -9,7 +9,13 @@ export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.
 export type { DataKind, MemoryGuard, MemoryUsage, ProcessMemory } from './memory.ts';
 export type { MetricLabels, Metrics } from './metrics.ts';
 export { type ProblemCode, problemKindOf, problemKinds } from './problem-kinds.ts';
-export { type ProblemReport, type ProblemReporter, ReportedProblems } from './problems.ts';
+export {
+  datagramSubjectPrefix,
+  nameSubject,
+  type ProblemReport,
+  type ProblemReporter,
+  ReportedProblems,
+} from './problems.ts';
 export type { ProcessResult, ProcessRunner } from './process-runner.ts';
 export { type Random, shuffled } from './random.ts';
 export type { SocketAddress, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';

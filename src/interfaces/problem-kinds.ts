@@ -10,8 +10,9 @@ interface ProblemKind {
    * - `all`: any call from the agent's host.
    * - `subject`: the calls from that host to the name or the target that is the problem's subject.
    * - `instances`: the calls to that host's services, whose registrations may be missing or outdated.
+   * - `both`: any call from that host, and the calls to its services.
    */
-  readonly affectsCalls: 'all' | 'subject' | 'instances' | 'none';
+  readonly affectsCalls: 'all' | 'subject' | 'instances' | 'both' | 'none';
   /** Whether the agent lacks a leader, or may lack one. Such a problem is shown without a token, which cannot be checked. */
   readonly leader?: 'lacks' | 'may-lack';
   /** Whether the errors of the latest attempt to join the cluster may explain the problem. */
@@ -95,7 +96,9 @@ const kinds = {
     affectsCalls: 'none',
   },
   /** The agent cannot write the nftables rules of the virtual addresses. */
-  virtual_addresses_unavailable: { title: 'Virtual addresses do not work', severity: 'critical', affectsCalls: 'all' },
+  virtual_addresses_unavailable: { title: 'Virtual addresses do not work', severity: 'critical', affectsCalls: 'both' },
+  /** The kernel forwards no packets of the containers. */
+  ip_forwarding_disabled: { title: 'IP forwarding is off', severity: 'critical', affectsCalls: 'both' },
   /** The DNS server for containers cannot listen, or has no resolver that responds. */
   container_dns_failure: { title: 'DNS for containers does not work', severity: 'critical', affectsCalls: 'all' },
   /** Programs on this host call a name that has no usable instance. The subject is the name. */
@@ -109,7 +112,11 @@ const kinds = {
   /** The agent is close to its memory budget. */
   memory_low: { title: 'Memory is low', severity: 'warning', affectsCalls: 'none' },
   /** Some names, instances or containers cannot use virtual addresses. The subject names the cause. */
-  virtual_addresses_limited: { title: 'Virtual addresses work only in part', severity: 'warning', affectsCalls: 'all' },
+  virtual_addresses_limited: {
+    title: 'Virtual addresses work only in part',
+    severity: 'warning',
+    affectsCalls: 'both',
+  },
   /** A client agent serves the results that it last received, because no server responds. */
   last_known_results: { title: 'Lookups return last known results', severity: 'warning', affectsCalls: 'all' },
   /** A server cannot reach another server. The subject is the other server's name or address. */

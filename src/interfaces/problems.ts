@@ -1,6 +1,13 @@
 /** How components report the problems that an operator must know about. */
 import type { ProblemCode } from './problem-kinds.ts';
 
+/** Returns the subject of a problem about the calls to a name. @param project that of a short name. */
+export const nameSubject = (name: string, project: string | undefined): string =>
+  project === undefined ? name : `${name} of the project ${project}`;
+
+/** Precedes the name in the subject of a problem about datagrams. */
+export const datagramSubjectPrefix = 'udp ';
+
 export interface ProblemReport {
   readonly code: ProblemCode;
   /**

@@ -1,5 +1,16 @@
-// Breaks services on one host of compose/host, and asks another host for the cause with the viewer token.
+// Breaks calls on a cluster of compose/host, and compares what `doctor` says with a real call from a container.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import {
+  agentDns,
+  type Cause,
+  checked,
+  hostCauses,
+  inProject,
+  published,
+  type Scene,
+  separateCauses,
+  server,
+} from './diagnosis/causes.ts';
 import { Deployment } from './production/deployment.ts';
 import { type Machine, Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
@@ -8,32 +19,25 @@ import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/imag
 const timeout = 900_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
-/** A web server that runs `onSignal` when it receives SIGUSR1. */
-const server = (onSignal = ':'): string[] => [
-  'sh',
-  '-c',
-  `trap exit TERM; trap '${onSignal}' USR1; echo ok >/tmp/index.html; httpd -p 80 -h /tmp; while :; do sleep 1000 & wait; done`,
-];
-const checked = ['-l', 'SERVICE_CHECK_HTTP=/', '-l', 'SERVICE_CHECK_INTERVAL=1s'];
-
-describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout }, () => {
+describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }, () => {
   let build: BuildEngine;
   let deployment: Deployment;
+  let scene: Scene;
   /** The host on which the commands run. It is not the first leader, whose agent a test stops. */
   let observer: Machine;
   let other: Machine;
   let firstLeader: Machine;
 
-  const cli = (...args: string[]): Promise<{ readonly code: number; readonly output: string }> =>
-    deployment.portolan(observer, 'viewer', ...args).then(
+  const cli = (args: readonly string[], host = observer): Promise<{ readonly code: number; readonly output: string }> =>
+    deployment.portolan(host, 'viewer', ...args).then(
       (output) => ({ code: 0, output }),
       ({ code, stdout, stderr }) => ({ code, output: stdout + stderr }),
     );
 
-  async function untilSays(args: readonly string[], exitCode: number, text: RegExp): Promise<string> {
+  async function untilSays(args: readonly string[], exitCode: number, text: RegExp, host = observer): Promise<string> {
     let last = { code: -1, output: '' };
     const says = async (): Promise<boolean> => {
-      last = await cli(...args);
+      last = await cli(args, host);
       return last.code === exitCode && text.test(last.output);
     };
     await deployment.until(() => `portolan ${args.join(' ')} to say ${text}, not:\n${last.output}`, says);
@@ -43,17 +47,71 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
   const untilNothingIsReported = (): Promise<string> =>
     untilSays(['doctor', '-cluster'], 0, /^No problems found on 3 hosts\./);
 
-  /** Starts the container `NAME-1` of the service `NAME` on the other host. */
-  const run = (name: string, options = ['-p', '80', ...checked], command = server()): Promise<string> =>
-    other.docker('run', '-d', `--name=${name}-1`, '-l', `SERVICE_NAME=${name}`, ...options, 'app:1', ...command);
-  const untilHealthy = (name: string): Promise<string> => deployment.portolan(observer, 'viewer', 'wait', name);
+  /** Makes a real HTTP request from a container. */
+  const callWorks = (from: string, call: string, host = observer): Promise<boolean> =>
+    host.docker('exec', from, 'timeout', '3', 'wget', '-Y', 'off', '-qO-', `http://${call}/`).then(
+      (page) => page === 'ok',
+      () => false,
+    );
+
+  /** Waits until the first finding is the cause, and returns the advice in it. */
+  async function untilNamed({ call, from = 'caller', code, says }: Cause): Promise<readonly string[]> {
+    let output = '';
+    let match: RegExpExecArray | null = null;
+    const isNamed = async (): Promise<boolean> => {
+      const result = await cli(['doctor', call, '-from', from, '-format=json']);
+      output = result.output;
+      const { verdict = '', findings: [first] = [] } = output.startsWith('{') ? JSON.parse(output) : {};
+      match = first?.code === code ? says.exec([first.cause, first.remedy, first.command].join('\n')) : null;
+      return result.code === 1 && /^Calls to \S+ fail:$/.test(verdict) && match !== null;
+    };
+    await deployment.until(() => `doctor to name ${code} with ${says}, not:\n${output}`, isNamed);
+    return match!.slice(1);
+  }
+
+  async function expectDiagnosisAndRepair(cause: Cause): Promise<void> {
+    const { call, repairedCall = call, from = 'caller' } = cause;
+    const advice = await untilNamed(cause);
+    const [works, cluster] = await Promise.all([
+      callWorks(from, call),
+      cause.isClusterWide && cli(['doctor', '-cluster', '-format=json']),
+    ]);
+    expect(works).toBe(false);
+    if (cluster) expect(cluster).toEqual({ code: 1, output: expect.stringContaining(`"code": "${cause.code}"`) });
+
+    await cause.repair?.(scene, ...advice);
+    await deployment.until(`a call to ${repairedCall}`, () => callWorks(from, repairedCall));
+    await untilSays(
+      ['doctor', repairedCall, '-from', from],
+      0,
+      /^(?:No problems found\. )?Calls to \S+ reach 1 of 1 instance\./,
+    );
+  }
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
     deployment = new Deployment(await Switch.create(), repository, build.engine.host);
     await deployment.setUp();
     [firstLeader, other, observer] = await deployment.leaderFirst();
+    const replace = (host: Machine, name: string, args: readonly string[]): Promise<string> =>
+      host.sh(`docker rm -f ${name} >/dev/null 2>&1; exec docker run -d --name=${name} "$@"`, ...args);
+    scene = {
+      observer,
+      other,
+      serve: (name, options = published, command = server()) =>
+        replace(other, `${name}-1`, ['-l', `SERVICE_NAME=${name}`, ...options, 'app:1', ...command]),
+      startCaller: (name, ...options) => replace(observer, name, [...options, 'busybox', 'sleep', '100000']),
+      untilHealthy: (name) => deployment.portolan(observer, 'viewer', 'wait', name),
+      portolan: (...args) => deployment.portolan(other, 'deploy', ...args),
+    };
     for (const image of ['app:1', 'app:2']) await other.docker('tag', 'busybox', image);
+    await observer.docker('network', 'create', 'apps');
+    await Promise.all([
+      scene.serve('stock'),
+      scene.startCaller('caller', agentDns, '--network=apps'),
+      scene.startCaller('blog-web', agentDns, '--network=apps', ...inProject('blog', 'web')),
+    ]);
+    await scene.untilHealthy('stock');
     await untilNothingIsReported();
   }, timeout);
 
@@ -62,92 +120,103 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
     await build?.engine.close();
   }, timeout);
 
-  test('doctor names the cause for each broken container, and reports nothing after the repairs', async () => {
-    const published = ['-p', '80', ...checked];
-    await Promise.all([
-      run('orders', published, server('exit 3')),
-      run('reports', [...published, '--memory=16m', '--memory-swap=16m'], server('exec tail /dev/zero')),
-      run('mailer', [...published, '--restart=always'], ['sh', '-c', 'exit 7']),
-      run('search', ['--expose=80']),
-      other.docker('run', '-d', '--name=billing-1', '-p', '80', '-l', 'SERVICE_NAEM=billing', 'app:1', ...server()),
-      run('payments', published, server('rm /tmp/index.html')),
-      run('stock'),
-    ]);
-    await Promise.all(['orders', 'reports', 'payments', 'stock'].map(untilHealthy));
-    // The signal comes from the host, because a `docker exec` fails if the container exits before it returns.
-    await other.sh(`kill -USR1 $(docker inspect -f '{{.State.Pid}}' orders-1 reports-1 payments-1)`);
-    await deployment.portolan(other, 'deploy', 'drain', '-wait=0s', '-min-healthy=0', 'stock-1');
-
-    const on = `on ${other.name}`;
-    const causes = {
-      orders: `orders-1 of orders ${on} crashed .* with exit code 3\\.\n.*docker logs --tail 50 orders-1`,
-      reports: `reports-1 of reports ${on} ran out of memory`,
-      mailer: `mailer-1 of mailer ${on} is in a restart loop\\. .* exit code 7`,
-      search: `search-1 of search ${on} is not registered\\. Port 80/tcp: not published`,
-      billing: `billing-1 ${on} is misconfigured\\. Label SERVICE_NAEM .* did you mean SERVICE_NAME\\?`,
-      payments: `payments-1 of payments ${on} fails the check .*: 404 Not Found`,
-      stock: `stock-1 of stock ${on} was drained .*\n.*portolan drain -undo stock-1`,
-    };
-    for (const [name, cause] of Object.entries(causes)) {
-      await untilSays(['doctor', name], 1, new RegExp(`^Calls to ${name} fail:\n {2}! The \\w+ ${cause}`));
-    }
+  test('a working call is approved, whatever is pasted, and the probe leaves nothing behind', async () => {
+    const [hostA] = deployment.hosts;
+    const remains = (): Promise<string> => hostA.sh('docker ps -aq; docker volume ls -q');
+    const before = await remains();
+    const { code, output } = await cli(['doctor', 'redis://app:s3cret@db:6379/0'], hostA);
+    expect([code, output]).toEqual([0, expect.stringMatching(/^Calls to db reach 1 of 1 instance\./)]);
+    expect(output).toMatch(/In the container shop-web-\d+, db resolves to 198\.\S+ Connections: \S+:6379 connected/);
+    expect(output).not.toMatch(/s3cret|SERVICE_NAME/);
     await untilSays(
-      ['doctor', '-cluster'],
-      1,
-      new RegExp(
-        Object.values(causes)
-          .map((it) => `(?=[^]*${it})`)
-          .join(''),
-      ),
+      ['doctor', 'http://stock.virtual.consul/'],
+      0,
+      /^No problems found\.[^]*In the container \S+, stock/,
     );
-    await untilSays(['doctor', 'http://stokc.virtual.consul/'], 1, /No service is named stokc\. Did you mean stock\?/);
-    await untilSays(['ps', '-cluster'], 1, /orders-1 of orders .* crashed[^]*search-1 .* not registered/);
-    await untilSays(['ps', 'payments'], 2, /image app:1\npayments is critical since[^]*label SERVICE_NAME/);
-    await untilSays(['ps', 'search'], 2, /search-1 is not registered/);
-    await untilSays(['ps', 'orders'], 2, /crashed/);
-
-    await other.docker('start', 'orders-1');
-    await other.docker('rm', '-f', 'reports-1', 'mailer-1', 'search-1', 'billing-1');
-    await other.docker('exec', 'payments-1', 'touch', '/tmp/index.html');
-    await deployment.portolan(other, 'deploy', 'drain', '-undo', 'stock-1');
-    await run('search');
-    await untilNothingIsReported();
-    await untilSays(['doctor', 'search'], 0, /^No problems found\. Calls to search reach 1 of 1 instance\./);
-    await untilSays(['doctor', 'mailer'], 1, /mailer-1 of mailer .* was stopped .* and was removed/);
+    await deployment.until('the removal of the probe', async () => (await remains()) === before);
+    expect(await deployment.portolan(hostA, 'viewer', 'catalog', 'services')).toBe('consul\nshop\nshop-db\nstock');
   });
 
-  test('no step of a rollout is reported', async () => {
+  test('a caller that has exited is tested with its settings, and an unknown one is an error', async () => {
+    await observer.docker('run', '--name=job', '--network=apps', 'busybox', 'true');
+    await untilSays(
+      ['doctor', 'stock.virtual.consul', '-from=job'],
+      1,
+      /does not resolve in the container job[^]*job is exited/,
+    );
+    await untilSays(['doctor', 'stock', '-from=absent'], 1, /^This host has no container absent\./);
+  });
+
+  test('without access to Docker, doctor says that it has tested only the path of the host', async () => {
+    const options = [
+      '-e',
+      `CONSUL_HTTP_TOKEN=${deployment.token('viewer')}`,
+      '-e',
+      'DOCKER_HOST=unix:///dev/shm/none.sock',
+    ];
+    expect(await observer.docker('exec', ...options, 'portolan', 'portolan', 'doctor', 'stock')).toMatch(
+      /^Calls to stock reach 1 of 1 instance\.\n {2}! Only the host's path was tested/,
+    );
+  });
+
+  test('neither a rollout, a port on loopback nor an interrupted container is reported', async () => {
     const slowStart = ['sh', '-c', `trap 'exec "$@"' USR1; sleep 1000 & wait`, '-', ...server()];
     const options = ['-d', '--name=stock-2', '-p', '80', '-l', 'SERVICE_NAME=stock', ...checked];
     const steps = [
       async () => {
+        await other.docker('run', '-d', '-p', '127.0.0.1:8081:80', 'app:1', ...server());
+        await other.sh(`docker run --rm -p 8000:8000 busybox sh -c 'sleep 1; exit 130' || [ $? = 130 ]`);
         await other.docker('run', ...options, 'app:2', ...slowStart);
         await untilSays(['doctor', 'stock'], 0, /stock-2 +app:2 .* critical: .*(refused|reset|EOF)/i);
       },
       async () => {
         await other.docker('exec', 'stock-2', 'kill', '-USR1', '1');
         await deployment.portolan(other, 'viewer', 'wait', '-container=stock-2');
-        await deployment.portolan(other, 'deploy', 'drain', '-wait=0s', 'stock-1');
+        await scene.portolan('drain', '-wait=0s', 'stock-1');
       },
       () => other.docker('stop', 'stock-1'),
       () => other.docker('rm', '-f', 'stock-1'),
     ];
     for (const step of steps) {
       await step();
-      expect((await cli('doctor', '-cluster')).output).toMatch(/^No problems found/);
+      expect((await cli(['doctor', '-cluster'])).output).toMatch(/^No problems found/);
     }
   });
 
-  test('doctor names a firewall that blocks a healthy instance', async () => {
-    const rule = `ip saddr ${observer.address} tcp dport 32768-65535 tcp flags syn drop`;
-    await other.sh(`nft 'table ip firewall { chain in { type filter hook prerouting priority raw; ${rule}; }; }'`);
-    await untilSays(
-      ['doctor', 'stock'],
-      1,
-      /^Calls to stock fail:\n.* passes its check, but .* times out\. A firewall/,
+  describe('with many broken containers', () => {
+    beforeAll(() => Promise.all(separateCauses.map(async (cause) => cause.inject?.(scene))), timeout);
+
+    test('ps shows them on another host', async () => {
+      await untilSays(['ps', '-cluster'], 1, /orders-1 of orders .* crashed[^]*search-1 .* not registered/);
+      await untilSays(['ps', 'payments'], 2, /image app:1\npayments is critical since[^]*label SERVICE_NAME/);
+      await untilSays(['ps', 'search'], 2, /search-1 is not registered/);
+      await untilSays(['ps', 'orders'], 2, /crashed/);
+    });
+
+    test.concurrent.each(separateCauses)(
+      'doctor names $title, and its advice repairs the call',
+      expectDiagnosisAndRepair,
     );
-    await other.sh('nft delete table ip firewall');
-    await untilSays(['doctor', 'stock'], 0, /^No problems found/);
+
+    test('nothing is reported after the repairs, except a container that keeps crashing', async () => {
+      await other.docker('rm', '-f', 'mailer-1');
+      await untilSays(['doctor', 'mailer'], 1, /mailer-1 of mailer .* and was removed/);
+      await untilNothingIsReported();
+
+      for (let crashes = 0; crashes < 3; crashes++) {
+        await other.sh(
+          `kill -USR1 $(docker inspect -f '{{.State.Pid}}' orders-1); docker wait orders-1; docker start orders-1`,
+        );
+        await deployment.until('a call to orders', () => callWorks('caller', 'orders.virtual.consul'));
+      }
+      await untilSays(['doctor', 'orders'], 0, /^Calls to orders reach .*\n.* has crashed \d times within an hour/);
+      await other.docker('rm', '-f', 'orders-1');
+    });
+  });
+
+  test.each(hostCauses)('doctor names $title, and its advice repairs the call', async (cause) => {
+    await cause.inject?.(scene);
+    await expectDiagnosisAndRepair(cause);
   });
 
   test('doctor tells a stopped agent from a dead host, and a new leader gets all reports', async () => {
@@ -161,14 +230,25 @@ describe.skipIf(skipReason !== undefined)('a failure on another host', { timeout
     await untilSays(['doctor', 'stock'], 0, /stock-2 +app:2/);
     await firstLeader.docker('start', 'portolan');
     await untilNothingIsReported();
+  });
 
-    await other.setLink('down');
-    await untilSays(
-      ['doctor', 'stock'],
-      1,
-      new RegExp(`^Calls to stock fail:\n {2}! The host ${other.name} .* is down`),
+  test("doctor names the revocation of the caller's host", async () => {
+    const { spare, workstation } = deployment;
+    await deployment.boot([spare]);
+    await workstation.type(
+      `deploy/cluster.sh cli cluster invite secrets host-d\ndeploy/cluster.sh add ${spare.address} host-d`,
     );
-    await other.setLink('up');
-    await untilNothingIsReported();
+    await spare.docker('run', '-d', '--name=caller', agentDns, 'busybox', 'sleep', '100000');
+    const call = 'blog-feed.virtual.consul';
+    await deployment.until('a call from the new host', () => callWorks('caller', call, spare));
+
+    await workstation.type('deploy/cluster.sh cli cluster revoke secrets host-d');
+    await untilSays(
+      ['doctor', call, '-from=caller'],
+      1,
+      /^Calls to blog-feed fail:\n {2}! The secret of host-d was revoked/,
+      spare,
+    );
+    expect(await callWorks('caller', call, spare)).toBe(false);
   });
 });

@@ -76,7 +76,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     // Only a connection that the killed replica had already accepted may be lost.
     expect(linesOf(output).filter((line) => /wget:/.test(line) && !/error getting response/.test(line))).toEqual([]);
     expect(output.match(/FAILED/g)?.length ?? 0).toBe(output.match(/error getting response/g)?.length ?? 0);
-    expect(output).not.toMatch(/\[(WARN|ERROR)\].*Problem detected/);
+    expect(output).not.toMatch(/\[(WARN|ERROR)\]/);
     expect(await inClone(callByName!)).toMatch(/^replica [\da-f]{12}$/);
 
     await inClone(remove);

@@ -1,7 +1,7 @@
 /** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
 import type { AgentClient } from '../../api-client/index.ts';
 import { parseGoJson } from '../../codec/index.ts';
-import { mayBelongTo, messageOf } from '../../lib/index.ts';
+import { baseNameOf, mayBelongTo, messageOf, readServiceMeta } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type HostReportsView,
@@ -32,6 +32,8 @@ export interface NamedCluster extends Cluster {
   readonly serviceNames: readonly string[];
   /** Whether ACLs have removed services from those names. */
   readonly isFiltered: boolean;
+  /** The problems of all running agents, including those of hosts that have nothing of this name. */
+  readonly problemsByNode: ReadonlyMap<string, ReceivedHostReport['problems']>;
 }
 
 interface Scope {
@@ -59,7 +61,7 @@ export async function fetchCluster(agent: AgentClient, { localReport }: Scope): 
   return { nodes, instances, ...reports };
 }
 
-/** Reads the instances of the service `name`, of its ports (`NAME-PORT`), and of the containers that match the name. */
+/** Reads the instances of the service `name`, of its ports (`NAME-PORT`), and of the containers and short names that match it. */
 export async function fetchName(agent: AgentClient, name: string, { dc, localReport }: Scope): Promise<NamedCluster> {
   const query = { dc, stale: true };
   const [catalog, { reports, reportsGap }] = await Promise.all([
@@ -74,6 +76,8 @@ export async function fetchName(agent: AgentClient, name: string, { dc, localRep
   const wanted = [
     ...serviceNames.filter(isNamed),
     ...serviceNames.filter((it) => !isNamed(it) && reportedNames.has(it)),
+    // Without reports, only the metadata of `PROJECT-NAME` tells that the name is its short name.
+    ...serviceNames.filter((it) => (baseNameOf(it) ?? it).toLowerCase().endsWith(`-${name.toLowerCase()}`)),
   ]
     .filter((each) => !/^\.|\//.test(each))
     .slice(0, servicesMax);
@@ -81,7 +85,12 @@ export async function fetchName(agent: AgentClient, name: string, { dc, localRep
     agent.json('GET', `/v1/health/service/${service}`, { query });
   const instances = (await Promise.all([...new Set(wanted.map((it) => it.toLowerCase()))].map(read)))
     .flat()
-    .filter(({ Service }) => isNamed(Service.Service) || reportedIds.has(Service.ID));
+    .filter(
+      ({ Service }) =>
+        isNamed(Service.Service) ||
+        reportedIds.has(Service.ID) ||
+        readServiceMeta(Service.Meta).shortName?.toLowerCase() === name.toLowerCase(),
+    );
   const relevant = reports.filter(
     ({ node, containers, exits }) =>
       containers.length + exits.length > 0 || instances.some(({ Node }) => Node.Node === node),
@@ -93,6 +102,7 @@ export async function fetchName(agent: AgentClient, name: string, { dc, localRep
     reportsGap,
     serviceNames,
     isFiltered: isFiltered(catalog),
+    problemsByNode: new Map(reports.filter(({ status }) => status === 'alive').map((it) => [it.node, it.problems])),
   };
 }
 

@@ -10,8 +10,11 @@ import type { ClusterNode } from './fetch-cluster.ts';
 const timeoutMs = 3_500;
 /** The maximum number of connections of one kind. They are all made at once, so a run takes one timeout at most. */
 export const connectionsMax = 200;
+/** How long an open connection is watched, in ms. A proxy without a destination closes it within that time. */
+const watchMs = 250;
 
-export type Connection = 'connected' | 'refused' | 'timed out' | 'unreachable';
+/** `closed` means that the other side has closed the connection at once, without sending data. */
+export type Connection = 'connected' | 'closed' | 'refused' | 'timed out' | 'unreachable';
 
 /** Opens a TCP connection and closes it without sending data. */
 export function tryConnection(host: string, port: number): Promise<Connection> {
@@ -22,10 +25,16 @@ export function tryConnection(host: string, port: number): Promise<Connection> {
       socket.destroy();
       resolve(result);
     };
-    socket.on('connect', () => finish('connected'));
-    socket.on('timeout', () => finish('timed out'));
+    let isOpen = false;
+    socket.on('connect', () => {
+      isOpen = true;
+      socket.setTimeout(watchMs);
+    });
+    socket.on('data', () => finish('connected'));
+    socket.on('end', () => finish('closed'));
+    socket.on('timeout', () => finish(isOpen ? 'connected' : 'timed out'));
     socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-      finish(code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
+      finish(isOpen || code === 'ECONNRESET' ? 'closed' : code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
     );
   });
 }
@@ -35,7 +44,7 @@ export function explainDownNodes(nodes: readonly ClusterNode[], members: readonl
   const memberOf = new Map(members.map((member) => [member.Name, member]));
   const probe = async ({ Addr, Port }: Member): Promise<HostProbe> => {
     const result = await tryConnection(Addr, Port);
-    return result === 'timed out' ? 'unreachable' : result;
+    return result === 'timed out' ? 'unreachable' : result === 'closed' ? 'connected' : result;
   };
   return Promise.all(
     nodes.map(async (node, index) => {
@@ -60,7 +69,10 @@ const lookupErrors: Readonly<Record<string, Lookup['error']>> = {
 };
 
 /** Asks the agent's DNS server for the IPv4 addresses of a name. Returns undefined if its address is unknown. */
-export async function lookUp(name: string, { host, dnsPort }: QueryTarget): Promise<Lookup | undefined> {
+export async function lookUp(
+  name: string,
+  { host, dnsPort }: Pick<QueryTarget, 'host' | 'dnsPort'>,
+): Promise<Lookup | undefined> {
   const server = host === 'localhost' ? '127.0.0.1' : host.replaceAll(/^\[|\]$/g, '');
   if (dnsPort === 0 || isIP(server) === 0) return undefined;
   const resolver = new Resolver({ timeout: timeoutMs, tries: 1 });

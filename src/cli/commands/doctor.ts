@@ -5,14 +5,22 @@ import {
   formatDoctor,
   runningAgentOf,
 } from '../../environment/index.ts';
+import { type DockerEngine, problemKindOf } from '../../interfaces/index.ts';
 import { memberStatus } from '../../model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
 import { count, describeVirtualAddress, formatList, problemHeading } from '../../views/index.ts';
-import { diagnoseCall, diagnoseCluster, diagnosisJson, diagnosisLines } from '../cluster-view/index.ts';
-import { CliError, command } from '../command.ts';
+import {
+  diagnoseCall,
+  diagnoseCluster,
+  diagnosisJson,
+  diagnosisLines,
+  probeCall,
+  type ProbeRequest,
+} from '../cluster-view/index.ts';
+import { CliError, command, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
 import { formatQueryError, printable, toAnsi } from '../host-view/index.ts';
 import { writeJson } from '../json-output.ts';
@@ -35,13 +43,24 @@ export const doctor = command({
   description: [
     'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
     'It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.',
-    'With NAME, it follows a call from this host instead. It resolves the name, reads each instance and its checks, and opens a TCP connection to each without sending data. It prints the cause of a failure first, such as a crashed container on another host. NAME is a service, a DNS name such as primary.db.virtual.consul:5432, or a URL. The exit code is 1 if calls can fail.',
+    "With NAME, it tests a call instead. It reads each instance and its checks, and connects to each from this host. A short-lived container of the agent's image then resolves the name and connects with the network and the resolver settings of the caller. No data is sent. It prints the cause of a failure first, such as a crashed container on another host. The exit code is 1 if calls can fail.",
+    'NAME is a service, a short name such as db:5432, a DNS name such as primary.db.virtual.consul:5432, a virtual address, a URL or a connection string. Its password is never printed.',
     'With -cluster, it lists the failed containers, failing checks and problems of all hosts. A failure is only a warning while its service has another healthy instance. A new container gets two minutes to pass its checks, and a drain five minutes, so a rollout is not reported.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
     cluster: { kind: 'bool', help: 'Diagnose all hosts of the datacenter.' },
+    from: {
+      kind: 'string',
+      value: 'CONTAINER',
+      help: 'Test the call to NAME from this container. Default: a likely caller on this host, or the default bridge.',
+    },
+    probe: {
+      kind: 'string',
+      value: 'JSON',
+      help: 'Used by the command itself in its short-lived container. The format may change.',
+    },
     advertise: {
       kind: 'string',
       value: 'ADDR',
@@ -73,31 +92,44 @@ export const doctor = command({
       help: 'When to query cloud metadata services. Default: auto.',
     },
   },
+  allowsTrailingFlags: true,
   sufficientToken: null,
   async run({ io, values, args, color, dependencies, client, outStyled }) {
     const [name, ...extraArgs] = args;
     if (extraArgs.length > 0) throw new CliError(`Too many arguments (expected 0 or 1, got ${args.length})`);
     if (name === '') throw new CliError('The name must not be empty');
+    const { from, probe } = values;
+    if (from === '' || (from !== undefined && name === undefined)) {
+      throw new CliError('-from needs a container and a name, as in: portolan doctor db:5432 -from shop-web-1');
+    }
+    if (probe !== undefined) {
+      writeJson(io, await probeCall(orCliError(() => JSON.parse(probe) as ProbeRequest)));
+      return 0;
+    }
     const format = wantsJson(values.format) ? 'json' : 'table';
+    const clock = new SystemClock();
+    const openEngine = (): Promise<DockerEngine> => {
+      const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
+      return createContainerEngine(io.env, undefined, {
+        clock,
+        random: new SystemRandom(),
+        logger,
+        metrics: noMetrics,
+      });
+    };
     if (name !== undefined || values.cluster === true) {
       const agent = client();
-      const diagnosis = await (name === undefined ? diagnoseCluster(agent) : diagnoseCall(agent, name)).catch(
-        (error: unknown) => {
-          throw new CliError(formatQueryError(error), { cause: error });
-        },
-      );
+      const onSignal = io.onSignal.bind(io);
+      const diagnosis = await (
+        name === undefined ? diagnoseCluster(agent) : diagnoseCall(agent, name, { from, openEngine, onSignal })
+      ).catch((error: unknown) => {
+        throw error instanceof CliError ? error : new CliError(formatQueryError(error), { cause: error });
+      });
       if (format === 'json') writeJson(io, diagnosisJson(diagnosis));
       else for (const line of diagnosisLines(diagnosis)) outStyled(toAnsi(line, color));
       return diagnosis.hasFailed ? 1 : 0;
     }
-    const clock = new SystemClock();
-    const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
-    const engine = await createContainerEngine(io.env, undefined, {
-      clock,
-      random: new SystemRandom(),
-      logger,
-      metrics: noMetrics,
-    });
+    const engine = await openEngine();
     const { endpoint } = client();
     const [findings, self] = await Promise.all([
       examineAgent(client()),
@@ -144,9 +176,10 @@ export const doctor = command({
 
 function failureOf({ state, problems }: AgentFindings, endpoint: string): string | undefined {
   if (state === 'unreachable') return `No agent responds at ${endpoint}.`;
-  const found = `${count(problems.length, 'problem')} found`;
-  if (state === 'read') return problems.length === 0 ? undefined : `${found}.`;
-  return `${problems.length === 0 ? 'The' : `${found}, and the`} agent at ${endpoint} cannot be read.`;
+  const failing = problems.filter(({ code }) => problemKindOf(code)?.isAdvisory !== true).length;
+  const found = `${count(failing, 'problem')} found`;
+  if (state === 'read') return failing === 0 ? undefined : `${found}.`;
+  return `${failing === 0 ? 'The' : `${found}, and the`} agent at ${endpoint} cannot be read.`;
 }
 
 function agentWarnings(findings: AgentFindings): DoctorReport['warnings'] {

@@ -64,7 +64,7 @@ const quitKeys = Buffer.from([0x1c, 0x03]);
 
 /** A request to the engine. */
 export interface EngineRequest {
-  readonly method: 'GET' | 'POST' | 'HEAD';
+  readonly method: 'GET' | 'POST' | 'HEAD' | 'DELETE';
   /** The path without the API version. A trailing `?` makes docker-modem append `query`. */
   readonly path: string;
   readonly query?: Readonly<Record<string, unknown>>;

@@ -202,7 +202,10 @@ export class ContainerServices {
     if (text === record.lastLogged) return;
     record.lastLogged = text;
     const image = record.inspect?.Config?.Image;
-    for (const problem of problems) this.#deps.logger.warn(problem, { container: record.name, image });
+    for (const problem of problems) {
+      const level = record.problems.warnings.includes(problem) ? 'warn' : 'info';
+      this.#deps.logger[level](problem, { container: record.name, image });
+    }
     for (const { port, reason, hint, set, meant } of mapping.skipped) {
       const fields = { container: record.name, ...(port === '' ? {} : { port }), hint };
       // Two kinds of skips are logged only at debug level: a port that is not published, and an intentional skip that

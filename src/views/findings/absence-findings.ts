@@ -2,6 +2,7 @@
  * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
  * service name. None of these states is a problem until a user asks about the name.
  */
+import { mayBelongTo } from '../../lib/index.ts';
 import type { ReceivedHostReport, ReportedContainer } from '../../model/index.ts';
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
@@ -48,7 +49,7 @@ function explain(
   name: string,
   container: ReportedContainer,
   report: ReceivedHostReport,
-): Pick<Finding, 'code' | 'container' | 'cause' | 'remedy' | 'command'> {
+): Pick<Finding, 'code' | 'container' | 'cause' | 'remedy' | 'command'> & Partial<Pick<Finding, 'severity'>> {
   const { node } = report;
   const subject = subjectOf(node, container.name, []);
   const registered = [...new Set(container.services.map((service) => service.name))];
@@ -82,6 +83,19 @@ function explain(
       cause: `${subject} provides ${name}, but the service is not in the catalog, or this token cannot read it.`,
       remedy: `If it was not started just now, run this on ${node}:`,
       command: 'portolan doctor',
+    };
+  }
+  const { compose } = container;
+  const inProject = `${compose?.project}-${compose?.service}`;
+  // SERVICE_NAME would remove the short name with which the project's containers call it.
+  if (compose?.service === name && registered.some((each) => mayBelongTo(inProject, each))) {
+    return {
+      code: 'registered_under_other_name',
+      severity: 'warning',
+      container: container.name,
+      cause: `${subject} is the service ${name} of the Compose project ${compose.project}, and is registered as ${formatList(registered)}. With the label SERVICE_CLUSTER_PORTS, that project's containers call it as ${name}.`,
+      remedy: `Other programs call ${inProject}. To test a call, run:`,
+      command: `portolan doctor ${shellQuote(inProject)}`,
     };
   }
   return {

@@ -1,6 +1,13 @@
 /** Reports the calls that the kernel has refused, and the targets that answer none. */
 import type { DnsOptions } from '../../dns/index.ts';
-import { type Clock, type ProblemReport, type ProblemReporter, ReportedProblems } from '../../interfaces/index.ts';
+import {
+  type Clock,
+  datagramSubjectPrefix,
+  nameSubject,
+  type ProblemReport,
+  type ProblemReporter,
+  ReportedProblems,
+} from '../../interfaces/index.ts';
 import type { VirtualInstance } from '../../model/index.ts';
 import { domainNameOf, type WatchedName } from '../names/watched-name.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
@@ -105,7 +112,7 @@ export class FailedCalls {
     const serviceName = `${name.entry.name.service}.service.${this.#options.dns().domain.replace(/\.$/, '')}`;
     return {
       code: 'virtual_addresses_limited',
-      subject: `udp ${subject}`,
+      subject: datagramSubjectPrefix + subject,
       cause: `Programs on this host send UDP datagrams to ${subject} on ${portsText(dialed)}. Virtual addresses carry only TCP, so they are lost.`,
       remedy: `Publish the UDP port on a fixed host port, and send the datagrams to ${serviceName}.`,
     };
@@ -146,7 +153,7 @@ export class FailedCalls {
     const rule =
       node === this.#options.dns().nodeName
         ? `A firewall on this host may block its containers. With ufw, run "ufw allow proto tcp from 172.16.0.0/12 to any port ${port}".`
-        : `Allow TCP from this host to port ${port} of ${node} in the security group or firewall, as in "ufw allow proto tcp from THIS_HOST to any port ${port}".`;
+        : `Allow TCP from this host to port ${port} of ${node} in the security group or firewall, as in "ufw allow proto tcp from THIS_HOST to any port ${port}". If only containers fail, check this host's chains DOCKER-USER and FORWARD.`;
     return {
       code: 'instance_unreachable',
       subject: target,
@@ -156,8 +163,7 @@ export class FailedCalls {
   }
 
   #subjectOf({ entry: { name } }: WatchedName): string {
-    const text = domainNameOf(name, this.#options.dns());
-    return name.project === undefined ? text : `${text} of the project ${name.project}`;
+    return nameSubject(domainNameOf(name, this.#options.dns()), name.project);
   }
 }
 

@@ -12,6 +12,8 @@ import type { KernelTable } from '../table/kernel-table.ts';
 const networkPrefixMin = 8;
 /** An engine that is starting needs up to this long to respond, in ms. */
 const unknownNetworkGraceMs = 30_000;
+/** Docker turns forwarding on within this time after it has created its bridge, in ms. */
+const forwardingGraceMs = 2000;
 
 export interface NetworkRulesOptions {
   readonly range: Cidr;
@@ -19,6 +21,7 @@ export interface NetworkRulesOptions {
   readonly allowedNetworks: readonly Cidr[];
   readonly networks: ContainerNetworks;
   readonly problems: ProblemReporter;
+  readonly readFile: (path: string) => Promise<string | undefined>;
 }
 
 export class NetworkRules {
@@ -83,6 +86,22 @@ export class NetworkRules {
         graceMs: unknownNetworkGraceMs,
       },
     );
+    void this.#checkForwarding();
+  }
+
+  /** `ip_forward` sets the flag of every interface, so one bridge stands for all. */
+  async #checkForwarding(): Promise<void> {
+    const { readFile, problems } = this.#options;
+    const [bridge] = this.#interfaces;
+    const flag = bridge === undefined ? undefined : await readFile(`/proc/sys/net/ipv4/conf/${bridge}/forwarding`);
+    if (flag?.trim() !== '0') return problems.clear('ip_forwarding_disabled');
+    problems.raise({
+      code: 'ip_forwarding_disabled',
+      cause: `The kernel forwards no packets of ${bridge}, so this host's containers can neither call other hosts nor be called from them.`,
+      remedy:
+        'Run "sysctl -w net.ipv4.ip_forward=1" on the host, and remove any setting in /etc/sysctl.d that turns it off.',
+      graceMs: forwardingGraceMs,
+    });
   }
 
   #overlappingRoutes(): ContainerNetworks['routes'] {

@@ -2,12 +2,11 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { parseCalledName } from '../../../src/cli/cluster-view/called-name.ts';
 import { drainReason } from '../../../src/lib/index.ts';
 import { callMetaKeys, memberStatus } from '../../../src/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome } from '../../helpers/components/cli.ts';
 
-const listener = createServer((socket) => socket.destroy());
+const listener = createServer((socket) => socket.on('error', () => undefined).end('hello'));
 let openPort: number;
 /** Nothing listens on this loopback address at the port of the listener. */
 const closedAddress = '127.0.0.2';
@@ -124,18 +123,6 @@ const codesOf = async (argv: readonly string[], ...cluster: [Instance[], object[
     ({ code, severity }: Record<string, string>) => `${severity} ${code}`,
   );
 
-test.each([
-  ['db', { service: 'db', tag: '', port: undefined }],
-  ['db:5432', { service: 'db', port: 5432 }],
-  ['Primary.db.virtual.DC2.consul.', { service: 'db', tag: 'Primary', datacenter: 'dc2', isDirect: false }],
-  ['db.service.consul', { service: 'db', datacenter: undefined, isDirect: true }],
-  ['postgres://user:p@ss@db.virtual.consul:5432/shop?ssl=1', { service: 'db', port: 5432 }],
-  ['api.v2', { service: 'api.v2', tag: '' }],
-  ['service', { service: 'service' }],
-])('the called name %s is parsed', (text, expected) => {
-  expect(parseCalledName(text, 'consul')).toMatchObject(expected);
-});
-
 test('doctor NAME explains instances whose HEALTHCHECK may be waiting for each other', async () => {
   const members = ['h2', 'h3'].map((node) =>
     instance(node, 'etcd', { CheckID: `service:${node}:etcd-1:80:health`, Status: 'critical', Output: 'no quorum' }),
@@ -167,6 +154,41 @@ test('doctor NAME connects to the target of the virtual address, and follows a n
   expect((await run(['doctor', 'queue:80'], [queue], [], routes)).stdout).toContain(
     'No instance of queue has port 80.',
   );
+});
+
+test('doctor NAME accepts flags after the name, and -from needs a name', async () => {
+  const { stdout } = await run(
+    ['doctor', 'http://app:s3cret@web.service.consul:1', '-format=json'],
+    [instance('h2', 'web')],
+    [],
+  );
+  expect(JSON.parse(stdout)).toMatchObject({ name: 'web.service.consul', containerCall: null });
+  expect(stdout).not.toContain('s3cret');
+  expect(await run(['doctor', '-from=app'], [], [])).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining('-from needs'),
+  });
+});
+
+test('doctor NAME follows a short name without reports, and names each project that has it', async () => {
+  const instances = ['blog', 'shop'].map((project) =>
+    instance('h2', `${project}-db`, {}, { Meta: { [callMetaKeys.project]: project, [callMetaKeys.shortName]: 'db' } }),
+  );
+  const routes = { 'GET /v1/agent/virtual-addresses': { json: { enabled: true, addresses: [] } } };
+  const { exit, stdout } = await run(['doctor', 'db:5432'], instances, undefined, routes);
+  expect([exit, stdout]).toEqual([
+    0,
+    expect.stringMatching(/^Calls to db reach 1 of 1 instance\.\n.* blog and shop each have/),
+  ]);
+  expect(stdout).toContain("Only the host's path was tested, because the agent runs without -container-dns.");
+});
+
+test('doctor NAME does not advise SERVICE_NAME for a Compose service that has its default name', async () => {
+  const db = instance('h2', 'shop-db');
+  const containers = [{ ...container(db), compose: { project: 'shop', service: 'db' } }];
+  const { stdout } = await run(['doctor', 'db.service.consul'], [db], [report('h2', { containers })]);
+  expect(stdout).toContain('Other programs call shop-db.');
+  expect(stdout).not.toContain('SERVICE_NAME');
 });
 
 test('doctor NAME explains a wrong tag, a similar name and a container with another service name', async () => {

@@ -253,3 +253,17 @@ describe('failed calls', () => {
     }
   });
 });
+
+test('a kernel that forwards no packets of a container bridge is reported until it does again', async () => {
+  const flag = '/proc/sys/net/ipv4/conf/docker0/forwarding';
+  const hasProblem = (): boolean => host.problems.current.some(({ code }) => code === 'ip_forwarding_disabled');
+  for (const [value, isReported] of [
+    ['1\n', false],
+    ['0\n', true],
+    ['1\n', false],
+  ] as const) {
+    host.procFiles[flag] = value;
+    await host.clock.advance(2500);
+    expect(hasProblem()).toBe(isReported);
+  }
+});

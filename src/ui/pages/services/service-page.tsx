@@ -86,10 +86,12 @@ function NoInstances({ name, hosts }: { readonly name: string; readonly hosts: H
         <h1 class="service-name">{name}</h1>
         {isLoading ? (
           <Loading />
-        ) : findings.length > 0 ? (
+        ) : findings.some(({ severity }) => severity === 'critical') ? (
           <p class="summary">
             <StatusIcon state="critical" /> <b class="crit">unavailable</b>: This service has no instances.
           </p>
+        ) : findings.length > 0 ? (
+          <p class="summary">No service is registered under this name.</p>
         ) : (
           <Empty title="This service has no instances.">
             {gap} New instances appear here automatically. <a href={pageUrl('services')}>All services</a>

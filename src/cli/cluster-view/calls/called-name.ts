@@ -1,0 +1,110 @@
+/**
+ * Parses the argument of `doctor NAME`, which users paste from an error message or a configuration file. The text may
+ * contain a password, so only the host and the port are kept, and no error quotes it.
+ */
+import { portMax } from '../../../lib/index.ts';
+import { CliError } from '../../command.ts';
+
+/** The maximum length of the text, in characters. It bounds the time of the patterns. */
+const textLengthMax = 4096;
+
+/** The ports that clients dial if a URL has none. */
+const defaultPorts: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    amqp: 5672,
+    amqps: 5671,
+    http: 80,
+    https: 443,
+    mongodb: 27_017,
+    mqtt: 1883,
+    mysql: 3306,
+    nats: 4222,
+    postgres: 5432,
+    postgresql: 5432,
+    redis: 6379,
+    ws: 80,
+    wss: 443,
+  }),
+);
+
+export interface CalledName {
+  /** The host as the application dials it, without a final dot. */
+  readonly host: string;
+  /** It is undefined for a name such as `db`, which may be a service or a short name. */
+  readonly kind: 'virtual' | 'service' | undefined;
+  readonly service: string;
+  readonly tag: string;
+  readonly datacenter: string | undefined;
+  readonly port: number | undefined;
+}
+
+/**
+ * Accepts `db`, `db:5432`, `primary.db.virtual.dc2.consul`, `db.service.consul`, and URLs, connection strings and
+ * error messages with such a host.
+ * @param domain The agent's DNS domain, such as `consul`.
+ * @throws CliError if the text has no host.
+ */
+export function parseCalledName(text: string, domain: string): CalledName {
+  const destination = text.length > textLengthMax ? undefined : destinationOf(text.trim());
+  if (destination === undefined) {
+    throw new CliError('The argument has no valid host and port. Pass them alone, as in: portolan doctor db:5432');
+  }
+  const { port } = destination;
+  const host = destination.host.replace(/\.$/, '');
+  const suffix = `.${domain}`.toLowerCase();
+  const labels = (host.toLowerCase().endsWith(suffix) ? host.slice(0, -suffix.length) : host).split('.');
+  const kindAt = labels.findLastIndex((label) => /^(?:virtual|service)$/i.test(label));
+  if (kindAt < 1) return { host, kind: undefined, service: host, tag: '', datacenter: undefined, port };
+  return {
+    host,
+    kind: labels[kindAt]!.toLowerCase() === 'service' ? 'service' : 'virtual',
+    service: labels[kindAt - 1]!,
+    tag: labels.slice(0, kindAt - 1).join('.'),
+    datacenter: labels[kindAt + 1]?.toLowerCase(),
+    port,
+  };
+}
+
+export function dnsNameOf(
+  { tag, service, datacenter }: CalledName,
+  kind: 'virtual' | 'service',
+  domain: string,
+): string {
+  return [tag, service, kind, datacenter, domain].filter(Boolean).join('.');
+}
+
+type Destination = Pick<CalledName, 'host' | 'port'>;
+
+function destinationOf(text: string): Destination | undefined {
+  if (!/[:@=;,/"']|\s.*\./.test(text)) return { host: text, port: undefined };
+  const url = /([a-z][a-z\d+]*):\/{2,3}(.*)/is.exec(text);
+  // A quoted value may look like a setting or a URL, so a password in quotes is removed first.
+  const settings = text.replaceAll(/(?:password|pwd)\s*=\s*(?:'[^']*'|"[^"]*"|\{[^}]*\})/gi, '');
+  const setting = /(?:^["']?|[;\s])(?:host|server|data source|address)\s*=\s*["']?(?:tcp:)?([^;\s]*)/i.exec(settings);
+  if (setting !== null && (url === null || text.search(/password|pwd|host|server/i) < url.index)) {
+    const port = /(?:^|[;\s])port\s*=\s*(\d+)/i.exec(settings)?.[1];
+    return addressAt(setting[1]!.replace(/,(?=\d)/, ':'), port === undefined ? undefined : Number(port));
+  }
+  if (url !== null) return afterCredentials(url[2]!, defaultPorts.get(url[1]!.toLowerCase()));
+  if (text.includes('@') || !/\s/.test(text)) return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''));
+  // This is an error message, such as "dial tcp db:5432: connect: connection refused".
+  const word =
+    /[\w.-]+\.(?:virtual|service)\.[\w.-]+(?::\d+)?/i.exec(text) ?? /\b(?:[a-z][\w.-]*|[\d.]{7,}):\d+/i.exec(text);
+  return word === null || /password|pwd/i.test(text) ? undefined : addressAt(word[0]);
+}
+
+/** Users often do not escape a password, so it extends to the last `@` that is not in a parameter. */
+function afterCredentials(text: string, defaultPort?: number): Destination | undefined {
+  const withoutParameters = text.replace(/[?;,][\w.-]+=.*/s, '');
+  const hasCredentials = /^[^/]*[:@]|^[^/]*\/[^/]*@.*:\d/.test(withoutParameters);
+  const address = hasCredentials ? withoutParameters.slice(withoutParameters.lastIndexOf('@') + 1) : withoutParameters;
+  // Go's MySQL driver writes `tcp(db:3306)`, and Oracle's writes `//db:1521`.
+  return addressAt(address.replace(/^(?:tcp\(|\/\/)/, ''), defaultPort);
+}
+
+/** Reads `HOST` or `HOST:PORT` at the start of the text. Of a list of hosts, it reads the first. */
+function addressAt(text: string, defaultPort?: number): Destination | undefined {
+  const [, host, digits] = /^(\w[\w.-]*)(?::(\d{1,5}):?)?(?:$|[\s/?#,;)"'])/.exec(text) ?? [];
+  const port = digits === undefined ? defaultPort : Number(digits);
+  return host === undefined || (port !== undefined && (port < 1 || port > portMax)) ? undefined : { host, port };
+}

@@ -1,0 +1,109 @@
+/** Selects the instances that a call may reach, by the rules of the kernel's table, and connects to each from this host. */
+import {
+  belongsTo,
+  hostPort,
+  portRulesOf,
+  readServiceMeta,
+  routeOf,
+  routesByPort,
+  splitServerAddress,
+} from '../../../lib/index.ts';
+import type { VirtualAddress } from '../../../model/index.ts';
+import { type DisplayedHealth, healthOf, type Instance, isDiscoverable } from '../../../views/index.ts';
+import { type Connection, connectionsMax, tryConnection } from '../probes.ts';
+import type { Endpoint } from './call-probe.ts';
+
+export interface SelectedInstance {
+  readonly instance: Instance;
+  readonly health: DisplayedHealth;
+  /** The address and port to which calls from this host go. */
+  readonly endpoint: Endpoint;
+  /** Whether this host sends the call to the instance. */
+  readonly isUsed: boolean;
+  readonly isLastResort: boolean;
+  /** Why a healthy instance gets no calls from this host, or "". */
+  readonly excluded: string;
+}
+
+export interface TracedInstance extends SelectedInstance {
+  /** Undefined if no connection was tried, as for a UDP port. */
+  readonly connection: Connection | undefined;
+}
+
+interface Selector {
+  readonly service: string;
+  readonly tag: string;
+  readonly project: string | undefined;
+  readonly port: number | undefined;
+  readonly isVirtual: boolean;
+}
+
+export const targetOf = ({ host, port }: Endpoint): string => (port === 0 ? host : hostPort(host, port));
+
+/** Returns the instances that get the call, and those that would get it if they were usable. */
+export function selectInstances(
+  all: readonly Instance[],
+  { service, tag, project, port, isVirtual }: Selector,
+  virtualAddress: VirtualAddress | undefined,
+): readonly SelectedInstance[] {
+  const name = { service: service.toLowerCase(), tag: tag.toLowerCase(), project };
+  // Only a virtual name covers the services `NAME-PORT`.
+  const named = all.filter(
+    (it) => belongsTo(name, it) && (isVirtual || it.Service.Service.toLowerCase() === name.service),
+  );
+  const described = named.map((instance) => describeInstance(instance, virtualAddress));
+  if (!isVirtual || port === undefined) return described;
+  const candidates = portRulesOf(name, named).map((rule, index) => ({ ...rule, ...described[index]! }));
+  type Candidate = (typeof candidates)[number];
+  const reached = (choose: (group: readonly Candidate[]) => readonly Candidate[]): ReadonlySet<Candidate> =>
+    new Set(
+      routeOf(
+        routesByPort(candidates, choose, ({ isLastResort }) => isLastResort),
+        port,
+      ),
+    );
+  const used = reached((group) => group.filter(({ isUsed }) => isUsed));
+  const possible = reached((group) => group);
+  return candidates
+    .filter((each) => used.has(each) || possible.has(each))
+    .map((each) => ({ ...each, isUsed: used.has(each) }));
+}
+
+function describeInstance(instance: Instance, virtualAddress: VirtualAddress | undefined): SelectedInstance {
+  const { Node, Service, Checks } = instance;
+  const health = healthOf(Checks, Service.ID);
+  const routes = virtualAddress?.instances ?? undefined;
+  const route = routes?.find(({ node, id }) => node === Node.Node && id === Service.ID);
+  const registered = { host: route?.address ?? (Service.Address || Node.Address), port: route?.port ?? Service.Port };
+  const isHealthy = isDiscoverable(health.state);
+  const isMissing = isHealthy && routes !== undefined && route === undefined;
+  const excluded = isMissing
+    ? "The agent does not list it as healthy. It may be new, have a warning with dns_config.only_passing, or be hidden from the agent's DNS token."
+    : (route?.excluded ?? '');
+  return {
+    instance,
+    health,
+    endpoint: splitServerAddress(route?.target ?? '') ?? registered,
+    // A route to an unhealthy instance exists if it is the last resort.
+    isUsed: excluded === '' && (route !== undefined || isHealthy),
+    isLastResort: route?.isLastResort === true,
+    excluded,
+  };
+}
+
+/** Returns whether a TCP connection can test the instance. */
+export function isConnectable({ instance: { Service }, endpoint, excluded }: SelectedInstance): boolean {
+  const isUdp = readServiceMeta(Service.Meta).protocol === 'udp' || Service.ID.endsWith(':udp');
+  return endpoint.port > 0 && !isUdp && excluded === '';
+}
+
+export function connectToEach(instances: readonly SelectedInstance[]): Promise<readonly TracedInstance[]> {
+  const trace = async (each: SelectedInstance, index: number): Promise<TracedInstance> => {
+    const { host, port } = each.endpoint;
+    return {
+      ...each,
+      connection: index < connectionsMax && isConnectable(each) ? await tryConnection(host, port) : undefined,
+    };
+  };
+  return Promise.all(instances.map(trace));
+}

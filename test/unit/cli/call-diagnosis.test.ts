@@ -1,0 +1,194 @@
+// Tests the verdict of `doctor NAME` for given observations. test/engine/diagnosis.test.ts makes real ones.
+import { expect, test } from 'vitest';
+import { judgeCall } from '../../../src/cli/cluster-view/calls/call-diagnosis.ts';
+import { parseCalledName } from '../../../src/cli/cluster-view/calls/called-name.ts';
+import { chooseCaller } from '../../../src/cli/cluster-view/calls/callers.ts';
+import { type ProblemCode, problemKinds } from '../../../src/interfaces/index.ts';
+
+const [dnsName, address, agentResolver] = ['web.virtual.consul', '198.18.0.1', '172.17.0.1'];
+
+const attempts = (result: string, host = address) => [{ host, port: 80, result }];
+
+function container(name: string, { Dns = [agentResolver], configuration = '', ...more }: Record<string, unknown> = {}) {
+  const owner = {
+    Id: name,
+    HostConfig: { Dns },
+    NetworkSettings: { Networks: { apps: { IPAddress: more['address'] } } },
+  };
+  const networks = [{ Name: 'apps', Driver: 'bridge' }];
+  return {
+    id: name,
+    name,
+    state: 'running',
+    owner,
+    networks,
+    variables: [],
+    configuration,
+    isKnownCaller: true,
+    ...more,
+  };
+}
+
+function instance({ Type = 'http', ...more }: Record<string, unknown> = {}) {
+  const Checks = [{ CheckID: 'probe', ServiceID: 'web-1', Status: 'passing', Type }];
+  return {
+    instance: { Node: { Node: 'h2' }, Service: { ID: 'web-1', Service: 'web' }, Checks },
+    ...{ health: { state: 'passing' }, endpoint: { host: '10.0.0.2', port: 56_000 } },
+    ...{ isUsed: true, excluded: '', connection: 'connected', ...more },
+  };
+}
+
+const problem = (code: ProblemCode, subject = '') => ({
+  code,
+  ...problemKinds[code],
+  subject,
+  cause: 'C.',
+  remedy: 'R.',
+});
+
+/** Returns the verdict and the findings of a working call, with the given changes. */
+function judge({
+  text = `${dnsName}:80`,
+  problems = [],
+  remote = [],
+  call = {},
+  ...more
+}: Record<string, unknown> = {}) {
+  const lookup = { addresses: [address] };
+  const trace = {
+    ...{
+      called: parseCalledName(text as string, 'consul'),
+      dnsName,
+      isVirtual: true,
+      lookup,
+      revokedNodes: [],
+      from: 'app',
+    },
+    meaning: { withShortName: [], projects: [] },
+    host: { name: 'h1', problems },
+    cluster: { nodes: [{ Node: 'h2' }], reports: [], reportsGap: '', problemsByNode: new Map([['h2', remote]]) },
+    instances: [instance()],
+    hostAttempts: attempts('connected'),
+    containerCall: {
+      ...{ name: dnsName, ...lookup, agentLookup: lookup, attempts: attempts('connected') },
+      ...{ caller: container('app'), containers: [], resolvers: [], agentResolver, ...(call as object) },
+    },
+    ...more,
+  };
+  const { verdict, findings } = judgeCall(trace as never, []);
+  return [verdict, ...findings.map(({ severity, code }) => `${severity} ${code}`)];
+}
+
+const [fails, canFail, works] = ['Calls to web fail:', 'Calls to web can fail:', 'Calls to web reach 1 of 1 instance.'];
+const timedOut = { call: { attempts: attempts('timed out') } };
+const elsewhere = { addresses: ['172.18.0.9'], attempts: attempts('connected', '172.18.0.9') };
+
+test.each([
+  ['a working call', {}, [`No problems found. ${works}`]],
+  [
+    'a failure of container DNS',
+    { problems: [problem('container_dns_failure')] },
+    [canFail, 'critical container_dns_failure'],
+  ],
+  [
+    'a limit of the table',
+    { problems: [problem('virtual_addresses_limited', 'networks')] },
+    [works, 'warning virtual_addresses_limited'],
+  ],
+  [
+    'problems of other names and of the agent itself',
+    {
+      problems: [
+        problem('virtual_addresses_limited', 'udp logs.virtual.consul'),
+        problem('name_without_instance', 'db.virtual.consul'),
+        problem('instance_unreachable', '10.0.0.3:56000'),
+        problem('reload_failed'),
+      ],
+    },
+    [`No problems found. ${works}`],
+  ],
+  [
+    'failed calls of other containers',
+    { problems: [problem('instance_unreachable', '10.0.0.2:56000'), problem('name_without_instance', dnsName)] },
+    [works, 'warning instance_unreachable', 'warning name_without_instance'],
+  ],
+  [
+    "a problem of the instance's host",
+    { remote: [problem('docker_unreachable')] },
+    [works, 'warning docker_unreachable'],
+  ],
+  ['a block of the container', timedOut, [fails, 'critical caller_blocked']],
+  ['missing rules', { ...timedOut, hostAttempts: attempts('timed out') }, [fails, 'critical translation_failed']],
+  [
+    "a block of only the host's own connections",
+    { instances: [instance({ connection: 'timed out' })], hostAttempts: attempts('timed out') },
+    [works, 'warning instance_unreachable'],
+  ],
+  [
+    'a revoked host',
+    { ...timedOut, instances: [instance({ connection: 'refused' })], revokedNodes: ['h1'] },
+    [fails, 'critical host_revoked'],
+  ],
+  [
+    'an agent without virtual addresses',
+    { isVirtual: false, dnsName: 'web.service.consul' },
+    [fails, 'critical virtual_addresses_off'],
+  ],
+  [
+    'a proxy',
+    { call: { caller: container('app', { variables: ['http_proxy=http://proxy'] }) } },
+    [works, 'warning caller_uses_proxy'],
+  ],
+  [
+    'a proxy with an exception',
+    { call: { caller: container('app', { variables: ['http_proxy=http://proxy', 'NO_PROXY=localhost,.consul'] }) } },
+    [`No problems found. ${works}`],
+  ],
+  [
+    'other containers with the wrong gateway',
+    { from: undefined, call: { agentResolver: '10.9.0.1', containers: [container('old')] } },
+    [works, 'warning caller_resolver'],
+  ],
+  [
+    'another container with the name',
+    {
+      text: 'web:80',
+      call: { name: 'web', ...elsewhere, containers: [container('old-web', { address: '172.18.0.9' })] },
+    },
+    ['Calls to web reach the container old-web without the agent.', 'warning unexpected_address'],
+  ],
+  [
+    'a name with a port and without its domain',
+    { text: 'web:80', from: undefined },
+    [works, 'warning full_name_needed'],
+  ],
+  [
+    'a named container that cannot be used',
+    { containerCall: { reason: 'x', isExpected: true } },
+    [canFail, 'critical caller_not_tested'],
+  ],
+])('the verdict for %s', (_, changes, expected) => {
+  expect(judge(changes)).toEqual(expected);
+});
+
+test.each([
+  ['without a check', { health: { state: 'unchecked' } }, 'no health check sends it a request'],
+  ['with only a TCP check', { Type: 'tcp' }, 'no health check sends it a request'],
+  ['on a UDP port', { connection: undefined }, 'could be tested with a TCP connection'],
+])('an instance %s is not declared free of problems', (_, changes, limit) => {
+  expect(judge({ instances: [instance(changes)] })).toEqual([expect.stringMatching(`^${works} .*${limit}`)]);
+});
+
+test('the default caller is the one most likely to make the call, and to fail', () => {
+  const configuration = `url=http://${dnsName}/`;
+  const containers = [
+    container('unrelated', { Dns: [] }),
+    container('web-1', { Dns: [], configuration }),
+    container('resolves'),
+    container('calls', { configuration }),
+    container('cannot-resolve', { Dns: [], configuration }),
+  ];
+  const criteria = { name: dnsName, project: undefined, agentResolver, instanceIds: new Set(['web-1']) };
+  const chosen = [2, 3, 4, 5].map((count) => chooseCaller(containers.slice(0, count) as never, criteria)?.name);
+  expect(chosen).toEqual([undefined, 'resolves', 'calls', 'cannot-resolve']);
+});

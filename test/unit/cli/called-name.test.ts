@@ -1,0 +1,65 @@
+// Tests how `doctor NAME` finds the host and the port in what a user pastes.
+import { expect, test } from 'vitest';
+import { parseCalledName } from '../../../src/cli/cluster-view/calls/called-name.ts';
+
+const parse = (text: string) => parseCalledName(text, 'consul');
+
+test.each([
+  ['db', { service: 'db', tag: '', port: undefined, kind: undefined }],
+  ['Primary.db.virtual.DC2.consul.', { service: 'db', tag: 'Primary', datacenter: 'dc2', kind: 'virtual' }],
+  ['db.service.consul', { service: 'db', datacenter: undefined, kind: 'service' }],
+  ['jdbc:postgresql://shop-db.virtual.consul:5432/shop', { service: 'shop-db', datacenter: undefined, port: 5432 }],
+  ['https://web/users/a@example.com', { service: 'web', port: 443 }],
+  ['getaddrinfo ENOTFOUND db.virtual.consul', { service: 'db', kind: 'virtual' }],
+  ['lookup db.virtual.consul on 127.0.0.11:53: no such host', { service: 'db', port: undefined }],
+  ['connect ECONNREFUSED 198.18.0.7:5432', { host: '198.18.0.7', port: 5432 }],
+  ['api.v2', { service: 'api.v2', tag: '' }],
+  ['service', { service: 'service' }],
+])('the name %s is parsed', (text, expected) => {
+  expect(parse(text)).toMatchObject(expected);
+});
+
+test.each([
+  'db:5432',
+  'db:5432/shop',
+  'dns:///db:5432',
+  'postgres://db/shop',
+  'postgres://app:s3cret@db:5432/shop?ssl=1',
+  'postgres://app:p@s3cret@db:5432',
+  'postgres://app:s3/cr#e?t@db:5432/shop',
+  'postgres://app:123/s3cret@db/shop',
+  'postgres://db:5432/shop?user=app&password=a@s3cret',
+  'postgres://app:s3cret@db:5432,other:5433/shop',
+  'DATABASE_URL="postgresql+asyncpg://app:s3cret@db:5432/shop"',
+  'redis://:s3cret@db:5432/0',
+  'jdbc:sqlserver://db:5432;user=app;password=a@s3cret',
+  'jdbc:oracle:thin:app/s3cret@//db:5432/shop',
+  'app:s3cret@tcp(db:5432)/shop',
+  'db:5432,password=a@s3cret,ssl=false',
+  "password='a host=s3cret' host=db port=5432",
+  'Server=tcp:db,5432;User Id=app;Password=x://s3cret;',
+  'Host=db;Port=5432;Password=s3cret',
+  'dial tcp db:5432: connect: connection refused',
+])('only the host and the port of %s are kept', (text) => {
+  expect(parse(text)).toEqual({
+    host: 'db',
+    kind: undefined,
+    service: 'db',
+    tag: '',
+    datacenter: undefined,
+    port: 5432,
+  });
+});
+
+test.each([
+  'app:s3cret',
+  'postgres://app:s3cret@',
+  'postgres://app:s3cret',
+  'password=s3cret',
+  'user=app password=s3cret:1',
+  'db:70000',
+])('the error about %s does not quote it', (text) => {
+  expect(() => parse(text)).toThrow(
+    /^The argument has no valid host and port\. Pass them alone, as in: portolan doctor db:5432$/,
+  );
+});
