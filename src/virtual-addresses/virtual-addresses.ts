@@ -48,6 +48,8 @@ export interface VirtualAddressesOptions extends Omit<PartOptions, 'nft'> {
   /** Receives the node metadata that tells other hosts this one's addresses. It is called at each check. */
   readonly onNodeMeta: (meta: Readonly<Record<string, string>>) => void;
   readonly metrics: Metrics;
+  /** Removes all series of a gauge. */
+  readonly resetGauge: (name: readonly string[]) => void;
 }
 
 export class VirtualAddresses implements VirtualZone, ClusterPortTable {
@@ -182,7 +184,8 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   }
 
   setGauges(): void {
-    const { metrics, dns } = this.#options;
+    const { metrics, resetGauge, dns } = this.#options;
+    for (const gauge of ['connections', 'instances']) resetGauge(['virtual', gauge]);
     metrics.gauge(['virtual', 'names'], this.#names.size);
     for (const watched of this.#names.all) {
       const { entry, instances, isIdle } = watched;

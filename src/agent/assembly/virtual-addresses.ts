@@ -48,6 +48,7 @@ export function assembleVirtualAddresses(
     localServices: () => [...local.state.services.values()].map(({ service }) => service),
     containerPorts: local.containerPorts,
     onNodeMeta: (meta) => nodeMeta.setDetected(meta),
+    resetGauge: context.telemetry.system.resetGauge,
     onReleased: () => cacheGeneration.allChanged(),
   });
   local.useClusterPortTable(virtualAddresses);

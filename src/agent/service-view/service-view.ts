@@ -19,6 +19,7 @@ import { type ServerHealth, withRemainingWait } from '../../router/index.ts';
 import { cacheUnusedMs } from '../agent-cache.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { ReadStore } from '../read-store/read-store.ts';
+import { evicted } from '../read-store/read-table.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
 import { DnsFallbackCache, type DnsReply, isDnsMethod } from './dns-fallback-cache.ts';
 import { LastKnown } from './last-known.ts';
@@ -261,9 +262,16 @@ export class ServiceView implements NamedCaller {
     };
     const reply = await this.#options.store
       .block(entry, request, signal, read)
-      .finally(() => signal?.aborted === true && this.#credit.recordAbort(entry));
+      .finally(() => signal?.aborted === true && this.#dropIfAbandoned(entry));
     if (entry.dropReason === undefined || reply.Index !== request.MinQueryIndex) return reply;
     return await this.#readFromServer(withRemainingWait(request, this.#clock.monotonicMs() - startMs), signal);
+  }
+
+  /** Forgets a service without instances when its last blocking read has left, unless an outage needs the result. */
+  #dropIfAbandoned(entry: ViewEntry): void {
+    const isNeeded = entry.hasSubscribers || this.#clock.monotonicMs() < entry.usage.keptUntilMs;
+    if (!isNeeded && entry.reply?.Nodes.length === 0 && this.#options.health.isCurrent)
+      this.#entries.drop(entry, evicted);
   }
 
   async #afterWrite<R>(method: CallName, request: unknown, changes: Changes, sent: Promise<R>): Promise<R> {

@@ -70,12 +70,6 @@ export class WatchCredit implements WatchPolicy<ViewEntry> {
     }
   }
 
-  /** Records that a blocking read was aborted. A service without instances is not watched for readers that have left. */
-  recordAbort(entry: ViewEntry): void {
-    const isNeeded = entry.hasSubscribers || this.#clock.monotonicMs() < entry.usage.keptUntilMs;
-    if (!isNeeded && entry.reply?.Nodes.length === 0) entry.watch?.end();
-  }
-
   hasRoomFor(entry: ViewEntry): boolean {
     return entry.watch !== undefined || this.#table.watched.size < watchesMax;
   }

@@ -101,6 +101,8 @@ export interface MetricsSystem {
   readonly onInterval: (callback: (interval: IntervalSnapshot) => void) => () => void;
   /** Adds a function that sets gauges. It runs before each interval ends and before each Prometheus scrape. */
   readonly addCollector: (collect: () => void) => void;
+  /** Removes a gauge's series from Prometheus, so that those which a collector no longer sets end at once. */
+  readonly resetGauge: (name: readonly string[]) => void;
   /** Returns the metrics in Prometheus text format 0.0.4, or null if the retention time is not positive. */
   readonly prometheus: () => string | null;
   /** Stops the timer. */
@@ -150,6 +152,7 @@ export function createMetrics(options: MetricsOptions): MetricsSystem {
     snapshot: () => sink.snapshot(),
     onInterval: (callback) => sink.onInterval(callback),
     addCollector: (collect) => sink.addCollector(collect),
+    resetGauge: (name) => sink.resetGauge(name),
     prometheus: () => sink.prometheus(),
     stop: () => sink.stop(),
   };
@@ -221,6 +224,10 @@ class MetricsSink implements Metrics {
     // Prometheus also gets the gauge without the host name, because alert rules and dashboards need a name that is the
     // same on all hosts. Prometheus adds the host as a label.
     if (this.#hostName !== null) this.#prometheus?.gauge(this.#fullName(name, false), value, labels);
+  }
+
+  resetGauge(name: readonly string[]): void {
+    for (const hasHostName of [true, false]) this.#prometheus?.remove(this.#fullName(name, hasHostName));
   }
 
   sample(name: readonly string[], value: number, labels = noLabels): void {

@@ -76,6 +76,13 @@ export class PrometheusRegistry {
     series.count++;
   }
 
+  /** Removes all series of a metric. */
+  remove(name: readonly string[]): void {
+    const metric = prometheusName(name);
+    this.#seriesCount -= this.#families.get(metric)?.series.size ?? 0;
+    this.#families.delete(metric);
+  }
+
   /** Removes the expired series and renders the others. */
   text(): string {
     const nowMs = this.#clock.monotonicMs();

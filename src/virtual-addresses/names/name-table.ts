@@ -45,7 +45,7 @@ export class NameTable {
   readonly #context: NameContext;
   readonly #book: AddressBook;
   readonly #names = new Map<string, WatchedName>();
-  readonly #byService = new Map<string, Set<WatchedName>>();
+  readonly #byService = new Map<string, readonly WatchedName[]>();
   /** For each name, the promise that resolves when a response may be sent for the first time. */
   readonly #prepared = new WeakMap<WatchedName, Promise<void>>();
   /** The short names that have an address, without their projects. */
@@ -237,7 +237,7 @@ export class NameTable {
     this.#orphans.delete(entry.address);
     const watched = new WatchedName(entry, this.#context, known);
     this.#names.set(keyOf(name), watched);
-    this.#byService.set(name.service, (this.#byService.get(name.service) ?? new Set<WatchedName>()).add(watched));
+    this.#byService.set(name.service, (this.#byService.get(name.service) ?? []).concat(watched));
     if (name.project !== undefined) this.#shortNames.add(domainNameOf(name, this.#options.dns()), 1);
     return watched;
   }
@@ -271,12 +271,12 @@ export class NameTable {
 
   #release(watched: WatchedName): void {
     const { name } = watched.entry;
-    const siblings = this.#byService.get(name.service)!;
+    const siblings = this.#byService.get(name.service)!.filter((each) => each !== watched);
     watched.release();
     this.#book.release(watched.entry);
     this.#names.delete(keyOf(name));
-    siblings.delete(watched);
-    if (siblings.size === 0) this.#byService.delete(name.service);
+    if (siblings.length === 0) this.#byService.delete(name.service);
+    else this.#byService.set(name.service, siblings);
     if (name.project !== undefined) this.#shortNames.add(domainNameOf(name, this.#options.dns()), -1);
     this.#options.onReleased();
   }

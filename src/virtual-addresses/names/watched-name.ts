@@ -46,7 +46,8 @@ export class WatchedName {
   /** The nodes of the targets that the name had last. */
   lastNodes: readonly string[] = [];
   readonly #context: NameContext;
-  readonly #lastResort: LastResort;
+  /** It exists only while the name has instances. */
+  #lastResort: LastResort | undefined;
   readonly #watches = new Map<string, ServiceWatch>();
   readonly #listener = (): void => this.update();
   /** The routes in the table of an earlier process. They stay in use until the catalog responds. */
@@ -61,12 +62,11 @@ export class WatchedName {
   ) {
     this.entry = entry;
     this.#context = context;
-    this.#lastResort = new LastResort(entry.name);
-    this.#inherited = known.inherited;
+    const hasTargets = known.inherited !== undefined && inheritedCandidates(known.inherited).length > 0;
+    this.#inherited = hasTargets ? known.inherited : undefined;
     this.firstRead = new Promise((resolve) => (this.#onRead = resolve));
     // The file is outdated if the earlier process has ended just after the name got an instance.
-    if (this.#inherited !== undefined && inheritedCandidates(this.#inherited).length > 0)
-      context.book.change(entry, { state: 'active' });
+    if (hasTargets) context.book.change(entry, { state: 'active' });
     this.update(known.reads);
   }
 
@@ -121,14 +121,15 @@ export class WatchedName {
     const inherited = this.#inherited === undefined ? [] : inheritedCandidates(this.#inherited);
     const inheritedTargets = new Set(inherited.map(({ target }) => endpointText(target as SocketAddress)));
     const ordinary = candidatesOf(name, endpointsOf(instances, name.datacenter, dns()), facts, inheritedTargets);
-    const candidates = this.#lastResort.apply(ordinary, facts, inheritedTargets);
+    this.#lastResort = instances.length === 0 ? undefined : (this.#lastResort ?? new LastResort(name));
+    const candidates = this.#lastResort?.apply(ordinary, facts, inheritedTargets) ?? [];
     const isRemote = ({ target }: Candidate): boolean =>
       !this.#context.isLocalAddress((target as SocketAddress).address);
     const isRead = isComplete || this.instances !== undefined;
     const selection = select(isRead ? candidates : [...candidates, ...inherited.filter(isRemote)], facts);
 
-    this.routes = selection.routes;
     this.isRegistered = instances.length > 0;
+    this.routes = isRead && !this.isRegistered ? noRoutes : selection.routes;
     if (isRead) this.instances = selection.instances;
     const nodes = selection.instances.filter(({ excluded }) => excluded === '').map(({ node }) => node);
     if (nodes.length > 0) this.lastNodes = [...new Set(nodes)];

@@ -1,7 +1,7 @@
 // Tests what a name costs after its service has been removed, and that its address works when the service returns.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parseCidr } from '../../../src/lib/index.ts';
-import { silentMetrics } from '../../helpers/metrics.ts';
+import { createMetrics } from '../../../src/platform/metrics/interval-aggregation.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
 
 const dayMs = 86_400_000;
@@ -79,15 +79,15 @@ describe.each(['current', 'older', 'Consul'] as const)('with %s servers', (serve
 
 describe('idle names', () => {
   test('a name has metric series only while it has an instance or is dialed', async () => {
-    const series = new Set<string>();
-    const gauge = (name: readonly string[], _: number, labels?: readonly { value: string }[]) =>
-      void (labels && series.add(`${name[1]} ${labels[0]!.value}`));
-    await host.restart({ metrics: { ...silentMetrics, gauge } });
+    const telemetry = createMetrics({ clock: host.clock, hostName: null, prometheusRetentionMs: dayMs });
+    telemetry.addCollector(() => host.virtual.setGauges());
+    await host.restart({ metrics: telemetry.metrics, resetGauge: telemetry.resetGauge });
+    const series = () => telemetry.prometheus()!.match(/(?<=^consul_virtual_)\w+\{name="\w+/gm);
     await callAndRemove('gone');
     dial(await callAndRemove('dialed'));
+    expect(series()).toHaveLength(4);
     await host.clock.advance(2 * idleMs + 60_000);
-    host.virtual.setGauges();
-    expect([...series]).toEqual(['connections dialed.virtual.consul', 'instances dialed.virtual.consul']);
+    expect(series()).toEqual(['connections{name="dialed', 'instances{name="dialed']);
   });
 
   test('a name returns with a port suffix or with its tag', async () => {

@@ -116,6 +116,7 @@ export class SimulatedHost {
       onNodeMeta: (meta) => (this.nodeMeta = meta),
       onReleased: () => this.releases++,
       metrics: silentMetrics,
+      resetGauge: () => undefined,
       ...options,
     });
     void this.virtual.start();

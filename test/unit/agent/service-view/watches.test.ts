@@ -67,7 +67,7 @@ describe('starting and ending watches', () => {
     expect(await countRequests(cluster, async () => expect(await nodesOf('missing')).toEqual(['n1']))).toBe(0);
   });
 
-  test('the watch of a service without instances ends with its last blocking read', async () => {
+  test('a service without instances loses its watch and its entry with its last blocking read', async () => {
     const request = { Datacenter: 'dc1', ServiceName: 'missing', AllowStale: true, MinQueryIndex: 1000 };
     const readers = [new AbortController(), new AbortController()];
     for (const { signal } of readers) client.view.call('Health.ServiceNodes', request, signal).catch(() => undefined);
@@ -78,7 +78,7 @@ describe('starting and ending watches', () => {
       await cluster.clock.advance(100);
       queries.push(cluster.server.blockingQueries);
     }
-    expect(queries).toEqual([1, 0]);
+    expect([queries, client.metrics['entries']]).toEqual([[1, 0], 0]);
   });
 
   test('the watch of a service that is no longer read ends', async () => {

@@ -259,6 +259,14 @@ describe('Prometheus text', () => {
     expect(prometheus()).toBe('# HELP consul_q consul_q\n# TYPE consul_q counter\nconsul_q{service="here"} 1\n');
   });
 
+  test('a gauge that is reset loses its series with and without the host name, and they make room for others', () => {
+    const { metrics, prometheus, resetGauge } = open({ prometheusRetentionMs: 60_000, hostName: 'box' });
+    for (let n = 0; n < metricsSeriesMax; n++) metrics.gauge(['g'], 1, [{ name: 'n', value: String(n) }]);
+    resetGauge(['g']);
+    metrics.gauge(['g'], 2);
+    expect(prometheus()!.match(/^consul_(box_)?g\b.*/gm)).toEqual(['consul_box_g 2', 'consul_g 2']);
+  });
+
   test('the Prometheus exporter escapes label values and replaces invalid characters in names', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['q'], 1, [{ name: 'a-b', value: 'x"y\\z\nw' }]);
