@@ -103,7 +103,10 @@ export const doctor = command({
       throw new CliError('-from needs a container and a name, as in: portolan doctor db:5432 -from shop-web-1');
     }
     if (probe !== undefined) {
-      writeJson(io, await probeCall(orCliError(() => JSON.parse(probe) as ProbeRequest)));
+      const result = await probeCall(orCliError(() => JSON.parse(probe) as ProbeRequest)).catch((error: unknown) => {
+        throw new CliError('-probe has an unknown format. To test a call, use -from.', { cause: error });
+      });
+      writeJson(io, result);
       return 0;
     }
     const format = wantsJson(values.format) ? 'json' : 'table';

@@ -37,6 +37,7 @@ export const findingCodes = [
   'name_shared',
   'node_down',
   'node_left',
+  'port_translated',
   'registered_under_other_name',
   'restart_loop',
   'service_not_in_catalog',

@@ -32,7 +32,7 @@ function container(name: string, { Dns = [agentResolver], configuration = '', ..
 function instance({ Type = 'http', ...more }: Record<string, unknown> = {}) {
   const Checks = [{ CheckID: 'probe', ServiceID: 'web-1', Status: 'passing', Type }];
   return {
-    instance: { Node: { Node: 'h2' }, Service: { ID: 'web-1', Service: 'web' }, Checks },
+    instance: { Node: { Node: 'h2' }, Service: { ID: 'web-1', Service: 'web', Port: 80 }, Checks },
     ...{ health: { state: 'passing' }, endpoint: { host: '10.0.0.2', port: 56_000 } },
     ...{ isUsed: true, excluded: '', connection: 'connected', ...more },
   };
@@ -116,6 +116,12 @@ test.each([
     "a problem of the instance's host",
     { remote: [problem('docker_unreachable')] },
     [works, 'warning docker_unreachable'],
+  ],
+  ['a port that leads to another one', { text: `https://${dnsName}/` }, [works, 'warning port_translated']],
+  [
+    'two resolvers on the default bridge',
+    { call: { resolvers: [agentResolver, '10.0.0.53'], caller: container('app', { networks: [{ Name: 'bridge' }] }) } },
+    [works, 'warning caller_resolver'],
   ],
   ['a block of the container', timedOut, [fails, 'critical caller_blocked']],
   ['missing rules', { ...timedOut, hostAttempts: attempts('timed out') }, [fails, 'critical translation_failed']],

@@ -175,7 +175,7 @@ test('doctor NAME follows a short name without reports, and names each project t
     instance('h2', `${project}-db`, {}, { Meta: { [callMetaKeys.project]: project, [callMetaKeys.shortName]: 'db' } }),
   );
   const routes = { 'GET /v1/agent/virtual-addresses': { json: { enabled: true, addresses: [] } } };
-  const { exit, stdout } = await run(['doctor', 'db:5432'], instances, undefined, routes);
+  const { exit, stdout } = await run(['doctor', 'db'], instances, undefined, routes);
   expect([exit, stdout]).toEqual([
     0,
     expect.stringMatching(/^Calls to db reach 1 of 1 instance\.\n.* blog and shop each have/),

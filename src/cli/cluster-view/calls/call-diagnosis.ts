@@ -16,7 +16,13 @@ import { explainDownNodes } from '../probes.ts';
 import { callDetails } from './call-details.ts';
 import { connectionFinding, exclusionFinding, hostFindings, observedCallFindings } from './connection-findings.ts';
 import type { ContainerOptions } from './container-path.ts';
-import { aboutName, mismatchFinding, spellingFindings, unknownNameFinding } from './name-findings.ts';
+import {
+  aboutName,
+  mismatchFinding,
+  spellingFindings,
+  translatedPortFindings,
+  unknownNameFinding,
+} from './name-findings.ts';
 import { bypassesAgent, containerAt, pathFindings } from './path-findings.ts';
 import { type CallTrace, type ContainerCall, traceCall } from './trace-call.ts';
 import type { TracedInstance } from './trace-instances.ts';
@@ -55,6 +61,7 @@ export function judgeCall(trace: CallTrace, ofInstances: readonly Finding[]): Ju
     ...(isOnlyHostBlocked ? ofConnections.map(asWarning) : ofConnections),
     // While an instance gets calls, the failure of another container or node is only a warning.
     ...(reachable.length > 0 || isOnlyHostBlocked ? ofInstances.map(asWarning) : ofInstances),
+    ...translatedPortFindings(trace),
     ...observedCallFindings(trace),
     ...gapFindings(trace),
   ]);

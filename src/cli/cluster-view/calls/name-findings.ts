@@ -1,9 +1,11 @@
 /** Explains a name that leads to no instance, or that may mean something else than what was tested. */
-import { baseNameOf, mayBelongTo } from '../../../lib/index.ts';
+import { baseNameOf, mayBelongTo, readServiceMeta } from '../../../lib/index.ts';
 import { type Finding, formatList, shellQuote } from '../../../views/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';
 import { mentions } from './callers.ts';
 import type { CallTrace } from './trace-call.ts';
+
+const httpPort = 80;
 
 export const aboutName = ({ called }: CallTrace) =>
   ({ severity: 'critical', node: '', services: [called.service] }) as const;
@@ -128,6 +130,25 @@ export function spellingFindings(trace: CallTrace): readonly Finding[] {
   }
   if (meaning.project !== undefined) return shortNameFindings(trace, meaning.project);
   return instances.length === 0 ? [] : fullNameFindings(trace);
+}
+
+/** A container with one port accepts any port, so a call that is meant for another of its ports connects too. */
+export function translatedPortFindings(trace: CallTrace): readonly Finding[] {
+  const { called, isVirtual, instances } = trace;
+  const used = instances.filter(({ isUsed }) => isUsed).map(({ instance }) => instance.Service);
+  const ports = [...new Set(used.map(({ Meta, Port }) => readServiceMeta(Meta).containerPort || Port))];
+  const isOwnPort = ports.includes(called.port ?? 0) || used.some(({ Port }) => Port === called.port);
+  // A URL without a port is the documented way to call an HTTP service.
+  if (!isVirtual || used.length === 0 || called.port === undefined || called.port === httpPort || isOwnPort) return [];
+  return [
+    {
+      ...aboutName(trace),
+      code: 'port_translated',
+      severity: 'warning',
+      cause: `No usable instance of ${called.service} has port ${called.port}, so the call goes to port ${formatList(ports.map(String))}.`,
+      remedy: `If the caller expects another protocol or program on port ${called.port}, add that port to SERVICE_CLUSTER_PORTS.`,
+    },
+  ];
 }
 
 function shortNameFindings(trace: CallTrace, project: string): readonly Finding[] {

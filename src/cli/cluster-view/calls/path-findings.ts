@@ -67,7 +67,13 @@ export function pathFindings(trace: CallTrace): readonly Finding[] {
   }
   const own = { ...common, ...(call.caller && { node: trace.host?.name ?? '', container: call.caller.name }) };
   const failure = call.addresses.length === 0 ? lookupFailure(trace, call) : connectionFailure(trace, call);
-  const warnings = [otherAddress(trace, call), proxySetting(call), stoppedCaller(call), outdatedResolvers(trace, call)];
+  const warnings = [
+    otherAddress(trace, call),
+    racingResolvers(call),
+    proxySetting(call),
+    stoppedCaller(call),
+    outdatedResolvers(trace, call),
+  ];
   return [
     ...(failure ? [{ ...own, ...failure }] : []),
     ...warnings.flatMap((warning): Finding[] => (warning ? [{ ...own, ...warning, severity: 'warning' }] : [])),
@@ -232,6 +238,21 @@ function otherAddress(trace: CallTrace, call: ContainerCall): Explanation | unde
     code: 'unexpected_address',
     cause: `The calls of ${describeCaller(call)} do not go to the instances of ${trace.called.service}. ${describeAddresses(call)}`,
     remedy: `If that is not intended, remove that entry or container, or call ${trace.dnsName}.`,
+  };
+}
+
+/** The probe asks the resolvers in order, as glibc and Docker's own resolver do. */
+function racingResolvers({ caller, resolvers, addresses }: ContainerCall): Explanation | undefined {
+  if (
+    addresses.length === 0 ||
+    resolvers.length < 2 ||
+    caller?.networks.every(({ Name }) => Name === 'bridge') !== true
+  )
+    return undefined;
+  return {
+    code: 'caller_resolver',
+    cause: `The container ${caller.name} is on the default bridge and has the resolvers ${formatList(resolvers)}. If its image uses musl, as Alpine does, it takes the first response of any of them.`,
+    remedy: 'Give it only the agent as its resolver, or attach it to a user-defined network.',
   };
 }
 
