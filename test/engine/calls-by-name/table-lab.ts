@@ -44,11 +44,25 @@ class Endpoints {
 
 class Agent extends AgentLauncher {
   /** Starts a development agent, which has an empty catalog and inherits the kernel's table. */
-  async start(host: Host, nftDirectory: string, isReady: () => Promise<boolean>): Promise<void> {
+  async start(
+    host: Host,
+    nftDirectory: string,
+    flags: readonly string[],
+    isReady: () => Promise<boolean>,
+  ): Promise<void> {
     const settings = `virtual_addresses { enabled = true range = "${range}" } registrator { enabled = false }`;
     const command = [process.execPath, bundle, 'agent', '-dev', '-node=agent', '-client=0.0.0.0', `-hcl=${settings}`];
-    this.spawn(command, { netns: host.netnsPath, env: { PATH: `${nftDirectory}:${process.env['PATH']}` } });
+    this.spawn([...command, ...flags], {
+      netns: host.netnsPath,
+      env: { PATH: `${nftDirectory}:${process.env['PATH']}` },
+    });
     await this.waitUntilReady('the agent', isReady);
+  }
+
+  /** Starts a client agent, and returns at once. */
+  join(host: Host, server: Host, flags: readonly string[]): void {
+    const own = [`-node=${host.name}`, `-bind=${host.address}`, `-data-dir=${host.directory}/data`, ...flags];
+    this.spawn([process.execPath, bundle, 'agent', `-retry-join=${server.address}`, ...own], { netns: host.netnsPath });
   }
 }
 
@@ -58,6 +72,7 @@ export class TableLab {
   readonly remote = this.network.addHost('remote');
   readonly containers = [this.network.addHost('first'), this.network.addHost('second')] as const;
   readonly agent = new Agent();
+  readonly remoteAgent = new Agent();
   readonly servers = new Endpoints(this.remote);
   readonly callers = {
     container: new Endpoints(this.containers[0]),
@@ -85,8 +100,13 @@ export class TableLab {
     }
   }
 
-  startAgent(nftDirectory = nftDirectories['Debian 12']): Promise<void> {
-    return this.agent.start(this.host, nftDirectory, () => this.api('catalog/nodes').then(Boolean, () => false));
+  startAgent(nftDirectory = nftDirectories['Debian 12'], flags: readonly string[] = []): Promise<void> {
+    return this.agent.start(this.host, nftDirectory, flags, () => this.api('catalog/nodes').then(Boolean, () => false));
+  }
+
+  /** Makes the second host a member. The first agent must be bound to its host's address. */
+  startRemoteAgent(flags: readonly string[]): void {
+    this.remoteAgent.join(this.remote, this.host, flags);
   }
 
   async api<T>(path: string, body?: unknown): Promise<T> {
@@ -166,7 +186,7 @@ export class TableLab {
   }
 
   async close(): Promise<void> {
-    await this.agent.kill();
+    await Promise.all([this.agent.kill(), this.remoteAgent.kill()]);
     this.network.close();
   }
 }
