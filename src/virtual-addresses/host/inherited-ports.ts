@@ -1,18 +1,33 @@
 /** Reads the cluster ports and members from the table of an earlier process, if the saved state is damaged or lost. */
 import type { ContainerPort } from '../../interfaces/index.ts';
+import { readServiceMeta } from '../../lib/index.ts';
+import type { NodeService } from '../../model/index.ts';
 import { type Nft, parsePriority } from '../table/nft.ts';
 import type { SavedState } from './saved-state.ts';
 
 /** The table does not tell the run of a container. */
 export const unknownRun = '';
 
-/** @param serviceIds the IDs of the local services, by their cluster port. */
-export async function readInheritedPorts(nft: Nft, serviceIds: ReadonlyMap<number, string>): Promise<SavedState> {
+export type LocalService = Pick<NodeService, 'ID' | 'Service' | 'Meta'>;
+
+export interface InheritedPorts extends SavedState {
+  /** The IDs of the services whose containers the table does not tell. */
+  readonly withoutClusterPort: ReadonlySet<string>;
+}
+
+export async function readInheritedPorts(nft: Nft, services: readonly LocalService[]): Promise<InheritedPorts> {
+  const serviceIds = new Map<number, string>();
+  const withoutClusterPort = new Set<string>();
+  for (const { ID, Meta } of services) {
+    const { clusterPort } = readServiceMeta(Meta);
+    if (clusterPort === undefined) withoutClusterPort.add(ID);
+    else serviceIds.set(clusterPort, ID);
+  }
   // The table of version 0.2.0 has none of these sets.
   const list: Nft['list'] = (name) => nft.list(name).catch(() => []);
   const members = (await list('members')).map(({ key }) => key[0]!);
   const clusterPorts = await list('cluster_ports');
-  if (clusterPorts.length === 0) return { ports: [], members };
+  if (clusterPorts.length === 0) return { ports: [], members, withoutClusterPort };
   const [targets, owners, openPorts] = await Promise.all([list('targets'), list('port_owners'), list('open_ports')]);
   const endpoints = new Map(targets.map(({ key, value }) => [parsePriority(key[0]!), value]));
   const hardwareAddresses = new Map(owners.map(({ key }) => [parsePriority(key[0]!), key[1]!]));
@@ -34,5 +49,5 @@ export async function readInheritedPorts(nft: Nft, serviceIds: ReadonlyMap<numbe
       publishedOn: publishedOn.get(clusterPort),
     };
   });
-  return { ports, members };
+  return { ports, members, withoutClusterPort };
 }

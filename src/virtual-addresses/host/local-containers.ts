@@ -1,8 +1,7 @@
 /** Makes this host's containers reachable: for its own callers, and through cluster ports for other hosts. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerPort, ContainerPortSource, SocketAddress, FileStore, Logger } from '../../interfaces/index.ts';
-import { readServiceMeta, type StateFile, waitAtMost } from '../../lib/index.ts';
-import type { NodeService } from '../../model/index.ts';
+import { type StateFile, waitAtMost } from '../../lib/index.ts';
 import { CatalogList, type CatalogListOptions } from '../catalog-list.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { reportLimit } from '../limits.ts';
@@ -12,7 +11,7 @@ import type { KernelTable } from '../table/kernel-table.ts';
 import { endpointText } from '../table/routes.ts';
 import { BridgePorts, type BridgePortsOptions } from './bridge-ports.ts';
 import { DockerFilter, type DockerFilterOptions, type FilterState, openFilter } from './docker-filter.ts';
-import { readInheritedPorts, unknownRun } from './inherited-ports.ts';
+import { type LocalService, readInheritedPorts, unknownRun } from './inherited-ports.ts';
 import { memberAddressesOf } from './members.ts';
 import { isValidPort, type SavedState, savedStateFile } from './saved-state.ts';
 
@@ -28,7 +27,7 @@ const missingPart = {
 
 export interface LocalContainersOptions extends BridgePortsOptions, CatalogListOptions, DockerFilterOptions {
   readonly containerPorts: ContainerPortSource;
-  readonly localServices: () => readonly Pick<NodeService, 'ID' | 'Service' | 'Meta'>[];
+  readonly localServices: () => readonly LocalService[];
   readonly datacenter: string;
   readonly files: FileStore | undefined;
   readonly logger: Logger;
@@ -61,7 +60,7 @@ export class LocalContainers {
   #listedIds: ReadonlySet<string> | undefined;
   #members: readonly string[] = [];
   #firstMembers: Promise<void> | undefined;
-  /** The services without a cluster port, if the saved state was lost. The table does not tell their containers. */
+  /** If the saved state was lost, these services are called at their registered port until the first list. */
   #withoutSavedPort: ReadonlySet<string> = new Set();
   #filterState: FilterState = openFilter;
   #hasUserlandProxy = true;
@@ -171,14 +170,10 @@ export class LocalContainers {
     return [...listed, ...kept.filter((port) => !isReplaced(port))];
   }
 
-  #readKernel(): Promise<SavedState> {
-    const { nft, localServices } = this.#options;
-    const services = localServices().map(({ ID, Meta }) => ({ id: ID, port: readServiceMeta(Meta).clusterPort }));
-    this.#withoutSavedPort = new Set(services.filter(({ port }) => port === undefined).map(({ id }) => id));
-    return readInheritedPorts(
-      nft,
-      new Map(services.flatMap(({ id, port }) => (port === undefined ? [] : [[port, id]]))),
-    );
+  async #readKernel(): Promise<SavedState> {
+    const { withoutClusterPort, ...state } = await readInheritedPorts(this.#options.nft, this.#options.localServices());
+    this.#withoutSavedPort = withoutClusterPort;
+    return state;
   }
 
   async #prepareHost(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Decides which instances of a name may be used although their agent has failed. Without that agent, nobody reports that
+ * Decides which instances of a name may be used although their agent has failed. The catalog then does not learn that
  * a tag has moved, that Docker has given a port to another service, or that another machine has the host's address.
  */
 import type { VirtualName } from '../../dns/index.ts';
