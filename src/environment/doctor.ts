@@ -60,7 +60,7 @@ export interface DoctorReport {
    * no published ports.
    */
   readonly isTaskSidecar: boolean;
-  readonly pool: NonNullable<DoctorSettings['pool']> | null;
+  readonly pool: (NonNullable<DoctorSettings['pool']> & { readonly onOtherHosts: number }) | null;
   /**
    * The results of the published port checks. It is null if the agent is not behind NAT or the published ports are
    * unknown.
@@ -105,11 +105,18 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
     hasAddressFlag ||
     (described !== undefined && (!isBehindNat(network.mode) || isOwnEndpoint(agent.endpoint, facts)));
   const published = judgesNetwork && isBehindNat(network.mode) ? publishedPorts(facts) : null;
-  const mayHaveOtherHosts = judgesNetwork && !isSingleHostPool(settings.pool, facts);
+  // An agent on a bridge advertises the host's address, which is not among the container's interfaces.
+  const peers = (settings.pool?.members ?? []).filter((member) => member !== agent?.self?.address);
+  const pool = settings.pool && { ...settings.pool, onOtherHosts: onOtherHosts(peers, facts).length };
+  const mayHaveOtherHosts = judgesNetwork && pool?.onOtherHosts !== 0;
   const usesHostAddress = described?.detection?.hostAddress !== null;
   const isTaskSidecar = deps.docker?.ecsTask !== undefined;
-  const members = judgesNetwork ? (settings.pool?.members ?? []) : [];
-  const reach = poolReachWarning(members, facts, advertise, usesHostAddress ? hostAddress : undefined);
+  const reach = poolReachWarning(
+    judgesNetwork ? peers : [],
+    facts,
+    advertise,
+    usesHostAddress ? hostAddress : undefined,
+  );
   const dns = parseResolvConf(resolvConf ?? '');
   const fileDescriptors = parseOpenFiles(limits ?? '');
   return {
@@ -122,7 +129,7 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
     hostAddress,
     usesHostAddress,
     isTaskSidecar,
-    pool: settings.pool ?? null,
+    pool: pool ?? null,
     ports: published === null ? null : checkPublishedPorts(published, ports),
     cgroup,
     dns,
@@ -184,11 +191,6 @@ function isOwnEndpoint(endpoint: string, { interfaces }: EnvironmentFacts): bool
   if (endpoint.startsWith('unix:') || !URL.canParse(endpoint)) return true;
   const host = new URL(endpoint).hostname.replaceAll(/[[\]]/g, '');
   return host === 'localhost' || isUnspecified(host) || isOwnAddress(interfaces, host);
-}
-
-/** Returns whether a local agent responds and all members of its pool are on this host. */
-function isSingleHostPool(pool: DoctorSettings['pool'], facts: EnvironmentFacts): boolean {
-  return pool !== undefined && onOtherHosts(pool.members, facts).length === 0;
 }
 
 async function readCgroup(readFile: ProbeDeps['readFile']): Promise<DoctorReport['cgroup']> {
@@ -322,7 +324,7 @@ export function formatDoctor(
     title('Environment'),
     ...table([
       ...Object.entries(report.versions),
-      ...(report.pool === null ? [] : [['Local agent', poolText(report.pool, facts)]]),
+      ...(report.pool === null ? [] : [['Local agent', poolText(report.pool)]]),
       ...(report.runningAgent === null ? [] : [['Role', roleText(report.runningAgent)]]),
       ['Container', containerText(facts)],
       ['Network mode', `${report.network.mode} (${report.network.why})`],
@@ -427,9 +429,9 @@ function findingText<T>(finding: Finding<T>, show: (value: T) => string): string
   return finding.state === 'found' ? show(finding.value) : `${finding.state}: ${finding.why}`;
 }
 
-function poolText({ agent, members }: NonNullable<DoctorSettings['pool']>, facts: EnvironmentFacts): string {
+function poolText({ agent, members, onOtherHosts: remote }: NonNullable<DoctorReport['pool']>): string {
   const count = members.length === 1 ? '1 member' : `${members.length} members`;
-  return `running at ${agent}; ${count} in the cluster, ${onOtherHosts(members, facts).length} on other hosts`;
+  return `running at ${agent}; ${count} in the cluster, ${remote} on other hosts`;
 }
 
 function roleText({ role, ports }: NonNullable<DoctorReport['runningAgent']>): string {

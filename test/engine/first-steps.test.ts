@@ -68,6 +68,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await inFirstTerminal(linesOf(start).at(-1)!);
     await waitForOutput('cat terminal', (output) => new Set(replicasIn(output)).size === 3);
     expect(await machine.sh('curl -sSf --noproxy "*" http://localhost:8500/ui/')).toContain('<title>');
+    expect(await machine.sh('docker exec portolan portolan doctor -metadata=never')).toMatch(/^No problems found\./);
 
     const [killReplica, callByName] = linesOf(kill);
     await inClone(killReplica!);

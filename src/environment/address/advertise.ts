@@ -275,8 +275,9 @@ export function sourceWarnings(
       text: `${source} is not used: ${detail}`,
       fix: `set ${source} to an IP address that other agents can reach`,
     }));
-  const isSet = candidates.some(({ source, verdict }) => verdict === 'chosen' && isExplicit(source));
-  if (facts.metadataTokenTimedOut && !isSet) {
+  // The metadata service does not matter if a source that precedes it has provided the address.
+  const first = candidates.find(({ source, verdict }) => verdict === 'chosen' || source === 'cloud metadata');
+  if (facts.metadataTokenTimedOut && first?.verdict !== 'chosen') {
     warnings.push({
       text: 'the EC2 metadata token request timed out: with a hop limit of 1, the response does not reach a container on a bridge network',
       fix: `${hopLimitFix}, or set -advertise`,

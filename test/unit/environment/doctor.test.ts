@@ -248,6 +248,7 @@ describe('a running agent', () => {
   ])('a bridged client agent that %s of its address has no warning', async (_, body, source) => {
     const text = textOf(await reportOn(bridged, body));
     expect(text).toMatch(/^No problems found\.\n[^]*Role +client agent, LAN gossip port 8301\n/);
+    expect(text).toContain('2 members in the cluster, 1 on other hosts');
     expect(text).toContain(`\nAdvertise address: ${hostIp}\n-> ${source} `);
   });
 
