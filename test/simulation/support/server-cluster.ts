@@ -78,7 +78,7 @@ interface ServerClusterOptions {
    * Returns how long a server that has just started needs to hear of a live member, in ms. It never hears of the members
    * that were already gone. By default, all servers share one member list.
    */
-  readonly discoveryMs?: (member: Member) => number;
+  readonly discoveryMs?: (member: Member, isFirstStart: boolean) => number;
 }
 
 export interface Process {
@@ -161,17 +161,18 @@ export class ServerCluster {
   /** Starts the server of a machine and announces it to all members. */
   async join(machine: Machine): Promise<void> {
     const clock = new ProcessClock(this.clock);
+    const isFirstStart = machine.remembered.size === 0;
     const process = await this.within(this.#boot(machine, clock), 10_000);
     machine.process = process;
     this.rpc.listen({ address: machine.address, clock, handler: process.server.rpc.handler });
     this.announce(machine, memberStatus.alive);
-    if (process.known !== undefined) for (const member of this.members) this.#discover(process, member);
+    if (process.known !== undefined) for (const member of this.members) this.#discover(process, member, isFirstStart);
     for (const member of this.members) remember(machine, member);
     await process.server.start();
   }
 
-  #discover(process: Process, member: Member): void {
-    process.clock.after(this.#discoveryMs!(member), () => {
+  #discover(process: Process, member: Member, isFirstStart: boolean): void {
+    process.clock.after(this.#discoveryMs!(member, isFirstStart), () => {
       if (!process.known!.has(member.Name)) notify(process, this.#members.get(member.Name)!);
     });
   }

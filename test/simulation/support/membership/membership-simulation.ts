@@ -58,8 +58,9 @@ export class MembershipSimulation {
       timing,
       encodesCalls: false,
       server: { autopilot, awaitsReplacements: true },
-      discoveryMs: ({ Tags }) =>
-        this.#cluster.random.next() * (Tags['role'] === 'consul' ? serverDiscoveryMs : clientDiscoveryMs),
+      // A new server can be added only after it has joined the pool, and a join transfers all members.
+      discoveryMs: ({ Tags }, isFirstStart) =>
+        this.#cluster.random.next() * (Tags['role'] === 'consul' || isFirstStart ? serverDiscoveryMs : clientDiscoveryMs),
     });
     this.#clients = new Clients(this.#cluster);
   }
