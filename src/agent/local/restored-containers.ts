@@ -112,7 +112,7 @@ export class RestoredContainers implements SyncObserver {
     if (!this.#isRestoring) return;
     const isHealthy = checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
     const wasReturning = checks.some(({ CheckID }) => CheckID.startsWith(restoredCheckPrefix));
-    // After a leave, the leader creates the node anew. Only the agent adds its tagged addresses and its services, and
+    // After a leave, the leader creates the node again. Only the agent adds its tagged addresses and its services, and
     // ACLs may deny the former or hide the latter.
     const isNew = Object.keys(node?.TaggedAddresses ?? {}).length === 0;
     const known = new Set(services.map(({ ID }) => ID));

@@ -4,3 +4,4 @@ export { probeCall, type ProbeRequest } from './calls/call-probe.ts';
 export { diagnoseCluster } from './cluster-diagnosis.ts';
 export { findName, listCluster } from './cluster-listing.ts';
 export { diagnosisJson, diagnosisLines } from './diagnosis.ts';
+export { findMixedImages } from './mixed-images.ts';

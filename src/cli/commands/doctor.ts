@@ -17,6 +17,7 @@ import {
   diagnoseCluster,
   diagnosisJson,
   diagnosisLines,
+  findMixedImages,
   probeCall,
   type ProbeRequest,
 } from '../cluster-view/index.ts';
@@ -158,7 +159,8 @@ export const doctor = command({
       ],
     });
     const services = state === 'read' ? await listAgentServices(client()).catch(() => []) : [];
-    const sharedNames = (await findSharedNames(client(), services)).map(({ cause, remedy }) => ({
+    const ofNames = await Promise.all([findSharedNames(client(), services), findMixedImages(client(), services)]);
+    const sharedNames = ofNames.flat().map(({ cause, remedy }) => ({
       text: cause,
       fix: remedy,
     }));

@@ -34,6 +34,7 @@ export const findingCodes = [
   'instance_in_maintenance',
   'instance_unreachable',
   'lookup_failed',
+  'name_covers_other_image',
   'name_shared',
   'node_down',
   'node_left',

@@ -5,6 +5,7 @@ import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
 import { containerFindings } from './container-findings.ts';
 import { criticalFirst, type Finding } from './finding.ts';
 import { healthcheckFinding, type Instance, instanceFinding } from './instance-findings.ts';
+import { mixedImageFindings } from './mixed-image-findings.ts';
 import { sharedNameFindings } from './shared-name-findings.ts';
 
 /**
@@ -49,8 +50,9 @@ export function findingsOf(
     ];
   });
 
+  const ofNames = [...sharedNameFindings(instances), ...mixedImageFindings(instances, reports)];
   return criticalFirst(
-    [...ofContainers, ...ofInstances, ...sharedNameFindings(instances)].map((finding) =>
+    [...ofContainers, ...ofInstances, ...ofNames].map((finding) =>
       isCovered(finding) ? { ...finding, severity: 'warning' } : finding,
     ),
   );

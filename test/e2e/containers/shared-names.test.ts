@@ -69,3 +69,21 @@ test('ps and doctor name the projects that share a name on two hosts, unless bot
     expect([code, sharedNames(text), text.match(/share the name/g)!.length]).toEqual([0, expected, expected.length]);
   }
 });
+
+test("doctor warns if a name covers both a service and a port of another host's container with another image", async () => {
+  const labels = { SERVICE_NAME: 'site' };
+  engines[0]!.run({ name: 'shop-site', image: 'shop:1', ports: { 3000: 3000 }, labels });
+  engines[1]!.run({ name: 'blog-site', image: 'blog:1', ports: { 80: 8080, 81: 8081 }, labels });
+  const warning =
+    'The name site covers site (image shop:1), and also site-80 (image blog:1) and site-81 (image blog:1)';
+  for (const args of [
+    ['doctor', '-metadata=never'],
+    ['doctor', '-cluster'],
+  ]) {
+    const { code } = await waitUntil(`the warning of ${args.join(' ')}`, async () => {
+      const result = await cli(...args);
+      return result.text.includes(warning) && result;
+    });
+    expect(code).toBe(0);
+  }
+});

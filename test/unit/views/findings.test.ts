@@ -88,3 +88,16 @@ test('the node list shows a revoked host as revoked', () => {
   const [row] = nodeRows({ nodes: [{ ...node, IsRevoked: true }], members: undefined, failing, leader: '' });
   expect(row).toMatchObject({ isDown: false, status: { label: 'revoked' } });
 });
+
+test.each([
+  ['another image', 'other:1', { 'portolan-base-name': 'web' }, ['name_covers_other_image']],
+  ['the same image', 'web:1', { 'portolan-base-name': 'web' }, []],
+  ['a name of its own', 'other:1', {}, []],
+])('a service web-80 with %s next to the service web has the findings for %s and %j: %j', (_, image, meta, codes) => {
+  const exact = instance('passing');
+  const Meta = { 'portolan-port': '80/tcp', ...meta };
+  const suffixed = { ...exact, Service: { ...exact.Service, ID: 'second', Service: 'web-80', Meta } };
+  const second = { ...running, id: 'b', image, services: [{ id: 'second', name: 'web-80' }] };
+  const containers = [{ ...running, image: 'web:1' }, second];
+  expect(codesOf([exact, suffixed], { containers })).toEqual(codes.map((code) => `warning ${code}`));
+});

@@ -60,7 +60,8 @@ export class MembershipSimulation {
       server: { autopilot, awaitsReplacements: true },
       // A new server can be added only after it has joined the pool, and a join transfers all members.
       discoveryMs: ({ Tags }, isFirstStart) =>
-        this.#cluster.random.next() * (Tags['role'] === 'consul' || isFirstStart ? serverDiscoveryMs : clientDiscoveryMs),
+        this.#cluster.random.next() *
+        (Tags['role'] === 'consul' || isFirstStart ? serverDiscoveryMs : clientDiscoveryMs),
     });
     this.#clients = new Clients(this.#cluster);
   }
