@@ -72,4 +72,22 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a
       kill $!; wait $! && echo stopped`);
     expect(reports).toEqual(['10.9.0.5', '10.9.0.5', 'waits', 'stopped']);
   });
+
+  test('is a warning of doctor if it is public and the server has a private one', async () => {
+    const output = await inNamespace(`
+      unshare --net sleep infinity & server=$!
+      until [ "$(readlink /proc/$server/ns/net)" != "$(readlink /proc/self/ns/net)" ]; do sleep 0.1; done
+      ${publicInterface}
+      ip link set veth-eth0 netns $server
+      nsenter --target=$server --net sh -ec '
+        ip link set lo up; ip link set veth-eth0 up
+        ip address add 203.0.113.1/24 dev veth-eth0; ip address add 10.8.0.1/24 dev veth-eth0
+        "$NODE" "$BUNDLE" agent -data-dir="$1/server" -node=server -server -bootstrap -bind=10.8.0.1 >"$1/log" 2>&1 &' - "$data"
+      await 'agent running'; rm "$data/log"
+      start; await 'public_address'
+      "$NODE" "$BUNDLE" doctor
+      "$NODE" "$BUNDLE" doctor -cluster`);
+    const warning = /Services use a public address.*203\.0\.113\.5 on eth0/;
+    expect(output.filter((line) => warning.test(line))).toHaveLength(2);
+  });
 });
