@@ -32,7 +32,8 @@ export class CatalogCluster {
     const { directory } = this.network;
     const { netnsPath: netns, address } = this.serverHost;
     createCertificates(directory);
-    const config = { bind_addr: '0.0.0.0', advertise_addr: serverAddress };
+    // All readers of the benchmark connect from one address.
+    const config = { bind_addr: '0.0.0.0', advertise_addr: serverAddress, limits: { rpc_max_conns_per_client: 1000 } };
     this.server = new SecureAgent({ role: 'server', directory, netns, address, config });
   }
 

@@ -159,15 +159,17 @@ try {
       await cluster.server.api('txn', nodeTransaction(node));
     results.push(await measure(nodes, cost));
   }
-  progress('the cost of a reply');
+  const growth = growthSection(results);
+  printSection(growth);
+  await cost.connect();
   for (let at = 0; at < largeServiceInstances; at++) await register(instanceOf(at % sizes.at(-1)!, 'large', 'api', at));
   const costs = {
     change: await cost.ofListChange(costRounds),
     service: await cost.ofService('project2-api', costRounds),
     large: await cost.ofService('large-api', Math.ceil(costRounds / 8)),
   };
-  const [growth, load] = [growthSection(results), loadSection(costs, results.at(-1)!)];
-  for (const section of [growth, load]) printSection(section);
+  const load = loadSection(costs, results.at(-1)!);
+  printSection(load);
   if (!isQuick) {
     publishSections({ report: 'catalog-growth', command: 'npm run bench -- catalog', loadAtStart }, [
       { section: growth, page: 'docs/reference/benchmarks.md', marker: 'catalog' },

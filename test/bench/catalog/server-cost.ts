@@ -53,6 +53,11 @@ export class ServerCost {
     this.#readers = Array.from({ length: readerCount }, () => new Reader(cluster));
   }
 
+  /** Opens the connections in turn, because a server limits the number and the duration of handshakes. */
+  async connect(): Promise<void> {
+    for (const reader of this.#readers) await reader.call('Health.ServiceNodes', { ServiceName: 'consul' });
+  }
+
   /** The list with all tags, which Consul's servers send after each registration. */
   ofFullList(): Promise<Cost> {
     const read = (): Promise<unknown> => this.#readers[0]!.call('Catalog.ListServices', {});
@@ -85,7 +90,7 @@ export class ServerCost {
     for (const reader of this.#readers) reader.close();
   }
 
-  /** Returns the cost of one reply. A first step opens the connections, and does not count. */
+  /** Returns the cost of one reply. A first step fills the server's caches, and does not count. */
   async #measure(rounds: number, repliesPerStep: number, step: () => Promise<unknown>): Promise<Cost> {
     const read = async (): Promise<Cost> => ({
       bytes: await this.#cluster.rpcBytes('readers'),
