@@ -29,7 +29,7 @@ export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-sta
 export { bytes, portText, shortImage } from './format.ts';
 export { calledNamesOf, sharedNameFindings } from './findings/shared-name-findings.ts';
 export { connectionAdvice } from './connection-advice.ts';
-export { describeVirtualAddress, virtualNameOf } from './virtual-address-text.ts';
+export { describeVirtualAddress, describeVirtualAddresses, virtualNameOf } from './virtual-address-text.ts';
 export { availabilityNames, availabilityOfInstances } from './availability.ts';
 export { checkTypeName, summarizeOutput } from './check-text.ts';
 export { absenceFindings } from './findings/absence-findings.ts';

@@ -3,6 +3,9 @@ import type { VirtualAddress } from '../model/index.ts';
 import { count, hostPort } from './format.ts';
 import type { QueryTarget } from './query-snippets.ts';
 
+/** The number of names without a healthy instance that are listed. A host may keep thousands of removed services. */
+const emptyNamesMax = 20;
+
 /** Returns the name at which programs connect to a service, or undefined if the service's name is no DNS label. */
 export function virtualNameOf(
   service: string,
@@ -19,5 +22,16 @@ export function describeVirtualAddress({ name, address, instances, connections }
   return [
     `${name} is ${address}, with ${targets} and ${count(connections, 'connection')} so far.`,
     ...excluded.map((each) => `${hostPort(each.address, each.port)} on ${each.node} is left out. ${each.excluded}`),
+  ];
+}
+
+/** Describes all names of a host. If many have no healthy instance, only their number is given. */
+export function describeVirtualAddresses(addresses: readonly VirtualAddress[]): readonly string[] {
+  const others = addresses.filter(({ instances }) => instances?.length !== 0);
+  const emptyCount = addresses.length - others.length;
+  if (emptyCount <= emptyNamesMax) return addresses.flatMap(describeVirtualAddress);
+  return [
+    ...others.flatMap(describeVirtualAddress),
+    `${count(emptyCount, 'name')} without a healthy instance are not listed. -format=json includes them.`,
   ];
 }

@@ -11,7 +11,7 @@ import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
-import { count, describeVirtualAddress, formatList, problemHeading } from '../../views/index.ts';
+import { count, describeVirtualAddresses, formatList, problemHeading } from '../../views/index.ts';
 import {
   diagnoseCall,
   diagnoseCluster,
@@ -173,7 +173,7 @@ export const doctor = command({
     ];
     const failure = failureOf(findings, endpoint);
     const fullReport = { ...report, agent: { endpoint, state }, problems, warnings, virtualAddresses };
-    const sections = { 'Virtual addresses': virtualAddresses.flatMap(describeVirtualAddress).map(printable) };
+    const sections = { 'Virtual addresses': describeVirtualAddresses(virtualAddresses).map(printable) };
     io.stdout.write(formatDoctor(fullReport, { color, format, failure, sections }));
     return failure === undefined ? 0 : 1;
   },

@@ -116,6 +116,14 @@ test('doctor says that a Consul agent has no problem list', async () => {
   expect(await doctor({ problems: missing, 'virtual-addresses': missing })).toMatchObject({ exit: 0, stdout });
 });
 
+test('doctor gives only the number of names without instances if there are many', async () => {
+  const gone = Array.from({ length: 21 }, (_, at) => ({ name: `gone${at}`, connections: 0, instances: [] }));
+  const addresses = [...gone, { name: 'db', address: '198.18.0.1', connections: 0, instances: null }];
+  const { stdout } = await doctor({ 'virtual-addresses': { json: { enabled: true, addresses } } });
+  expect(stdout).toMatch(/db is 198\.18\.0\.1[^]*21 names without a healthy instance/);
+  expect(stdout).not.toContain('gone');
+});
+
 test('doctor lists the instances that a virtual address leaves out, with the reasons', async () => {
   const instance = { node: 'host-b', id: 'db', address: '10.0.0.2', port: 5432, weight: 1, excluded: '' };
   const instances = [instance, { ...instance, address: 'fd00::2', excluded: 'Its address is IPv6.' }];
