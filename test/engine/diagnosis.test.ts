@@ -220,6 +220,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
   });
 
   test('doctor tells a stopped agent from a dead host, and a new leader gets all reports', async () => {
+    await untilNothingIsReported();
     await firstLeader.docker('stop', 'portolan');
     const stopped = await untilSays(
       ['doctor', '-cluster'],

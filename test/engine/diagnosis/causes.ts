@@ -309,7 +309,7 @@ export const hostCauses: readonly Cause[] = [
     says: /stock-2 on \S+ .* times out\. A firewall .* probably .*\nAllow TCP port (\d+) /,
     inject: ({ observer, other }) =>
       other.sh(
-        `nft 'table ip firewall { chain in { type filter hook prerouting priority raw; ip saddr ${observer.address} tcp dport 32768-65535 tcp flags syn drop; }; }'`,
+        `nft 'table ip firewall { chain in { type filter hook prerouting priority raw; ip saddr ${observer.address} tcp dport 32768-65535 tcp flags == syn drop; }; }'`,
       ),
     repair: ({ other }, port) => other.sh(`nft insert rule ip firewall in tcp dport ${port} accept`),
   },
