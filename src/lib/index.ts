@@ -69,3 +69,4 @@ export {
   filterSliced,
   forEachSliced,
 } from './async/time-slice.ts';
+export { type EngineMount, isDataMount } from './data-mounts.ts';

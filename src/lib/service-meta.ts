@@ -19,6 +19,10 @@ export const callMetaKeys = {
   shortName: 'portolan-short-name',
   /** It is `true` if `SERVICE_SHARED_NAME` declares that other projects use the service's name on purpose. */
   sharedName: 'portolan-shared-name',
+  /** A digest of the container's writable volumes and bind mounts. It is omitted if there are none. */
+  volumes: 'portolan-volumes',
+  /** It is `true` if `SERVICE_SEPARATE_VOLUMES` declares that each instance has its own data on purpose. */
+  separateVolumes: 'portolan-separate-volumes',
 } as const;
 
 /** The keys that mark a service as a container's. `registrator/reconcile/ownership-metadata.ts` describes them. */
@@ -48,6 +52,8 @@ interface ServiceMeta {
   readonly project: string | undefined;
   readonly shortName: string | undefined;
   readonly isNameShared: boolean;
+  readonly volumes: string | undefined;
+  readonly hasSeparateVolumes: boolean;
 }
 
 export function readServiceMeta(meta: Readonly<Record<string, string>> | null | undefined): ServiceMeta {
@@ -65,6 +71,8 @@ export function readServiceMeta(meta: Readonly<Record<string, string>> | null | 
     project: meta?.[callMetaKeys.project],
     shortName: meta?.[callMetaKeys.shortName],
     isNameShared: meta?.[callMetaKeys.sharedName] === 'true',
+    volumes: meta?.[callMetaKeys.volumes],
+    hasSeparateVolumes: meta?.[callMetaKeys.separateVolumes] === 'true',
   };
 }
 

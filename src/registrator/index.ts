@@ -5,6 +5,7 @@ export { managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from './mapp
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
 export type { OpenConnections } from './engine/open-connections.ts';
 export { type ContainerFacts, shortId } from './engine/container-facts.ts';
+export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';

@@ -27,6 +27,7 @@ export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
 export { bytes, portText, shortImage } from './format.ts';
+export { separateVolumeFindings } from './findings/separate-volume-findings.ts';
 export { calledNamesOf, sharedNameFindings } from './findings/shared-name-findings.ts';
 export { connectionAdvice } from './connection-advice.ts';
 export { describeVirtualAddress, describeVirtualAddresses, virtualNameOf } from './virtual-address-text.ts';

@@ -1,8 +1,8 @@
-/** Compares the Compose projects of this host's services with those of their instances on all hosts. */
+/** Compares the Compose projects and the volumes of this host's services with those of their instances on all hosts. */
 import type { AgentClient } from '../../api-client/index.ts';
 import { ConcurrencyLimiter, readServiceMeta } from '../../lib/index.ts';
 import type { CheckServiceNode, NodeService } from '../../model/index.ts';
-import { calledNamesOf, type Finding, sharedNameFindings } from '../../views/index.ts';
+import { calledNamesOf, type Finding, separateVolumeFindings, sharedNameFindings } from '../../views/index.ts';
 
 /** The time limit of all lookups, in ms. It is short, because `ps` must stay useful while the servers are down. */
 const timeoutMs = 2_000;
@@ -16,13 +16,17 @@ export async function findSharedNames(
   agent: AgentClient,
   services: readonly Pick<NodeService, 'Service' | 'Meta'>[],
 ): Promise<readonly Finding[]> {
-  const ofProjects = services.filter(({ Meta }) => readServiceMeta(Meta).project !== undefined);
+  const comparable = services.filter(({ Meta }) => {
+    const { project, volumes } = readServiceMeta(Meta);
+    return (project ?? volumes) !== undefined;
+  });
   // Only DNS labels are looked up, because another name from a label, such as `../x`, could select another endpoint.
-  const names = [...new Set(ofProjects.flatMap(calledNamesOf))].filter((name) => /^[\w-]+$/.test(name));
+  const names = [...new Set(comparable.flatMap(calledNamesOf))].filter((name) => /^[\w-]+$/.test(name));
   if (names.length === 0) return [];
   const request = { query: { stale: '' }, signal: AbortSignal.timeout(timeoutMs) };
   const limiter = new ConcurrencyLimiter(concurrentMax);
   const lookUp = (name: string): Promise<readonly CheckServiceNode[]> =>
     limiter.run(() => agent.json<CheckServiceNode[]>('GET', `/v1/health/service/${name}`, request)).catch(() => []);
-  return sharedNameFindings((await Promise.all(names.slice(0, namesMax).map(lookUp))).flat());
+  const instances = (await Promise.all(names.slice(0, namesMax).map(lookUp))).flat();
+  return [...sharedNameFindings(instances), ...separateVolumeFindings(instances)];
 }

@@ -7,6 +7,7 @@
  * deterministic.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
+import { runSync } from '../../lib/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
 import {
   shortValueLengthMax,
@@ -15,7 +16,7 @@ import {
   variablesMax,
   variablesSizeMax,
 } from '../per-container-limits.ts';
-import type { ContainerNotes } from '../mapping/container-notes.ts';
+import { ContainerNotes } from '../mapping/container-notes.ts';
 import { looksSecret, withoutUrlPasswords } from '../mapping/secret-redaction.ts';
 
 export interface Variable {
@@ -60,6 +61,7 @@ const controlKeyNames = [
   'cluster_ports',
   'alias',
   'shared_name',
+  'separate_volumes',
   'token',
   'publish_env',
   'drain_on_stop',
@@ -143,6 +145,15 @@ export function* readVariablesSliced(
     }
   }
   return new Variables(withinLimits(variables, notes));
+}
+
+/**
+ * Reads the variables of a container that does not exist yet, in the order of rising precedence.
+ * @param env Entries of the form `NAME=value`.
+ */
+export function variablesOf(labels: Readonly<Record<string, string>>, env: readonly string[]): readonly Variable[] {
+  const inspect = { Id: '', Config: { Labels: labels, Env: env } };
+  return runSync(readVariablesSliced(inspect, 'portolan', new ContainerNotes())).all();
 }
 
 function isTooLong({ key, name, value, source }: Variable, notes: ContainerNotes): boolean {

@@ -6,6 +6,7 @@ import { containerFindings } from './container-findings.ts';
 import { criticalFirst, type Finding } from './finding.ts';
 import { healthcheckFinding, type Instance, instanceFinding } from './instance-findings.ts';
 import { mixedImageFindings } from './mixed-image-findings.ts';
+import { separateVolumeFindings } from './separate-volume-findings.ts';
 import { sharedNameFindings } from './shared-name-findings.ts';
 
 /**
@@ -50,7 +51,11 @@ export function findingsOf(
     ];
   });
 
-  const ofNames = [...sharedNameFindings(instances), ...mixedImageFindings(instances, reports)];
+  const ofNames = [
+    ...sharedNameFindings(instances),
+    ...separateVolumeFindings(instances),
+    ...mixedImageFindings(instances, reports),
+  ];
   return criticalFirst(
     [...ofContainers, ...ofInstances, ...ofNames].map((finding) =>
       isCovered(finding) ? { ...finding, severity: 'warning' } : finding,

@@ -1,6 +1,7 @@
 /** Builds the metadata that tells other hosts how a service is called by name. */
 import { callMetaKeys } from '../../../model/index.ts';
 import { composeLabels, labelsOf } from '../../engine/container-facts.ts';
+import { volumesDigest } from '../volumes-digest.ts';
 import { isDynamicAddress } from '../addresses/dynamic-address.ts';
 import { hostPortMeta } from '../ports/host-port-reuse.ts';
 import { isInRoutingMesh, type Translation } from '../translation.ts';
@@ -23,6 +24,8 @@ export function callMeta(
     [callMetaKeys.sharedName, applied.flag('shared_name')?.value === true ? 'true' : undefined],
     [callMetaKeys.project, labelsOf(facts.inspect)[composeLabels.project]],
     [callMetaKeys.shortName, shortName],
+    [callMetaKeys.separateVolumes, applied.flag('separate_volumes')?.value === true ? 'true' : undefined],
+    [callMetaKeys.volumes, volumesDigest(facts.inspect)],
   ] as const;
   return Object.fromEntries(pairs.flatMap(([key, value]) => (value ? [[key, value]] : [])));
 }
