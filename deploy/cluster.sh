@@ -14,10 +14,18 @@ Usage: cluster.sh COMMAND [ARGUMENT...]
   upgrade [HOST...]               Replace the agents one at a time, and apply changed settings
   retire HOST                     Take a host out of the cluster, and uninstall its agent
   uninstall HOST                  Remove a host's agent, data, secret and rules without leaving the cluster
-  rollout FILE SERVICE [HOST...]  Deploy a Compose service, one host at a time
+  deploy [FILE]                   Deploy a Compose application to the hosts that its services list in x-hosts
+  rollout FILE SERVICE [HOST...]  Deploy one service to the named hosts, or to those on which it runs
   backup FILE                     Save a snapshot of the cluster's data. A failure leaves the file as it was
   rotate deploy|viewer            Replace a token, and revoke the previous one
   cli [-host=HOST] ARGUMENT...    Run a portolan command, by default on the first server that responds
+
+deploy and rollout take Compose's options -f, -p, --profile, --env-file and --project-directory, and these:
+
+  --dry-run                  Pull and build the images, print the plan, and change no container
+  --force-recreate           Also replace the containers that have not changed
+  --confirm-volumes=SERVICE  Let a service with a writable volume get another host or another volume
+  --ignore-unlisted          Ignore the members of the cluster that the list of hosts lacks
 
 HOST is an SSH destination, such as 10.0.0.11 or admin@10.0.0.11. Environment variables:
 
@@ -71,12 +79,13 @@ agent() {
   CONSUL_HTTP_TOKEN=$(cat "$directory/secrets/$2.token") on "$1" exec -e CONSUL_HTTP_TOKEN portolan portolan "${@:3}"
 }
 is_running() { on "$1" exec portolan portolan health >/dev/null 2>&1; }
+has_agent() { on "$1" exec portolan true >/dev/null 2>&1; }
 has_leader() { on "$1" exec portolan portolan health -leader >/dev/null 2>&1; }
 
 # Prints the first server that has a leader, or else the first one whose agent runs. Usage: first_server [EXCEPT_HOST]
 first_server() {
   local condition host
-  for condition in has_leader is_running; do
+  for condition in has_leader has_agent; do
     for host in $(hosts server); do
       if [ "$host" != "${1:-}" ] && "$condition" "$host"; then echo "$host" && return; fi
     done
@@ -94,10 +103,10 @@ node_name() {
 # Prints the name, address, status and type of each member that a server knows. Usage: members SERVER TOKEN_NAME
 members() { agent "$1" "$2" members | awk 'NR > 1 { print $1, $2, $3, $4 }'; }
 
-# Prints the names of the alive members that the list of hosts lacks. Usage: unlisted_members TOKEN_NAME
+# Prints the names of the alive members that the list of hosts lacks. Usage: unlisted_members TOKEN_NAME [SERVER]
 unlisted_members() {
   local server host names=' '
-  server=$(first_server) || exit
+  server=${2:-$(first_server)} || exit
   for host in $(hosts); do names+="$(node_name "$host" "$1" 2>/dev/null || true) "; done
   members "$server" "$1" | awk -v names="$names" '$3 == "alive" && !index(names, " " $1 " ") { print $1 }'
 }
@@ -457,99 +466,8 @@ cmd_uninstall() {
   say "$1 is no longer part of the cluster. Its other containers are still running."
 }
 
-# The functions of a rollout share the variables file, project, service, host, old and serving.
-
-# Prints the names of the service's containers on the host, without those of `docker compose run`. With --all, it
-# includes stopped ones.
-containers() {
-  local label=--filter=label=com.docker.compose
-  on "$host" ps --format '{{.Names}}' "$label.project=$project" "$label.service=$service" "$label.oneoff=False" "$@"
-}
-new_containers() { containers --all | awk -v old=" ${old//$'\n'/ } " '!index(old, " " $0 " ")'; }
-
-replicas() {
-  docker compose -f "$file" config "$service" | awk -v heading="  $service:" '
-    /^ ? ?[^ ]/ { inside = $0 == heading }
-    /^    [^ ]/ { key = $1 }
-    inside && (/^    scale: / || key == "deploy:" && /^      replicas: /) { count = $2 }
-    END { print count == "" ? 1 : count }'
-}
-
-# Prints what two containers cannot use at the same time: fixed host ports, the host's network and writable mounts.
-exclusive_resources() {
-  on "$host" inspect --format '{{range .HostConfig.PortBindings}}{{range .}}{{.HostPort}} {{end}}{{end}}
-    {{- if eq .HostConfig.NetworkMode "host"}}network {{end}}
-    {{- range .Mounts}}{{if and .RW (ne .Type "tmpfs")}}{{or .Name .Source}} {{end}}{{end}}' "$@" | xargs
-}
-
-# Container names contain no spaces, so lists of them are split into words on purpose.
-# shellcheck disable=SC2086
-restore_old_containers() {
-  local new
-  say "$host: removing the new containers"
-  new=$(new_containers)
-  [ -z "$new" ] || { on "$host" stop $new && on "$host" rm $new; } >/dev/null
-  if [ -n "$serving" ]; then
-    on "$host" start $serving >/dev/null
-    agent "$host" deploy drain -undo $serving >/dev/null || true
-  fi
-  die "the rollout stopped at $host, which keeps its previous containers. Any hosts before it run the new version."
-}
-
-# Usage: roll_out_on_host MIN_HEALTHY
-# shellcheck disable=SC2086
-roll_out_on_host() {
-  local new name count exclusive='' waits=()
-  old=$(containers --all)
-  serving=$(containers)
-  count=$(replicas)
-  [ "$count" -gt 0 ] || die "$service has no replicas in $file"
-  [ -z "$old" ] || exclusive=$(exclusive_resources $old)
-  if [[ $exclusive =~ (^| )[0-9a-f]{64}( |$) ]]; then
-    die "$service has an anonymous volume on $host, whose data a new container would not get. Use a named volume or tmpfs."
-  fi
-
-  # From here on, an error or an interruption restores the previous state.
-  trap restore_old_containers EXIT
-  say "$host: creating the new containers of $service"
-  count=$((count + $(wc -w <<<"$old")))
-  on "$host" compose -f "$file" up --no-start --no-recreate --no-deps --scale "$service=$count" "$service"
-  new=$(new_containers)
-  if [ -n "$exclusive" ] && [ -n "$serving" ]; then
-    say "$host: stopping the previous containers first, because they use: $exclusive"
-    agent "$host" deploy drain "-min-healthy=$1" "-wait=${drain_wait_s}s" $serving
-    on "$host" stop $serving >/dev/null
-  fi
-  on "$host" start $new >/dev/null
-  say "$host: waiting until the new containers are healthy"
-  for name in $new; do waits+=("-container=$name"); done
-  # The output is checked too, because `docker exec` can report success after it has lost its connection.
-  if ! agent "$host" deploy wait "-timeout=${timeout_s}s" "${waits[@]}" | grep '^Passing'; then
-    for name in $new; do on "$host" logs --tail=20 "$name" >&2; done
-    exit 1
-  fi
-  trap - EXIT
-
-  if [ -z "$exclusive" ] && [ -n "$serving" ]; then agent "$host" deploy drain "-wait=${drain_wait_s}s" $serving; fi
-  [ -z "$old" ] || { on "$host" stop $old && on "$host" rm $old; } >/dev/null
-}
-
-cmd_rollout() {
-  local targets=("${@:3}")
-  file=$1 service=$2
-  project=$(docker compose -f "$file" config "$service" | sed -n 's/^name: //p' | tr -d '"')
-  if [ $# = 2 ]; then
-    for host in $(hosts); do
-      old=$(containers --all)
-      [ -z "$old" ] || targets+=("$host")
-    done
-    [ ${#targets[@]} != 0 ] || die "$service runs on no host yet. Name its hosts: cluster.sh rollout $file $service HOST..."
-  fi
-  for host in "${targets[@]}"; do require_member "$host"; done
-  # A service on one host has no other instance that could serve while its container is stopped.
-  for host in "${targets[@]}"; do roll_out_on_host $((${#targets[@]} > 1)); done
-  say "$service runs the new version on: ${targets[*]}"
-}
+# shellcheck source=deploy/application.sh
+source "$repository/deploy/application.sh"
 
 # The cluster commands need both the API and the secrets. They run here through a tunnel, so the CA's key stays here.
 cli_with_secrets() (
@@ -606,7 +524,7 @@ cmd_rotate() {
 
 case ${1:-}:$# in
   setup:* | uninstall:2) ;;
-  add:[23] | upgrade:* | retire:2 | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
+  add:[23] | upgrade:* | retire:2 | deploy:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
     [ -s "$inventory" ] || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
     ;;
   -h:1 | --help:1 | help:1) usage && exit ;;

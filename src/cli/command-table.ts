@@ -29,6 +29,7 @@ import { connectCa } from './commands/connect-ca.ts';
 import { connectExpose } from './commands/connect-expose.ts';
 import { connectProxy } from './commands/connect-proxy.ts';
 import { debug } from './commands/debug.ts';
+import { deploymentPlan } from './commands/deployment-plan.ts';
 import { doctor } from './commands/doctor.ts';
 import { drain } from './commands/drain.ts';
 import { event } from './commands/event.ts';
@@ -111,6 +112,7 @@ export const commands: readonly Command[] = [
   connectExpose,
   ...connectProxy,
   debug,
+  deploymentPlan,
   doctor,
   drain,
   event,

@@ -57,6 +57,7 @@ export const examples: Readonly<Record<string, string>> = {
   'connect expose': 'connect expose -service=shop -ingress-gateway=front -port=8080',
   'connect proxy': 'connect proxy -service=shop -upstream=stock:9191',
   debug: 'debug -duration=30s',
+  'deployment-plan': 'deployment-plan -service=web < report.txt',
   doctor: 'doctor db:5432 -from shop-web-1',
   drain: 'drain -wait=15s shop-1',
   event: 'event -name=deploy v42',

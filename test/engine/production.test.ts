@@ -38,13 +38,17 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     type(deployment.workstation.commandsOf(page, heading, block));
   const onEachHost = (...args: string[]): Promise<string[]> =>
     Promise.all(deployment.hosts.map((host) => host.docker(...args)));
-  const webContainers = (format: string): Promise<string[]> =>
-    onEachHost('ps', '--all', '--filter=name=shop-web', `--format=${format}`);
+  /** Lists the application's containers on each host, with the time of their last start. */
+  const containers = async (name = 'shop-'): Promise<string[]> => {
+    const list = `docker ps -aq -f name=${name} | xargs -r docker inspect -f '{{.Name}} {{.Id}} {{.State.StartedAt}} {{.State.Status}}' | sort`;
+    return Promise.all(deployment.hosts.map((host) => host.sh(list)));
+  };
+  const shop = 'compose/shop/compose.yaml';
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
     deployment = new Deployment(await Switch.create(), repository, build.engine.host);
-    firstCall = await deployment.setUp();
+    firstCall = await deployment.followTutorial();
     await deployment.startLoad();
   }, timeout);
 
@@ -66,12 +70,22 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   test('the script passes ShellCheck', async () => {
-    expect(await type('shellcheck deploy/cluster.sh')).toBe('');
+    expect(await type('shellcheck -x deploy/*.sh')).toBe('');
   });
 
-  test('a service calls its database on another host by its short name, and no port is published', async () => {
-    expect(await deployment.workstation.follow(4, 1)).toBe('+PONG');
-    expect((await onEachHost('ps', '--format={{.Ports}}')).join()).not.toContain('->');
+  test('the worker writes to the migrated database on another host, and only the proxy publishes a port', async () => {
+    expect(await deployment.workstation.follow(4, 1)).toBe('t');
+    expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.28');
+    expect((await onEachHost('ps', '--format={{.Ports}}')).join().match(/\d+->\d+/g)).toSatisfy((ports: string[]) =>
+      ports.every((each) => each === '8080->80'),
+    );
+    expect(await fromManual('guides/split-compose.md', 'Logs')).toContain('ready to accept connections');
+  });
+
+  test('a second deployment changes nothing', async () => {
+    const before = await containers();
+    expect(await type(`deploy/cluster.sh deploy ${shop} 2>&1`)).toContain('Everything is up to date');
+    expect(await containers()).toEqual(before);
   });
 
   test("the manual's CLI commands run from the workstation", async () => {
@@ -93,45 +107,37 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(archive[0]).toBe('\u001f');
   });
 
-  test('three consecutive rollouts and a broken one fail no call, and end on the last working version', async () => {
+  test('a new version and a broken one fail no call, and leave the other services running', async () => {
+    const others = (): Promise<string[]> => containers("'shop-[^w]|shop-worker'");
+    const before = await others();
     const calls = await deployment.callsDuring(async () => {
-      for (const version of ['1.29', '1.30', '1.31']) {
-        await deployment.rollOut();
-        expect(await webContainers('{{.Image}}')).toEqual(Array(3).fill(`nginx:${version}-alpine`));
-      }
-      const before = await webContainers('{{.ID}} {{.State}}');
-      await expect(
-        type('WEB_VERSION=broken PORTOLAN_TIMEOUT=3 deploy/cluster.sh rollout compose/shop/compose.yaml web'),
-      ).rejects.toThrow('the rollout stopped at 10.0.0.11');
-      expect(await webContainers('{{.ID}} {{.State}}')).toEqual(before);
-      await deployment.untilHealthy();
+      await deployment.rollOut();
+      const working = await containers();
+      await expect(type(`WEB_VERSION=broken PORTOLAN_TIMEOUT=1 deploy/cluster.sh rollout ${shop} web`)).rejects.toThrow(
+        'the rollout stopped at 10.0.0.12',
+      );
+      expect(await containers()).toEqual(working);
     });
     expect(failedCalls(calls)).toEqual([]);
     const versions = calls.toSorted((a, b) => a.atMs - b.atMs).map(({ instance }) => instance!.split(' ')[1]);
-    expect([...new Set(versions)]).toEqual(['1.28', '1.29', '1.30', '1.31']);
-    expect(versions.at(-1)).toBe('1.31');
+    expect([...new Set(versions), versions.at(-1)]).toEqual(['1.28', '1.29', '1.29']);
+    expect(await others()).toEqual(before);
+    expect(before.join()).toMatch(/shop-migrate-1 .* exited[^]*shop-proxy-1 .* running[^]*shop-worker-1[^]*shop-db-1/);
   });
 
-  test('an interrupted rollout keeps the previous container', async () => {
-    const before = await webContainers('{{.ID}} {{.State}}');
-    // Like Ctrl-C, the signal goes to the whole process group while the script waits for the broken container.
-    const output = await type(`
-      set -m
-      WEB_VERSION=broken deploy/cluster.sh rollout compose/shop/compose.yaml web 10.0.0.11 2>~/log &
-      until grep -qE 'waiting until|cluster.sh:' ~/log; do sleep 0.2; done
-      sleep 1; kill -INT -$!; wait $! || cat ~/log`);
-    expect(output).toContain('the rollout stopped at 10.0.0.11');
-    expect(await webContainers('{{.ID}} {{.State}}')).toEqual(before);
-    await deployment.untilHealthy();
+  test('a broken inline config of the proxy ends with the previous proxy on its fixed port', async () => {
+    const rollout = `sed 's/listen 80/nonsense/' ${shop} >~/broken.yaml; deploy/cluster.sh rollout ~/broken.yaml proxy`;
+    await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);
+    expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.29');
   });
 
-  test('a container with a volume stops before its successor starts', async () => {
-    const host = deployment.hosts[2];
-    const since = await host.sh('date +%s.%N');
-    await type('deploy/cluster.sh rollout compose/shop/compose.yaml db');
-    const filters = ['label=com.docker.compose.service=db', 'event=start', 'event=die'].map((each) => `-f=${each}`);
-    const period = [`--since=${since}`, `--until=${await host.sh('date +%s.%N')}`];
-    expect(await host.docker('events', ...period, ...filters, '--format={{.Action}}')).toBe('die\nstart');
+  test('doctor warns of the second database that "compose run" starts, and a deployment refuses to choose one', async () => {
+    const [host, other] = deployment.hosts;
+    await type(`docker -H ssh://${host.address} compose -f ${shop} run --rm migrate`);
+    await deployment.untilDoctorSays(host, /shop-db on host-a and host-c have\s+separate\s/, 0);
+    expect(await deployment.portolan(other, 'viewer', 'doctor', '-cluster')).toContain('SERVICE_SEPARATE_VOLUMES');
+    await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow('db has a writable volume on 10.0.0.11');
+    await host.docker('rm', '--force', 'shop-db-1');
   });
 
   test('a rotated token is revoked, and its successor works', async () => {
@@ -143,10 +149,11 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(readSelf(previous)).rejects.toThrow('ACL not found');
   });
 
-  test('a fourth host joins, survives a broken upgrade, stays out after a leave, and is retired without a failed call', async () => {
+  test('a fourth host joins, survives a broken upgrade, stays out after a leave, and takes over a service and is retired without a failed call', async () => {
     const { spare, hosts, workstation } = deployment;
     const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
     await deployment.boot([spare]);
+    await deployment.importImages([spare]);
     const callsWhileJoining = await deployment.callsDuring(async () => {
       await fromManual('guides/workstation.md', 'Add a host');
 
@@ -157,7 +164,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       );
       await writeFile(settings, '');
 
-      await type(`deploy/cluster.sh cli -host=${spare.address} leave || [ $? = 137 ]`);
+      // The container ends with its agent, which can kill the command.
+      await deployment.portolan(spare, 'admin', 'leave').catch((error) => expect(error.code).toBe(137));
       const isWaiting = async (): Promise<boolean> =>
         (await spare.sh('docker logs portolan 2>&1')).includes('This agent has left its cluster');
       await deployment.until('the restarted container to stay out', isWaiting);
@@ -169,10 +177,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
     const calls = await deployment.callsDuring(async () => {
       const startMs = Date.now();
-      await type(`deploy/cluster.sh rollout compose/shop/compose.yaml web ${spare.address}`);
+      await type(`sed 's/10.0.0.12, /${spare.address}, /' ${shop} >~/moved.yaml
+        WEB_VERSION=1.29 deploy/cluster.sh deploy ~/moved.yaml`);
+      expect((await containers('shop-web'))[1]).toBe('');
       const isCalled = async (): Promise<boolean> =>
         (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
       await deployment.until('a call to the new host', isCalled);
+      await type(`WEB_VERSION=1.29 deploy/cluster.sh rollout ${shop} web 10.0.0.12`);
       await fromManual('guides/workstation.md', 'Retire a host');
     });
     expect(failedCalls(calls)).toEqual([]);
@@ -186,7 +197,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('replacing the agents fails no connection and changes no registration', async () => {
     // A service that was registered again, or a check that failed for a moment, has a new index.
     const registrations = async (): Promise<unknown> =>
-      (await deployment.read<Instance[]>(deployment.hosts[0], 'health/service/shop')).map(({ Service, Checks }) => [
+      (await deployment.read<Instance[]>(deployment.hosts[0], 'health/service/shop-web')).map(({ Service, Checks }) => [
         Service.ID,
         Service.CreateIndex,
         Checks.map(({ CheckID, Status, ModifyIndex }) => `${CheckID} ${Status} ${ModifyIndex}`),

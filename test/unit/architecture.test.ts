@@ -20,6 +20,7 @@ const layers: Readonly<Record<string, number>> = {
   environment: 4,
   'api-client': 4,
   views: 4,
+  deployment: 4,
   'virtual-addresses': 4,
   'cluster-ports': 4,
   server: 3,

@@ -1,4 +1,4 @@
-// Calls shop.virtual.consul ten times per second, each time with a new lookup and a new connection, and prints one line
+// Calls shop-web.virtual.consul ten times per second, each time with a new lookup and a new connection, and prints one line
 // of JSON for each call. If the lookup fails, it uses the last address, so that both kinds of failure are counted apart.
 import { Resolver } from 'node:dns/promises';
 import { get } from 'node:http';
@@ -20,7 +20,7 @@ async function call() {
   const result = { atMs: Date.now() };
   try {
     // A resolver that is reused shortens its timeout to 250 ms after some fast responses, which a busy host exceeds.
-    [address] = await new Resolver({ timeout: timeoutMs, tries: 1 }).resolve4('shop.virtual.consul');
+    [address] = await new Resolver({ timeout: timeoutMs, tries: 1 }).resolve4('shop-web.virtual.consul');
   } catch (error) {
     result.lookupError = error.code;
   }

@@ -1,10 +1,11 @@
-/** The deployment of the cluster tutorial: three hosts with `compose/host`, a service on each, and constant load. */
+/** The deployment of the cluster tutorial: three hosts with `compose/host`, its application, and constant load. */
 import { chmodSync, mkdtempSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loggedCalls } from '../calls-by-name/checked-calls.ts';
+import { buildArchives, importArguments, webVersions } from './images.ts';
 import type { Machine, Switch } from './machine.ts';
 import { SshMachine, Workstation } from './workstation.ts';
 import { pollCommand } from '../support/poll-command.ts';
@@ -14,26 +15,11 @@ const recoveryMsMax = 180_000;
 /** The longest time from the start of a call until caller.mjs has printed its result, in ms. */
 const callMsMax = 5500;
 
-/** The versions of the web service, in the order of their rollout. */
-const webVersions = ['1.28', '1.29', '1.30', '1.31'];
-
-/** Replaces nginx. The last line of its page names the service, the version and the host. */
-const nginx = (version: string): string =>
-  `printf '<title>Welcome to nginx!</title>\\nshop ${version} on %s\\n' "$MACHINE" >/tmp/index.html; httpd -p 80 -h /tmp`;
-
-/** The commands that start the substitutes for the tutorial's images, by image name. */
-const substitutes = {
-  ...Object.fromEntries(webVersions.map((version) => [`nginx:${version}-alpine`, nginx(version)])),
-  // This version responds with 404, so its check fails.
-  'nginx:broken-alpine': 'httpd -p 80 -h /tmp',
-  'redis:7': "(nc -ll -p 6379 -e sh -c 'read -r _; echo +PONG' &)",
-};
-
 /** One line of caller.mjs. */
 export interface Call {
   readonly atMs: number;
   readonly from: string;
-  /** The service, version and host of the instance that responded, such as `shop 1.28 on host-a`. */
+  /** The service, version and host of the instance that responded, such as `shop-web 1.28 on host-b`. */
   readonly instance?: string;
   readonly lookupError?: string;
   readonly connectionError?: string;
@@ -76,25 +62,44 @@ export class Deployment {
     return this.hosts.filter(({ isRunning }) => isRunning);
   }
 
-  /** Starts hosts, and gives them substitutes for the images that the tutorial pulls. */
+  get #busybox(): string {
+    return join(this.#repository, '.cache/base-images/busybox-1.36.tar');
+  }
+
+  /** Starts hosts, and gives them the image `busybox`. */
   async boot(hosts: readonly Machine[] = this.hosts): Promise<void> {
-    const busybox = join(this.#repository, '.cache/base-images/busybox-1.36.tar');
     const prepare = async (host: Machine): Promise<void> => {
       await host.boot();
-      await host.docker('import', busybox, 'busybox');
-      for (const [image, start] of Object.entries(substitutes)) {
-        const command = JSON.stringify(['sh', '-c', `trap exit TERM; ${start}; sleep 1000000 & wait`]);
-        await host.docker('import', `--change=ENV MACHINE=${host.name}`, `--change=CMD ${command}`, busybox, image);
-      }
+      await host.docker('import', this.#busybox, 'busybox');
     };
     await Promise.all(hosts.map(prepare));
   }
 
+  /** Gives hosts substitutes for the images that the tutorial pulls. */
+  async importImages(hosts: readonly Machine[]): Promise<void> {
+    const importAll = async (host: Machine): Promise<void> => {
+      for (const args of importArguments(this.#busybox, this.#directory, host.name))
+        await host.docker('import', ...args);
+    };
+    await Promise.all(hosts.map(importAll));
+  }
+
   /** Follows the tutorial up to the first call by name, and returns the output of that call. */
-  async setUp(): Promise<string> {
-    await this.boot();
-    for (const step of [2, 3]) await this.workstation.follow(step);
+  async followTutorial(): Promise<string> {
+    await Promise.all([this.boot(), buildArchives(this.#busybox, this.#directory)]);
+    await Promise.all([this.importImages(this.hosts), this.workstation.follow(2)]);
+    await this.workstation.follow(3);
     return this.workstation.follow(4);
+  }
+
+  /** Sets up the cluster with an application that starts faster than the tutorial's: `web` on each host, and `db` on the last. */
+  async setUp(): Promise<void> {
+    await this.boot();
+    await this.workstation.follow(2);
+    const up = ['compose', '-f', join(import.meta.dirname, 'small-shop.yaml'), 'up', '-d'];
+    await Promise.all(this.hosts.map((host) => host.docker(...up, 'web', ...(host === this.hosts[2] ? ['db'] : []))));
+    await this.portolan(this.hosts[0], 'viewer', 'wait', '-min-healthy=3', 'shop');
+    await this.portolan(this.hosts[0], 'viewer', 'wait', 'shop-db');
   }
 
   /** Deploys a version of the web service as the tutorial does. By default, it is the one after the current version. */
@@ -125,9 +130,10 @@ export class Deployment {
     return (await this.callsSince(startMs)).filter(({ atMs }) => atMs <= endMs);
   }
 
-  /** Waits until each of the hosts reaches an instance on each of them, and has had no failure for a while. */
+  /** Waits until each of the hosts reaches the web servers on them, and has had no failure for a while. */
   async untilServed(hosts = this.runningHosts): Promise<void> {
     const names = hosts.map(({ name }) => name);
+    const servers = names.filter((name) => name !== this.hosts[0].name);
     let pending: readonly string[] = [];
     const startMs = Date.now();
     const isServed = async (): Promise<boolean> => {
@@ -135,7 +141,7 @@ export class Deployment {
       const calls = (await this.callsSince(sinceMs)).filter(({ from }) => names.includes(from));
       const reached = new Set(calls.map(({ from, instance }) => `${from} to ${instance?.split(' ').at(-1)}`));
       pending = [
-        ...names.flatMap((from) => names.map((to) => `${from} to ${to}`)).filter((pair) => !reached.has(pair)),
+        ...names.flatMap((from) => servers.map((to) => `${from} to ${to}`)).filter((pair) => !reached.has(pair)),
         ...calls.filter((call) => call.lookupError ?? call.connectionError).map((call) => JSON.stringify(call)),
       ];
       return pending.length === 0 && sinceMs > startMs;

@@ -5,13 +5,13 @@ import { type Call, loggedCalls, serve, startCaller, wrongAnswers } from '../cal
 import type { Deployment } from './deployment.ts';
 import * as events from './events.ts';
 
-/** The services beside `shop`. All use port 80, and a reboot can give each the address or host port of another. */
+/** The services beside `shop-web`. All use port 80, and a reboot can give each the address or host port of another. */
 const neighbours = {
   billing: ['--publish=80'],
   mail: ['--publish=80'],
   orders: ['--label=SERVICE_CLUSTER_PORTS=80'],
 };
-const services = ['shop', ...Object.keys(neighbours)];
+const services = ['shop-web', ...Object.keys(neighbours)];
 const caller = {
   name: 'second-caller',
   image: 'portolan',
@@ -54,7 +54,7 @@ export async function applyRandomEvents(
     const answers = await answersSince(startMs - overlapMs);
     assert.deepEqual(wrongAnswers(answers), [], title);
     const shopCalls = await deployment.callsSince(startMs - overlapMs);
-    const notFromShop = shopCalls.filter(({ instance }) => instance !== undefined && !instance.startsWith('shop '));
+    const notFromShop = shopCalls.filter(({ instance }) => instance !== undefined && !instance.startsWith('shop-web '));
     assert.deepEqual(notFromShop, [], title);
     totals.responses += answers.filter(({ atMs }) => atMs >= startMs).length;
   }

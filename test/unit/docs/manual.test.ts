@@ -105,6 +105,14 @@ const values = new Set([
   'portolan_version',
   'num_peers',
   'last_log_index',
+  // These are keys and values of a Compose file.
+  'container_name',
+  'depends_on',
+  'env_file',
+  'post_start',
+  'pre_stop',
+  'pull_policy',
+  'service_completed_successfully',
   // These are chains of the nftables table.
   'translate_received',
   'cluster_port',

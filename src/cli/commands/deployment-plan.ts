@@ -1,0 +1,44 @@
+import { CliError, command } from '../command.ts';
+import { loadText } from '../input.ts';
+import { formatTable } from '../text-formatting.ts';
+
+export const deploymentPlan = command({
+  name: 'deployment-plan',
+  summary: 'Plan a deployment for deploy/cluster.sh',
+  description: [
+    'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy" or "cluster.sh rollout". The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
+    'This command does not need a running agent. It changes nothing, and does not store its input.',
+  ],
+  flags: {
+    prepare: { kind: 'bool', help: 'Print the steps that pull and build the images, and that find what has changed.' },
+    service: { kind: 'string', value: 'NAME', help: 'Plan the rollout of this service. Default: all services.' },
+    host: { kind: 'list', value: 'HOST', help: 'A host of the rollout. Can be repeated.' },
+    'confirm-volumes': {
+      kind: 'list',
+      value: 'NAME',
+      help: 'Allow this service to get other volumes. Can be repeated.',
+    },
+    'force-recreate': { kind: 'bool', help: 'Replace containers that have not changed.' },
+  },
+  async run({ io, values, args, out, warn }) {
+    if (args.length > 0) throw new CliError(`Too many arguments (expected 0, got ${args.length})`, { usage: true });
+    const { formatStep, planDeployment, planPreparation, ReportError } = await import('../../deployment/index.ts');
+    const report = await loadText('Error reading the report', '-', io);
+    try {
+      const { refusals, warnings, rows, steps } = (values.prepare === true ? planPreparation : planDeployment)(report, {
+        service: values.service,
+        hosts: values.host ?? [],
+        confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
+        forcesRecreation: values['force-recreate'] === true,
+      });
+      if (refusals.length > 0) throw new CliError(refusals.map((text) => `${text}\n`).join('\n'));
+      if (rows.length > 0) warn(formatTable([['SERVICE', 'HOST', 'ACTION', 'IMAGE'], ...rows]));
+      for (const text of warnings) warn(`Warning: ${text}`);
+      for (const step of steps) out(formatStep(step));
+      out('end');
+      return 0;
+    } catch (error) {
+      throw error instanceof ReportError ? new CliError(error.message) : error;
+    }
+  },
+});

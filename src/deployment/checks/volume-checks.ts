@@ -1,0 +1,125 @@
+/** Checks that each container gets the files and the data that the user expects. */
+import { formatList } from '../../views/index.ts';
+import type { ContainerMount } from '../input/hosts.ts';
+import type { Mount } from '../input/project.ts';
+import {
+  declaresSeparateVolumes,
+  hostNames,
+  isActive,
+  isStateful,
+  type Placement,
+  type Site,
+  sitesOf,
+  type Situation,
+} from '../placement.ts';
+import { unknownHostsOf } from './project-checks.ts';
+
+const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
+
+/** Compose resolves a relative path on the workstation, and Docker then creates it on the host as an empty directory. */
+export function checkRelativePaths({ project, refusals }: Situation, { service, targets }: Placement): void {
+  for (const mount of service.mounts) {
+    if (mount.relativePath === undefined) continue;
+    const mountsOf = ({ containers }: Site): ContainerMount[] => containers.flatMap(({ mounts }) => mounts);
+    const lacking = targets.filter((site) => !mountsOf(site).some(({ source }) => source === mount.source));
+    if (lacking.length === 0) continue;
+    const current = lacking
+      .flatMap(mountsOf)
+      .find(({ target, source }) => target === mount.target && source.startsWith('/'));
+    const path =
+      current?.source ?? `/srv/${project.name}/${mount.relativePath.replace(/^(?:(?:\.{1,2}|~)(?:\/|$))+/, '')}`;
+    const remedy = {
+      configs: `Write the config's text in "content:", or give its path on the host:\n  file: ${path}`,
+      secrets: `Take the secret from a variable with "environment:", or give its path on the host:\n  file: ${path}`,
+      volumes: `Give the volume its path on the host:\n  device: ${path}`,
+      service: `Write its path on the host, or use a named volume or a config:\n  - ${path}:${mount.target}${mount.holdsData ? '' : ':ro'}`,
+    }[mount.section ?? 'service'];
+    refusals.push(
+      `${service.name} mounts ${mount.relativePath}, which is a path on this workstation and is not copied to ${hostNames(lacking)}. ${remedy}`,
+    );
+  }
+}
+
+/** Refuses what would separate a service from its data, unless the user has confirmed it. */
+export function checkVolumes(situation: Situation, placement: Placement, all: readonly Placement[]): void {
+  const { name } = placement.service;
+  if (situation.request.confirmedVolumes.includes(name)) return;
+  const refusal =
+    changedSource(placement) ?? changedHost(situation, placement) ?? splitVolume(situation, placement, all);
+  if (refusal !== undefined)
+    situation.refusals.push(`${refusal}\n  To deploy it as it is, add --confirm-volumes=${name}`);
+}
+
+function changedSource({ service, targets }: Placement): string | undefined {
+  for (const { host, containers } of targets) {
+    for (const old of containers.flatMap(({ mounts }) => mounts).filter(({ holdsData }) => holdsData)) {
+      const next = service.mounts.find(({ target }) => target === old.target);
+      // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
+      if (next?.relativePath !== undefined || keepsData(old, next, service.mounts)) continue;
+      const change =
+        next === undefined ? 'would no longer mount it' : `would get ${next.source || 'an empty volume'} instead`;
+      return `${service.name} on ${host.name} keeps ${old.target} in ${old.isAnonymous ? 'the anonymous volume ' : ''}${old.source}, and ${change}. Copy the data first, or keep that source.`;
+    }
+  }
+  return undefined;
+}
+
+/** @param next The new mount at the same path. Compose passes an anonymous volume on if nothing else is mounted there. */
+function keepsData(old: ContainerMount, next: Mount | undefined, all: readonly Mount[]): boolean {
+  if (old.isAnonymous && (next?.source ?? '') === '') return true;
+  return (next === undefined ? all : [next]).some(
+    ({ source }) => source.replace(/\/$/, '') === old.source.replace(/\/$/, ''),
+  );
+}
+
+function changedHost(situation: Situation, placement: Placement): string | undefined {
+  const { service, sites, targets, leaving } = placement;
+  // A job has no instances that callers could confuse, and zero replicas state that the service is to be removed.
+  if (service.isJob || targets.length === 0) return undefined;
+  const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
+  if (abandoned.length > 0) {
+    const hosts = abandoned.map(({ host }) => host.name).join(', ');
+    return `${service.name} has a writable volume on ${hostNames(abandoned)}, which would not move to ${hostNames(targets)}. Copy the data first, or keep the service there:\n  x-hosts: [${hosts}]`;
+  }
+  const named = service.mounts.filter(({ type, holdsData }) => type === 'volume' && holdsData);
+  const hasVolume = ({ host }: Site): boolean => named.some(({ source }) => host.filledVolumes.has(source));
+  for (const target of targets.filter((site) => isStateful(site) && !isActive(site))) {
+    const isNew = target.containers.length === 0;
+    const holders = sites.filter(
+      (site) => site !== target && (site.containers.length > 0 || (isNew && hasVolume(site))),
+    );
+    const others = holders.length > 0 ? holders : targets.filter((site) => site !== target);
+    if (declaresSeparateVolumes(target) && !others.some((site) => leaving.includes(site))) continue;
+    if (others.length > 0) {
+      return `${service.name} has a writable volume, so its data on ${target.host.name} would be separate from that on ${hostNames(others)}. Deploy it to one host. If each instance is meant to have its own data, declare that:\n  ${separateVolumesLine}`;
+    }
+    const unknown = isNew ? unknownHostsOf(situation, placement) : [];
+    if (unknown.length > 0) {
+      return `${service.name} has a writable volume, and its data may be on ${formatList(unknown.map(({ name }) => name))}, which cannot be examined.`;
+    }
+  }
+  return undefined;
+}
+
+/** A volume has the same name on each host, but not the same contents. */
+function splitVolume(
+  situation: Situation,
+  { service, targets }: Placement,
+  all: readonly Placement[],
+): string | undefined {
+  const volumes = service.mounts.filter(({ type, source }) => type === 'volume' && source !== '');
+  // A job's container has exited, so it is not active.
+  const added = targets.filter((site) => site.containers.length === 0 && !declaresSeparateVolumes(site));
+  for (const other of situation.project.services.values()) {
+    const shared = volumes.find((own) =>
+      other.mounts.some(({ source, holdsData }) => source === own.source && (holdsData || own.holdsData)),
+    );
+    if (other === service || shared === undefined) continue;
+    const otherSites =
+      all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
+    const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
+    if (apart.length === 0 || otherSites.length === 0) continue;
+    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in the volume ${shared.source}. Give both the same hosts:\n  x-hosts: [${otherSites.map(({ host }) => host.name).join(', ')}]`;
+  }
+  return undefined;
+}

@@ -1,0 +1,3 @@
+export { ReportError } from './input/report.ts';
+export { planDeployment, planPreparation } from './plan.ts';
+export { formatStep } from './steps/step.ts';

@@ -1,0 +1,246 @@
+/** Reads the output of `docker compose config`, in which Compose has merged, interpolated and normalized the files. */
+import { parse } from 'yaml';
+import { isDataMount } from '../../lib/index.ts';
+import { type Report, ReportError } from './report.ts';
+
+type Dictionary<T> = Readonly<Record<string, T>>;
+
+interface FileReference {
+  readonly source: string;
+  readonly target?: string;
+}
+
+/** The part of the Compose specification that affects a deployment. */
+interface ServiceDefinition {
+  readonly 'x-hosts'?: unknown;
+  readonly image?: string;
+  readonly build?: object;
+  readonly pull_policy?: string;
+  readonly scale?: number;
+  readonly deploy?: { readonly replicas?: number; readonly restart_policy?: { readonly condition?: string } };
+  readonly restart?: string;
+  readonly container_name?: string;
+  readonly hostname?: string;
+  readonly command?: unknown;
+  readonly environment?: Dictionary<unknown>;
+  readonly labels?: Dictionary<unknown>;
+  readonly dns?: string | readonly string[];
+  readonly ports?: readonly { readonly published?: string | number }[];
+  readonly network_mode?: string;
+  readonly networks?: Dictionary<{
+    readonly ipv4_address?: string;
+    readonly ipv6_address?: string;
+    readonly aliases?: readonly string[];
+  } | null>;
+  readonly ipc?: string;
+  readonly pid?: string;
+  readonly volumes?: readonly {
+    readonly type: string;
+    readonly source?: string;
+    readonly target: string;
+    readonly read_only?: boolean;
+  }[];
+  readonly volumes_from?: readonly string[];
+  readonly tmpfs?: string | readonly string[];
+  readonly configs?: readonly FileReference[];
+  readonly secrets?: readonly FileReference[];
+  readonly healthcheck?: { readonly test?: readonly string[]; readonly disable?: boolean };
+  readonly post_start?: readonly object[];
+  readonly pre_stop?: readonly object[];
+  readonly depends_on?: Dictionary<{
+    readonly condition?: string;
+    readonly required?: boolean;
+    readonly restart?: boolean;
+  }>;
+}
+
+type FileDefinitions = Dictionary<{ readonly file?: string; readonly content?: string; readonly environment?: string }>;
+
+interface ProjectDefinition {
+  readonly name: string;
+  readonly services: Dictionary<ServiceDefinition>;
+  readonly volumes?: Dictionary<{
+    readonly name?: string;
+    readonly driver_opts?: { readonly device?: string; readonly o?: string };
+  } | null>;
+  readonly networks?: Dictionary<{ readonly internal?: boolean } | null>;
+  readonly configs?: FileDefinitions;
+  readonly secrets?: FileDefinitions;
+}
+
+export interface Mount {
+  readonly type: string;
+  /** The name of the volume in Docker, or the path on the host. It is empty for an anonymous volume and for tmpfs. */
+  readonly source: string;
+  readonly target: string;
+  readonly holdsData: boolean;
+  /** The path as the file has it, if Compose has resolved it against a directory of the workstation. */
+  readonly relativePath?: string;
+  /** The top-level section that has the path, if it is not in the service's `volumes`. */
+  readonly section?: 'configs' | 'secrets' | 'volumes';
+}
+
+/** A config or secret that Compose copies into a container when it starts it. */
+export type CopiedFile = { readonly target: string } & ({ readonly content: string } | { readonly variable: string });
+
+export interface Dependency {
+  readonly name: string;
+  readonly condition: string;
+  readonly isRequired: boolean;
+  /** Whether the dependent service restarts when this one is updated. */
+  readonly restarts: boolean;
+  /** Whether the dependent service uses this one's network, processes or volumes. */
+  readonly isAttached: boolean;
+}
+
+export interface Service {
+  readonly name: string;
+  readonly project: string;
+  readonly definition: ServiceDefinition;
+  readonly image: string;
+  readonly replicas: number;
+  readonly mounts: readonly Mount[];
+  readonly copiedFiles: readonly CopiedFile[];
+  readonly dependencies: readonly Dependency[];
+  /** Whether another service waits for it to complete, as for a migration. */
+  readonly isJob: boolean;
+  readonly hasOnlyInternalNetworks: boolean;
+}
+
+export interface Project {
+  readonly name: string;
+  /** If false, Compose has taken the name from the directory. */
+  readonly isNamed: boolean;
+  /** The services of the active profiles. Each comes after its dependencies. */
+  readonly services: ReadonlyMap<string, Service>;
+}
+
+export function readProject(report: Report): Project {
+  const resolved = parseDefinition(report.find('project')?.text);
+  const unresolved = parseDefinition(report.find('project-with-relative-paths')?.text);
+  const definitions = new Map(Object.entries(resolved.services));
+  const awaited = new Set(
+    [...definitions.values()].flatMap(({ depends_on = {} }) =>
+      Object.keys(depends_on).filter((name) => depends_on[name]!.condition === 'service_completed_successfully'),
+    ),
+  );
+  const services = new Map<string, Service>();
+  const visited = new Set<string>();
+  const add = (name: string): void => {
+    if (visited.has(name)) return;
+    visited.add(name);
+    const definition = definitions.get(name)!;
+    const dependencies = dependenciesOf(definition).filter((each) => definitions.has(each.name));
+    for (const each of dependencies) add(each.name);
+    const networks = Object.keys(definition.networks ?? {});
+    services.set(name, {
+      name,
+      project: resolved.name,
+      definition,
+      image: definition.image ?? `${resolved.name}-${name}`,
+      replicas: definition.scale ?? definition.deploy?.replicas ?? 1,
+      mounts: [...volumesOf(name, resolved, unresolved), ...mountedFilesOf(definition, resolved, unresolved)],
+      copiedFiles: copiedFilesOf(definition, resolved),
+      dependencies,
+      isJob: awaited.has(name),
+      hasOnlyInternalNetworks: networks.length > 0 && networks.every((each) => resolved.networks?.[each]?.internal),
+    });
+  };
+  for (const name of definitions.keys()) add(name);
+  return { name: resolved.name, isNamed: report.find('named') !== undefined, services };
+}
+
+function parseDefinition(text = ''): ProjectDefinition {
+  // Compose escapes `$` in its output, so that the output is a valid Compose file again.
+  const unescape = (_: unknown, value: unknown): unknown =>
+    typeof value === 'string' ? value.replaceAll('$$', '$') : value;
+  let definition: Partial<ProjectDefinition> | null = null;
+  try {
+    definition = parse(text, unescape, { logLevel: 'error' });
+  } catch {
+    // The parser's message is omitted, because it quotes the file.
+  }
+  if (definition?.name === undefined) throw new ReportError('Cannot read the output of "docker compose config".');
+  return { ...definition, name: definition.name, services: definition.services ?? {} };
+}
+
+function dependenciesOf({
+  depends_on = {},
+  network_mode,
+  ipc,
+  pid,
+  volumes_from = [],
+}: ServiceDefinition): Dependency[] {
+  const attached = [
+    ...[network_mode, ipc, pid].flatMap((mode) => /^service:(.+)/.exec(mode ?? '')?.[1] ?? []),
+    ...volumes_from.map((each) => each.split(':')[0]),
+  ];
+  return Object.entries(depends_on).map(([name, { condition = 'service_started', required, restart }]) => ({
+    name,
+    condition,
+    isRequired: required !== false,
+    restarts: restart === true,
+    isAttached: attached.includes(name),
+  }));
+}
+
+const relative = (path: string | undefined): Pick<Mount, 'relativePath'> =>
+  path === undefined || path.startsWith('/') ? {} : { relativePath: path };
+
+function volumesOf(name: string, resolved: ProjectDefinition, unresolved: ProjectDefinition): Mount[] {
+  const { volumes = [], tmpfs = [] } = resolved.services[name]!;
+  const mounts = volumes.map(({ type, source = '', target, read_only }, index): Mount => {
+    const holdsData = isDataMount({ Type: type, Source: source, RW: read_only !== true });
+    const mount = { type, source, target: target.replace(/(?<=.)\/$/, ''), holdsData };
+    if (type === 'bind') return { ...mount, ...relative(unresolved.services[name]?.volumes?.[index]?.source) };
+    const { device, o = '' } = unresolved.volumes?.[source]?.driver_opts ?? {};
+    return {
+      ...mount,
+      source: resolved.volumes?.[source]?.name ?? source,
+      ...(/\bbind\b/.test(o) && { ...relative(device), section: 'volumes' }),
+    };
+  });
+  const temporary = [tmpfs]
+    .flat()
+    .map((each) => ({ type: 'tmpfs', source: '', target: each.split(':')[0]!, holdsData: false }));
+  return [...mounts, ...temporary];
+}
+
+/** Lists the configs and secrets of a service with their paths in the container. */
+function filesOf(definition: ServiceDefinition): { section: 'configs' | 'secrets'; name: string; target: string }[] {
+  return (['configs', 'secrets'] as const).flatMap((section) =>
+    (definition[section] ?? []).map(({ source, target = source }) => ({
+      section,
+      name: source,
+      target: target.startsWith('/') ? target : `${section === 'secrets' ? '/run/secrets' : ''}/${target}`,
+    })),
+  );
+}
+
+/** Compose implements `file:` as a bind mount. */
+function mountedFilesOf(
+  definition: ServiceDefinition,
+  resolved: ProjectDefinition,
+  unresolved: ProjectDefinition,
+): Mount[] {
+  return filesOf(definition).flatMap(({ section, name, target }) => {
+    const source = resolved[section]?.[name]?.file;
+    if (source === undefined) return [];
+    return { type: 'bind', source, target, holdsData: false, section, ...relative(unresolved[section]?.[name]?.file) };
+  });
+}
+
+function copiedFilesOf(definition: ServiceDefinition, project: ProjectDefinition): CopiedFile[] {
+  return filesOf(definition).flatMap(({ section, name, target }): CopiedFile[] => {
+    const { content, environment } = project[section]?.[name] ?? {};
+    if (environment !== undefined) return [{ target, variable: environment }];
+    return content === undefined ? [] : [{ target, content }];
+  });
+}
+
+/** Returns the restart policy in the terms of `restart:`. */
+export function restartPolicyOf({ definition: { restart = 'no', deploy } }: Service): string {
+  if (deploy?.restart_policy === undefined) return restart;
+  const { condition = 'any' } = deploy.restart_policy;
+  return { any: 'always', none: 'no' }[condition] ?? condition;
+}

@@ -1,0 +1,176 @@
+/** Decides on which hosts each service runs after the deployment. */
+import { isTrue, variablesOf } from '../registrator/index.ts';
+import { formatList } from '../views/index.ts';
+import type { Container, Host, UnknownHost } from './input/hosts.ts';
+import type { Project, Service } from './input/project.ts';
+
+/** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
+const stoppedExitCodes = [0, 137, 143];
+
+export interface Request {
+  /** The one service of a rollout. Without it, the whole project is deployed to the hosts in `x-hosts`. */
+  readonly service: string | undefined;
+  /** The hosts that a rollout names. */
+  readonly hosts: readonly string[];
+  /** The services that may get other volumes than they have. */
+  readonly confirmedVolumes: readonly string[];
+  readonly forcesRecreation: boolean;
+}
+
+export interface Situation {
+  readonly request: Request;
+  readonly project: Project;
+  readonly hosts: readonly Host[];
+  readonly unknownHosts: readonly UnknownHost[];
+  /** The reasons against the deployment. Each names the cause and the remedy. */
+  readonly refusals: string[];
+  readonly warnings: string[];
+}
+
+/** One service on one host. */
+export interface Site {
+  readonly service: Service;
+  readonly host: Host;
+  /** The service's containers without those of `docker compose run`, the oldest first. */
+  readonly containers: readonly Container[];
+}
+
+export interface Placement {
+  readonly service: Service;
+  /** The service on each reachable host. */
+  readonly sites: readonly Site[];
+  readonly targets: readonly Site[];
+  /** The sites whose containers are removed. */
+  readonly leaving: readonly Site[];
+}
+
+export function sitesOf({ project, hosts }: Situation, service: Service): readonly Site[] {
+  return hosts.map((host) => ({
+    service,
+    host,
+    containers: host.containers.filter(
+      (each) => each.project === project.name && each.service === service.name && !each.isOneOff,
+    ),
+  }));
+}
+
+/** Whether the service runs there, or an interrupted deployment was about to start it. */
+export function isActive({ containers }: Site): boolean {
+  return containers.some(({ status }) => status !== 'exited' && status !== 'dead');
+}
+
+/** Whether the service has a writable volume there, now or in its new version. A volume that tmpfs replaces does not count. */
+export function isStateful({ service, host, containers }: Site): boolean {
+  const isDeclared = (target: string): boolean => service.mounts.some((each) => each.target === target);
+  const imageVolumes = host.images.get(service.image)?.volumes ?? [];
+  return (
+    service.mounts.some(({ holdsData }) => holdsData) ||
+    imageVolumes.some((target) => !isDeclared(target)) ||
+    containers.some(({ mounts }) => mounts.some(({ holdsData, target }) => holdsData && !isDeclared(target)))
+  );
+}
+
+export const hostNames = (sites: readonly Site[]): string => formatList(sites.map(({ host }) => host.name));
+
+/** Returns the `SERVICE_` variables of the new version as the registrator reads them, by keys such as `cluster_ports`. */
+export function settingsOf({ service: { definition, image }, host }: Site): ReadonlyMap<string, string> {
+  const entries = (values: object = {}): [string, string][] =>
+    Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
+  const labels = { ...host.images.get(image)?.labels, ...Object.fromEntries(entries(definition.labels)) };
+  const variables = variablesOf(
+    labels,
+    entries(definition.environment).map((entry) => entry.join('=')),
+  );
+  return new Map(
+    variables
+      .filter(({ key, value, scope }) => value !== '' && (scope.kind === 'all' || key.startsWith('check_')))
+      .map(({ key, value }) => [key, value]),
+  );
+}
+
+export function declaresSeparateVolumes(site: Site): boolean {
+  return isTrue(settingsOf(site).get('separate_volumes') ?? '');
+}
+
+/** Returns the placements in the order of `depends_on`. */
+export function place(situation: Situation): readonly Placement[] {
+  const { request, project, refusals } = situation;
+  if (request.service === undefined) {
+    const placements = [...project.services.values()].map((service) => placeByFile(situation, service));
+    return placements.map((each) => (each.service.isJob ? withSingleRun(each, placements) : each));
+  }
+  const service = project.services.get(request.service);
+  if (service !== undefined && service.replicas > 0) return [placeRollout(situation, service)];
+  refusals.push(`${request.service} has no replicas in the Compose file.`);
+  return [];
+}
+
+function placeByFile(situation: Situation, service: Service): Placement {
+  const sites = sitesOf(situation, service);
+  const occupied = sites.filter(({ containers }) => containers.length > 0);
+  if (service.replicas === 0) return { service, sites, targets: [], leaving: occupied };
+  const names: unknown[] = [service.definition['x-hosts'] ?? []].flat();
+  if (names.length === 0 || !names.every((name) => typeof name === 'string')) {
+    const example = (occupied.length > 0 ? occupied : sites.slice(0, 1)).map(({ host }) => host.name).join(', ');
+    situation.refusals.push(
+      `${service.name} has no list of hosts. Add this line to the service:\n  x-hosts: [${example}]`,
+    );
+    return { service, sites, targets: [], leaving: [] };
+  }
+  const targets = select(situation, sites, names, `The x-hosts of ${service.name}`);
+  const isComplete = targets.length >= new Set(names).size;
+  return { service, sites, targets, leaving: isComplete ? occupied.filter((site) => !targets.includes(site)) : [] };
+}
+
+/** A job runs on its first host. It runs on another one only if it fills a volume that a service there waits for. */
+function withSingleRun(job: Placement, all: readonly Placement[]): Placement {
+  const volumes = job.service.mounts.filter(({ holdsData, source }) => holdsData && source !== '');
+  const readers = all
+    .filter(({ service }) => service.dependencies.some(({ name }) => name === job.service.name))
+    .filter(({ service }) => service.mounts.some((mount) => volumes.some(({ source }) => source === mount.source)))
+    .flatMap(({ targets }) => targets);
+  const needed = job.targets.filter(({ host }) => readers.some((reader) => reader.host === host));
+  const targets = needed.length > 0 ? needed : job.targets.slice(0, 1);
+  const unused = job.targets.filter((site) => !targets.includes(site) && site.containers.length > 0);
+  return { ...job, targets, leaving: [...job.leaving, ...unused] };
+}
+
+function placeRollout(situation: Situation, service: Service): Placement {
+  const { request, refusals, warnings } = situation;
+  const sites = sitesOf(situation, service);
+  if (request.hosts.length > 0) {
+    return { service, sites, targets: select(situation, sites, request.hosts, 'The arguments'), leaving: [] };
+  }
+  const occupied = sites.filter(({ containers }) => containers.length > 0);
+  const hasFailed = (site: Site): boolean =>
+    site.containers.length > service.replicas ||
+    site.containers.some(({ exitCode }) => !stoppedExitCodes.includes(exitCode));
+  const current = occupied.filter((site) => isActive(site) || (!isStateful(site) && hasFailed(site)));
+  const targets = current.length > 0 ? current : occupied;
+  const stopped = occupied.filter((site) => !targets.includes(site));
+  if (stopped.length > 0)
+    warnings.push(`${service.name} is stopped on ${hostNames(stopped)}, and is not updated there.`);
+  if (targets.length === 0) {
+    refusals.push(
+      `${service.name} runs on no host yet. Name its hosts:\n  cluster.sh rollout FILE ${service.name} HOST...`,
+    );
+  }
+  return { service, sites, targets, leaving: [] };
+}
+
+/** A name may omit the SSH user, because administrators who share a Compose file log in as different users. */
+function select(situation: Situation, sites: readonly Site[], names: readonly string[], origin: string): Site[] {
+  const withoutUser = (name: string): string => name.replace(/^.*@/, '');
+  const selected = names.flatMap((name) => {
+    const matches = (other: string): boolean => withoutUser(other) === withoutUser(name);
+    const site = sites.find(({ host }) => matches(host.name));
+    if (site !== undefined) return site;
+    situation.refusals.push(
+      situation.unknownHosts.some((host) => host.cause === 'unreachable' && matches(host.name))
+        ? `${origin} name ${name}, which does not respond.`
+        : `${origin} name ${name}, which the file "hosts" does not list. It lists ${hostNames(sites)}.`,
+    );
+    return [];
+  });
+  return [...new Set(selected)];
+}

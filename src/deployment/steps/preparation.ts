@@ -1,0 +1,64 @@
+/** Plans the steps that give each host its images, and that ask Compose what has changed. They change no container. */
+import { groupBy } from '../../views/index.ts';
+import type { Project, Service } from '../input/project.ts';
+import type { Placement, Site } from '../placement.ts';
+import type { PreparationStep } from './step.ts';
+
+export function preparationSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
+  const measured = [...new Set(placements.flatMap(hostsWithUnusedVolume))];
+  return [...measured.map((host) => ['measure_volumes', host] as const), ...targetSteps(project, placements)];
+}
+
+/** A volume outlives its container, so a service that gets a new host may have left its data on another one. */
+function hostsWithUnusedVolume({ service, sites, targets }: Placement): string[] {
+  const added = targets.filter(({ containers }) => containers.length === 0);
+  return sites
+    .filter((site) => site.containers.length === 0 && added.some((other) => other !== site))
+    .filter(({ host }) => service.mounts.some(({ source, holdsData }) => holdsData && host.volumes.has(source)))
+    .map(({ host }) => host.name);
+}
+
+function targetSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
+  const targets = placements.flatMap((each) => each.targets);
+  return [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]): PreparationStep[] => {
+    const byImage = new Map(sites.map(({ service }) => [service.image, sourceOf(project, service)]));
+    const sources = groupBy([...byImage.values()], imageStepOf);
+    const names = (kind: string): string[] => (sources.get(kind) ?? []).map(({ name }) => name);
+    const existing = sites.filter(({ containers }) => containers.length > 0);
+    return [
+      ...(['pull', 'try_pull', 'build'] as const).flatMap((kind) =>
+        sources.has(kind) ? [[kind, host, ...names(kind)] as const] : [],
+      ),
+      ...names('pull_or_build').map((name) => ['pull_or_build', host, name] as const),
+      ['inspect_images', host, ...byImage.keys()],
+      ...(existing.length > 0 ? [['dry_run', host, ...existing.map(({ service }) => service.name)] as const] : []),
+      ...existing.flatMap(fileComparisons),
+    ];
+  });
+}
+
+/** A worker often names the image that another service builds, and that service may run on other hosts. */
+function sourceOf(project: Project, service: Service): Service {
+  if (service.definition.build !== undefined) return service;
+  return (
+    [...project.services.values()].find((each) => each.image === service.image && each.definition.build) ?? service
+  );
+}
+
+/** Without a `pull_policy`, a failed pull is no error, because the image may exist only on the host. */
+function imageStepOf({ definition: { image, build, pull_policy: policy } }: Service): string {
+  if (build === undefined) return policy === undefined ? 'try_pull' : 'pull';
+  if (image === undefined || policy === 'build' || policy === 'never') return 'build';
+  return policy === 'always' ? 'pull' : 'pull_or_build';
+}
+
+/** Compose does not notice a change in the content of an inline config, or of a secret from the environment. */
+function fileComparisons({ service, host, containers }: Site): PreparationStep[] {
+  const container = containers.findLast(({ status }) => status !== 'created');
+  if (container === undefined) return [];
+  return service.copiedFiles.map((file) =>
+    'content' in file
+      ? ['compare_content', host.name, container.name, file.target, file.content]
+      : ['compare_variable', host.name, container.name, file.target, file.variable],
+  );
+}

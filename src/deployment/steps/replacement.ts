@@ -1,0 +1,118 @@
+/** Plans how the containers of one service on one host are replaced. */
+import type { Container } from '../input/hosts.ts';
+import { type Project, restartPolicyOf } from '../input/project.ts';
+import { isStateful, settingsOf, type Site } from '../placement.ts';
+import { namesOf, trialNameOf } from './leftovers.ts';
+import type { Condition, Step } from './step.ts';
+
+/** How long a container without a health check must run before it counts as working, in seconds. It detects a crash at the start. */
+const uncheckedSeconds = 5;
+
+export type Method = 'overlap' | 'swap' | 'trial' | 'recreate';
+
+/** The description of each method in the plan. */
+export const methodDescriptions: Readonly<Record<Method, string>> = {
+  overlap: 'replace without downtime',
+  swap: 'stop, then replace',
+  trial: 'stop, try, then replace',
+  recreate: 'recreate in place',
+};
+
+/**
+ * - `overlap` starts the new containers beside the old ones.
+ * - `swap` stops the old ones first, and keeps them until the new ones work. Compose would start the old ones again, so
+ *   Docker starts the new ones.
+ * - `trial` is for what only Compose can start. A one-off container shows that the new version works, before Compose
+ *   removes the old one.
+ * - `recreate` is plain `docker compose up`, which cannot return to the old containers.
+ */
+export function methodOf(project: Project, site: Site): Method {
+  const { service, containers } = site;
+  const {
+    container_name: containerName,
+    post_start: hooks,
+    network_mode: mode,
+    ports = [],
+    networks = {},
+  } = service.definition;
+  const isAttached = [...project.services.values()].some((each) =>
+    each.dependencies.some((other) => other.isAttached && (each === service || other.name === service.name)),
+  );
+  if (isStateful(site) || isAttached || previousOf(site).length === 0) return 'recreate';
+  const isExclusive =
+    containerName !== undefined ||
+    mode === 'host' ||
+    ports.some(({ published }) => !['', '0'].includes(String(published ?? ''))) ||
+    Object.values(networks).some((each) => each?.ipv4_address ?? each?.ipv6_address);
+  const isRegistered =
+    containers.some((each) => each.isRegistered && each.status === 'running') && !settingsOf(site).has('ignore');
+  if (isRegistered && !isExclusive) return 'overlap';
+  // `docker compose run` does not run hooks reliably.
+  if (hooks !== undefined) return 'recreate';
+  return containerName === undefined && service.copiedFiles.length === 0 ? 'swap' : 'trial';
+}
+
+/** Returns the containers to which a failed replacement returns. A program that has completed is not started again. */
+function previousOf(site: Site): readonly Container[] {
+  const running = site.containers.filter(({ status }) => status === 'running');
+  return running.length > 0 || mayComplete(site)
+    ? running
+    : site.containers.filter(({ status }) => status === 'exited');
+}
+
+/** Whether the service may be a task, for which the exit code 0 is a success. */
+export function mayComplete(site: Site): boolean {
+  const { service } = site;
+  const isCalled = service.definition.ports !== undefined || settingsOf(site).has('cluster_ports');
+  return service.isJob || (!isCalled && /^(?:no|on-failure)/.test(restartPolicyOf(service)));
+}
+
+export function awaitStep(site: Site): Step {
+  if (site.service.isJob) return ['await', 'completed', 0];
+  const settings = settingsOf(site);
+  const hasCheck = [...settings.keys()].some((key) => key.startsWith('check_'));
+  const staysRegistered = site.containers.some((each) => each.isRegistered) && (hasCheck || settings.has('name'));
+  const mustRegister = !settings.has('ignore') && (settings.has('cluster_ports') || staysRegistered);
+  const condition: Condition = mustRegister ? 'registered' : mayComplete(site) ? 'running-or-completed' : 'running';
+  const { test = ['NONE'], disable = false } = site.service.definition.healthcheck ?? {};
+  // The time also lets the agent register a container whose labels do not show that it has a service.
+  const isChecked = mustRegister && (hasCheck || (test[0] !== 'NONE' && !disable));
+  return ['await', condition, isChecked ? 0 : uncheckedSeconds];
+}
+
+export function drainSteps({ host }: Site, containers: readonly Container[], minimum: 0 | 1): Step[] {
+  const called = containers.filter(({ isRegistered, isServing }) => isRegistered && isServing);
+  return called.length > 0 ? [['drain', host.name, minimum, ...namesOf(called)]] : [];
+}
+
+/** @param isForced Whether the containers are replaced although Compose finds no change. */
+export function replacementSteps(site: Site, method: Method, isForced: boolean): readonly Step[] {
+  const { service, containers } = site;
+  const host = site.host.name;
+  const gate = awaitStep(site);
+  const recreate: Step[] = [['advise', returnAdvice(site)], isForced ? ['up', '--force-recreate'] : ['up'], gate];
+  if (method === 'recreate') return [...drainSteps(site, containers, 1), ...recreate];
+
+  const previous = previousOf(site);
+  const names = namesOf(previous);
+  const unused = namesOf(containers.filter((each) => !previous.includes(each)));
+  const keep: Step[] = [...(unused.length > 0 ? [['remove', host, ...unused] as const] : []), ['keep', host, ...names]];
+  const beside = ['--no-recreate', `--scale=${service.name}=${previous.length + service.replicas}`];
+  const stop: Step[] = [...drainSteps(site, previous, 1), ['stop', host, ...names]];
+  const remove: Step = ['remove', host, ...names];
+  if (method === 'overlap')
+    return [...keep, ['up', ...beside], gate, ['commit'], ...drainSteps(site, previous, 0), remove];
+  if (method === 'swap')
+    return [...keep, ['up', '--no-start', ...beside], ...stop, ['start_new'], gate, ['commit'], remove];
+  const trial = trialNameOf(site);
+  const endTrial: Step[] = previous.some((each) => each.isRegistered) ? [['drain', host, 1, trial]] : [];
+  return [...keep, ...stop, ['trial', trial], gate, ...endTrial, ['remove', host, trial], ['commit'], ...recreate];
+}
+
+function returnAdvice(site: Site): string {
+  const { image, imageId } = site.containers[0]!;
+  const warning = isStateful(site)
+    ? ', because the new version may have changed the data. Restore that if necessary'
+    : '';
+  return `The previous version of ${site.service.name} is not started automatically${warning}. To return, deploy the previous Compose file. Its image was ${image}. If that tag has moved, write:\n  image: ${imageId}\n  pull_policy: never`;
+}

@@ -1,0 +1,44 @@
+/** The steps that deploy/application.sh can take. Each is a function of that script, and one line of the planner's output. */
+
+type Names = readonly string[];
+
+/** What new containers must show. `registered` needs passing services, and `completed` the exit code 0. */
+export type Condition = 'registered' | 'running' | 'running-or-completed' | 'completed';
+
+export type PreparationStep =
+  | readonly ['pull', host: string, ...services: Names]
+  | readonly ['try_pull', host: string, ...services: Names]
+  | readonly ['pull_or_build', host: string, service: string]
+  | readonly ['build', host: string, ...services: Names]
+  | readonly ['inspect_images', host: string, ...images: Names]
+  | readonly ['measure_volumes', host: string]
+  | readonly ['dry_run', host: string, ...services: Names]
+  | readonly ['compare_content', host: string, container: string, path: string, content: string]
+  | readonly ['compare_variable', host: string, container: string, path: string, variable: string];
+
+export type Step =
+  /** Selects the host and the service of the next steps. An interrupted deployment ends here. */
+  | readonly ['begin', host: string, project: string, service: string, message: string]
+  /** Until `commit`, a failure removes the service's other containers and puts these into service again. */
+  | readonly ['keep', host: string, ...containers: Names]
+  | readonly ['commit']
+  /** Sets the text that is printed after a failure. */
+  | readonly ['advise', text: string]
+  | readonly ['up', ...options: Names]
+  /** Starts the containers that `up --no-start` has created. */
+  | readonly ['start_new']
+  /** Starts the new version as a one-off container. */
+  | readonly ['trial', name: string]
+  | readonly ['await', condition: Condition, stableSeconds: number]
+  /** With a minimum of 1, the containers are drained only if another instance is healthy. */
+  | readonly ['drain', host: string, minimum: 0 | 1, ...containers: Names]
+  | readonly ['stop' | 'remove' | 'resume', host: string, ...containers: Names]
+  | readonly ['rename', host: string, from: string, to: string];
+
+/** The words are escaped for `printf %b`, so that the script can split a line at spaces and expands nothing else. */
+export function formatStep(step: Step | PreparationStep): string {
+  const escape = (character: string): string =>
+    [...Buffer.from(character)].map((byte) => `\\0${byte.toString(8).padStart(3, '0')}`).join('');
+  // `\c` ends the output of printf, and so stands for an empty word.
+  return step.map((word) => String(word).replaceAll(/[^\w./:=@,-]/gu, escape) || '\\c').join(' ');
+}

@@ -1,0 +1,177 @@
+/** Simulates Docker, Compose and the agent of one host for deploy/cluster.sh. The planner is the real one. */
+import { formatStep, planDeployment, planPreparation } from '../../../src/deployment/index.ts';
+import { dryRunOutput, inspectedLine, type SampleContainer, serviceRows } from '../../helpers/deployment-report.ts';
+
+export interface Definition {
+  readonly container_name?: string;
+  readonly labels?: object;
+  readonly ports?: readonly object[];
+  readonly volumes?: readonly object[];
+}
+
+type Container = SampleContainer & { status: string; image: string };
+
+/** The host has the service `web` of the project `shop`, whose restart policy is `always`. */
+export class FakeHost {
+  /** The image in the Compose file. A container of `broken` fails its check, or is in a restart loop if it has none. */
+  image = 'old';
+  containers: Container[] = [];
+  /** The highest number of containers that have run at the same time. */
+  runningMax = 0;
+  /** Is called before each command that follows the plan, and between the requests of one Compose command. It may throw. */
+  beforeStep: () => void = () => {};
+  readonly #definition: Definition;
+  #hasPlanned = false;
+  #clock = 0;
+
+  constructor(definition: Definition) {
+    this.#definition = definition;
+    this.#start(this.#create());
+  }
+
+  /** Describes each container, as in `old running passing`. */
+  get state(): string[] {
+    return this.containers.map(({ image, status, check }) =>
+      [image, status, ...(status === 'running' && check ? [check] : [])].join(' '),
+    );
+  }
+
+  /** Docker starts every container that has ever run, even a stopped one, unless its port is taken. */
+  reboot(): void {
+    const started = this.containers.filter(({ status }) => status !== 'created');
+    for (const container of started) container.status = 'exited';
+    for (const container of started.toReversed())
+      if (!container.isOneOff && !this.#isPortTaken()) this.#start(container);
+  }
+
+  /** Runs a Docker command, and returns its output. */
+  docker(words: readonly string[], input: string): string {
+    if (words[0] === 'compose') return this.#config(words);
+    if (this.#hasPlanned) this.beforeStep();
+    const [command, ...args] = words.slice(2);
+    const named = this.containers.filter(({ name }) => args.includes(name));
+    switch (command) {
+      case 'compose':
+        return this.#compose(args);
+      case 'exec':
+        return this.#portolan(args.slice(args.lastIndexOf('portolan') + 1), input);
+      case 'ps':
+        return this.containers
+          .flatMap(({ name, isOneOff }) => (isOneOff && !args.includes('--quiet') ? [] : `${name}\n`))
+          .join('');
+      case 'inspect':
+        return named
+          .map((each) =>
+            args[1]!.startsWith('{"name"')
+              ? inspectedLine(each)
+              : `/${each.name} is ${each.status}${each.status === 'running' ? '' : ' with code 1'}, 0 restarts`,
+          )
+          .join('\n');
+      case 'image':
+        return '["sha256:2",{}]';
+      case 'start':
+        for (const each of named) this.#start(each);
+        return '';
+      case 'stop':
+        for (const each of named) this.#stop(each);
+        return '';
+      case 'rm':
+        for (const each of named) this.#remove(each);
+        return '';
+      case 'rename':
+        named[0]!.name = args[1]!;
+        return '';
+      case 'volume':
+      case 'version':
+      case 'logs':
+        return '';
+      default:
+        throw new Error(`unknown command: ${words.join(' ')}`);
+    }
+  }
+
+  #config(words: readonly string[]): string {
+    this.#hasPlanned = false;
+    if (words.includes('--no-interpolate')) return 'name: shop';
+    const web = { 'x-hosts': ['a'], image: this.image, restart: 'always', ...this.#definition };
+    return JSON.stringify({ name: 'shop', services: { web } });
+  }
+
+  #portolan([command, ...args]: readonly string[], input: string): string {
+    const named = this.containers.filter(({ name }) => args.includes(name) || args.includes(`-container=${name}`));
+    if (command === 'members') return 'Node\nnode-a 10.0.0.11:8301 alive server';
+    if (command === 'ps') return serviceRows(this.containers);
+    if (command === 'deployment-plan')
+      return args.includes('-help') ? '-prepare' : this.#plan(args.includes('-prepare'), input);
+    if (command === 'wait') {
+      if (named.every(({ check }) => check === 'passing')) return 'Passing';
+      throw new Error(named[0]!.check === undefined ? 'the container is not in service' : 'the check is critical');
+    }
+    // Another host is healthy, so no drain is refused.
+    const [from, to] = args.includes('-undo') ? (['drained', 'passing'] as const) : (['passing', 'drained'] as const);
+    for (const each of named) if (each.check === from) each.check = to;
+    return `Drained ${named.map(({ name }) => name).join(', ')}`;
+  }
+
+  #plan(isPreparation: boolean, report: string): string {
+    const request = { service: undefined, hosts: [], confirmedVolumes: [], forcesRecreation: false };
+    const { steps, refusals } = (isPreparation ? planPreparation : planDeployment)(report, request);
+    if (refusals.length > 0) throw new Error(refusals.join());
+    this.#hasPlanned = !isPreparation;
+    // A simulated container shows at once whether it works.
+    return [...steps.map((step) => formatStep(step[0] === 'await' ? ['await', step[1], 0] : step)), 'end'].join('\n');
+  }
+
+  #compose(args: readonly string[]): string {
+    const own = (): Container[] => this.containers.filter(({ isOneOff }) => !isOneOff);
+    if (args.includes('--dry-run'))
+      return dryRunOutput(own().map((each) => ({ ...each, isOutdated: each.image !== this.image })));
+    if (args.includes('run'))
+      this.#start(Object.assign(this.#create(args[args.indexOf('--name') + 1]), { isOneOff: true }));
+    if (!args.includes('up')) return '';
+    const scale = Number(/--scale=web=(\d+)/.exec(args.join(' '))?.[1] ?? 1);
+    if (own().length > scale) throw new Error('Compose would choose the container to remove');
+    for (const old of args.includes('--no-recreate') ? [] : own().filter(({ image }) => image !== this.image)) {
+      const next = this.#create(`0123456789ab_${old.name}`);
+      for (const request of [() => this.#stop(old), () => this.#remove(old), () => (next.name = old.name)]) {
+        this.beforeStep();
+        request();
+      }
+    }
+    while (own().length < scale) this.#create();
+    if (args.includes('--no-start')) return '';
+    this.beforeStep();
+    for (const each of own()) this.#start(each);
+    return '';
+  }
+
+  #create(name = this.#definition.container_name ?? `shop-web-${this.#clock + 1}`): Container {
+    if (this.containers.some((each) => each.name === name)) throw new Error(`the name ${name} is in use`);
+    const mounts = this.#definition.volumes === undefined ? {} : { '/data': 'data' };
+    const container = { name, service: 'web', image: this.image, status: 'created', at: ++this.#clock, mounts };
+    this.containers.push(container);
+    return container;
+  }
+
+  #isPortTaken(): boolean {
+    return this.#definition.ports !== undefined && this.containers.some(({ status }) => status === 'running');
+  }
+
+  #start(container: Container): void {
+    if (container.status === 'running') return;
+    if (this.#isPortTaken()) throw new Error('the port is already allocated');
+    const isBroken = container.image === 'broken';
+    if (this.#definition.labels !== undefined) container.check = isBroken ? 'critical' : 'passing';
+    container.status = isBroken && container.check === undefined ? 'restarting' : 'running';
+    this.runningMax = Math.max(this.runningMax, this.containers.filter(({ status }) => status === 'running').length);
+  }
+
+  #stop(container: Container): void {
+    if (container.status !== 'created') container.status = 'exited';
+  }
+
+  #remove(container: Container): void {
+    if (container.status === 'running') throw new Error('the container is running');
+    this.containers = this.containers.filter((each) => each !== container);
+  }
+}

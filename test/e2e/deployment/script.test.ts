@@ -1,0 +1,170 @@
+// Runs `cluster.sh deploy` and `rollout` against a simulated host, and interrupts them at every step.
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type Definition, FakeHost } from './fake-host.ts';
+import { FakeWorkstation } from './fake-workstation.ts';
+
+const timeout = 300_000;
+const labels = { SERVICE_CLUSTER_PORTS: '80', SERVICE_CHECK_TCP: 'true' };
+const services: Readonly<Record<string, Definition>> = {
+  'a stateless service': { labels },
+  'a fixed port': { labels, ports: [{ published: '80' }] },
+  'a fixed name': { labels, container_name: 'web' },
+  'a worker': {},
+  'a volume': { labels, volumes: [{ type: 'volume', source: 'data', target: '/data' }] },
+};
+
+const workstation = new FakeWorkstation();
+beforeAll(() => workstation.start());
+afterAll(() => workstation.close());
+
+function hostWith(definition: Definition, image: string): FakeHost {
+  const host = Object.assign(new FakeHost(definition), { image });
+  workstation.docker = (args, input) => host.docker(args, input);
+  return host;
+}
+
+describe.each(Object.entries(services))('the deployment of %s', { timeout }, (name, definition) => {
+  const serving = (image: string): string[] => [`${image} running${definition.labels ? ' passing' : ''}`];
+
+  describe.each(['new', 'broken'])('with a %s version', (image) => {
+    const brokenState = definition.volumes ? ['broken running critical'] : serving('old');
+    const finalState = image === 'new' ? serving('new') : brokenState;
+
+    /** Interrupts the deployment before each of its steps in turn, until one deployment has no further step. */
+    async function atEveryStep(
+      interrupt: (host: FakeHost, isFirst: boolean) => void,
+      check: (host: FakeHost, step: number) => Promise<void>,
+    ): Promise<number> {
+      for (let step = 1; ; step++) {
+        const host = hostWith(definition, image);
+        let count = 0;
+        host.beforeStep = () => {
+          if (++count >= step) interrupt(host, count === step);
+        };
+        await workstation.run('deploy');
+        host.beforeStep = () => {};
+        if (count < step) return count;
+        await check(host, step);
+        if (name !== 'a stateless service') expect(host.runningMax, `step ${step}`).toBe(1);
+      }
+    }
+
+    test('one version serves after Ctrl-C or a closed terminal at any step', async () => {
+      let signals = 0;
+      const steps = await atEveryStep(
+        (_, isFirst) => isFirst && workstation.interrupt(signals++ % 2 === 0 ? 'SIGINT' : 'SIGHUP'),
+        async ({ state }, step) => expect([serving('old'), finalState], `step ${step}`).toContainEqual(state),
+      );
+      expect(steps).toBeGreaterThan(5);
+    });
+
+    test('the same command completes the work after a lost connection or a reboot at any step', async () => {
+      const disconnect = (): never => {
+        throw new Error('the connection is lost');
+      };
+      const steps = await atEveryStep(disconnect, async (host, step) => {
+        const interrupted = structuredClone(host.containers);
+        for (const reboots of (definition.volumes ?? definition.ports) ? [false, true] : [false]) {
+          host.containers = structuredClone(interrupted);
+          if (reboots) host.reboot();
+          const { code, output } = await workstation.run('deploy');
+          expect([code, host.state], `step ${step}, reboot ${reboots}:\n${output}`).toEqual([
+            image === 'new' ? 0 : 1,
+            finalState,
+          ]);
+          expect(host.containers[0]!.name).toMatch(/^(?:web|shop-web-\d+)$/);
+        }
+      });
+      expect(steps).toBeGreaterThan(5);
+    });
+  });
+});
+
+describe('the script', { timeout }, () => {
+  /** Returns the output and the Docker commands of a run. `respond` can replace the host's response. */
+  async function record(command: string, variables = {}, respond?: (call: string) => string | undefined) {
+    const host = hostWith({ labels }, 'new');
+    const calls: string[] = [];
+    workstation.docker = (args, input) => {
+      calls.push(args.join(' '));
+      return (
+        respond?.(args.join(' ')) ??
+        host.docker(args[0] === 'run' ? ['-H', '', 'exec', 'portolan', ...args.slice(8)] : args, input)
+      );
+    };
+    return { ...(await workstation.run(command, variables)), calls, state: host.state };
+  }
+  const unchanged = ['old running passing'];
+
+  test('a dry run changes no container', async () => {
+    expect(await record('deploy --dry-run')).toMatchObject({ code: 0, state: unchanged });
+  });
+
+  test('prints how to return from a broken version with a volume', async () => {
+    hostWith(services['a volume']!, 'broken');
+    expect((await workstation.run('deploy')).output).toMatch(/may have changed the data.* Its image was old\./);
+  });
+
+  test.each([
+    ['rollout compose.yaml web', {}, '--project-directory .'],
+    ['rollout -f compose.yaml web', {}, '-f compose.yaml'],
+    ['rollout other.yaml web', {}, '-f other.yaml'],
+    ['rollout compose.yaml -f other.yaml web a', {}, '-f compose.yaml -f other.yaml'],
+    ['rollout compose.yaml web', { COMPOSE_FILE: 'compose.yaml:other.yaml' }, ''],
+    ['rollout compose.yaml web', { COMPOSE_FILE: 'other.yaml' }, '-f compose.yaml'],
+    ['deploy --profile=jobs -p shop', {}, '--profile jobs -p shop'],
+  ])('%s with %j passes "%s" to Compose', async (command, variables, options) => {
+    const files = ['compose.yaml', 'other.yaml'].map((file) => join(workstation.directory, file));
+    for (const file of files) writeFileSync(file, '');
+    const { code, calls } = await record(command, variables);
+    for (const file of files) rmSync(file);
+    const passed = calls.flatMap((call) => /compose (.*?) ?(?:config|pull|--dry-run|--progress)/.exec(call)?.[1] ?? []);
+    expect([code, [...new Set(passed)]]).toEqual([0, [options]]);
+  });
+
+  test('with agents of 0.3.0, the workstation plans the deployment, or refuses if it has no Docker', async () => {
+    const withOldAgents = (version: () => string) => (call: string) => {
+      if (call.endsWith('deployment-plan -help')) throw new Error('unknown command');
+      return call === 'version' ? version() : undefined;
+    };
+    const local = await record(
+      'deploy',
+      { PORTOLAN_IMAGE: 'next' },
+      withOldAgents(() => '28'),
+    );
+    expect(local).toMatchObject({ code: 0, state: ['new running passing'] });
+    const refused = await record(
+      'deploy',
+      {},
+      withOldAgents(() => expect.fail('no daemon')),
+    );
+    expect(refused).toMatchObject({
+      code: 1,
+      state: unchanged,
+      output: expect.stringContaining("'cluster.sh upgrade'"),
+    });
+  });
+
+  test('an incomplete list of hosts causes no false success', async () => {
+    const responses = {
+      ' members$': 'Node\nnode-a 10.0.0.11:8301 alive server\nnode-b 10.0.0.12:8301 alive client',
+      ' node -e ': 'node-a',
+      ' -cluster ': JSON.stringify([{ node: 'node-b', reportAgeMs: 1, rows: [{ container: 'shop-web-1' }] }]),
+    };
+    const respond = (call: string) =>
+      Object.entries(responses).find(([pattern]) => new RegExp(pattern).test(call))?.[1];
+    expect(await record('deploy', {}, respond)).toMatchObject({
+      code: 1,
+      state: unchanged,
+      output: expect.stringContaining('node-b is a member'),
+    });
+    expect(await record('deploy --ignore-unlisted', {}, respond)).toMatchObject({ code: 0 });
+  });
+
+  test('a plan that was cut off is not run', async () => {
+    const respond = (call: string) => (call.endsWith('deployment-plan') ? 'stop a shop-web-1' : undefined);
+    expect(await record('deploy', {}, respond)).toMatchObject({ code: 1, state: unchanged });
+  });
+});

@@ -1,0 +1,80 @@
+/** Substitutes for the images of compose/shop, because no image can be pulled. PostgreSQL and the proxy's nginx are real. */
+import { execFile } from 'node:child_process';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+
+/** The versions of the web service, in the order of their deployment. */
+export const webVersions = ['1.28', '1.29'];
+
+const postgresUser = 999;
+const dataDirectory = '/var/lib/postgresql/data';
+
+const files = {
+  'etc/passwd': `root:x:0:0::/:/bin/sh\npostgres:x:${postgresUser}:${postgresUser}::/:/bin/sh\n`,
+  'etc/nginx/nginx.conf':
+    'user root root; daemon off; events {} http { access_log off; include /etc/nginx/conf.d/*.conf; }',
+  'etc/nginx/conf.d/default.conf': '',
+  'start-postgres': `
+    if [ ! -e $PGDATA/PG_VERSION ]; then
+      echo "$POSTGRES_PASSWORD" >/tmp/password
+      initdb --no-sync --pwfile=/tmp/password
+      echo host all all all scram-sha-256 >>$PGDATA/pg_hba.conf
+    fi
+    exec postgres -h '*' -k '' -c fsync=off`,
+};
+
+/** Writes the archives nginx.tar and postgres.tar, which add this machine's programs to BusyBox. */
+export async function buildArchives(busybox: string, directory: string): Promise<void> {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, 'files', path)), { recursive: true });
+    writeFileSync(join(directory, 'files', path), text);
+  }
+  const script = `
+    cd "$2"
+    busybox=$1 postgres=${postgresDirectory()}
+    create_root() {
+      root=$1; shift
+      mkdir $root; tar -xf "$busybox" -C $root; cp -r files/. $root
+      cp -L --parents "$@" $(ldd "$@" | grep -o '/[^ ]*\\.so[^ :]*' | sort -u) $root
+    }
+    create_root nginx /usr/sbin/nginx
+    mkdir -p nginx/var/lib/nginx nginx/var/log/nginx
+    create_root postgres $postgres/bin/postgres $postgres/bin/initdb $postgres/bin/psql $postgres/bin/pg_isready \\
+      $postgres/lib/plpgsql.so $postgres/lib/dict_snowball.so
+    cp -r --parents /usr/share/postgresql /usr/share/zoneinfo/Etc postgres
+    install -d -o ${postgresUser} -m 700 postgres${dataDirectory}
+    for root in nginx postgres; do tar -cf $root.tar -C $root .; done`;
+  await promisify(execFile)('sh', ['-ec', script, '-', busybox, directory]);
+}
+
+const postgresDirectory = (): string => `/usr/lib/postgresql/${readdirSync('/usr/lib/postgresql')[0]}`;
+
+/** Returns the arguments of `docker import` for each image of a host. */
+export function importArguments(busybox: string, directory: string, host: string): readonly (readonly string[])[] {
+  const image = (name: string, archive: string, ...changes: string[]): string[] => [
+    ...changes.map((change) => `--change=${change}`),
+    archive,
+    name,
+  ];
+  // The last line of the page names the service, the version and the host. Without a page, the check fails with 404.
+  const web = (version: string, page: string): string[] => {
+    const script = `trap exit TERM; ${page} httpd -p 80 -h /tmp; sleep 1000000 & wait`;
+    return image(`nginx:${version}-alpine`, busybox, `CMD ${JSON.stringify(['sh', '-c', script])}`);
+  };
+  const pageOf = (version: string): string =>
+    `printf '<title>Welcome to nginx!</title>\\nshop-web ${version} on ${host}\\n' >/tmp/index.html;`;
+  const postgres = image(
+    'postgres:17',
+    join(directory, 'postgres.tar'),
+    `ENV PATH=/bin:${postgresDirectory()}/bin PGDATA=${dataDirectory}`,
+    `USER ${postgresUser}`,
+    `VOLUME ${dataDirectory}`,
+    'STOPSIGNAL SIGINT',
+    'CMD ["sh", "-e", "/start-postgres"]',
+  );
+  const proxy = image('nginx:stable-alpine', join(directory, 'nginx.tar'), 'CMD ["/usr/sbin/nginx"]');
+  if (host === 'host-a') return [proxy, postgres];
+  const servers = [...webVersions.map((version) => web(version, pageOf(version))), web('broken', '')];
+  return host === 'host-c' ? [...servers, postgres] : servers;
+}

@@ -1,0 +1,62 @@
+/** Writes the output of Docker and of the agent that deploy/application.sh reports to the planner. */
+
+export interface SampleContainer {
+  name: string;
+  project?: string;
+  /** By default, it is the middle of a name such as `shop-web-1`. */
+  service?: string;
+  isOneOff?: boolean;
+  image?: string;
+  status?: string;
+  exitCode?: number;
+  restartCount?: number;
+  /** The time of its creation and start, in seconds. */
+  at?: number;
+  /** The sources of its writable mounts by their targets. A source that is not a path is a volume. */
+  mounts?: Readonly<Record<string, string>>;
+  /** The state of its service. Without it, the container is not registered. */
+  check?: 'passing' | 'critical' | 'drained' | undefined;
+  /** Whether Compose would recreate it. */
+  isOutdated?: boolean;
+}
+
+export function inspectedLine(container: SampleContainer): string {
+  const { name, project = 'shop', status = 'running', at = 0, mounts = {} } = container;
+  const time = new Date(at * 1000).toISOString();
+  return JSON.stringify({
+    name: `/${name}`,
+    image: container.image ?? 'app:1',
+    imageId: 'sha256:111111111111aaaa',
+    project,
+    service: container.service ?? name.split('-')[1],
+    oneOff: container.isOneOff ? 'True' : 'False',
+    created: time,
+    restartCount: container.restartCount ?? 0,
+    state: { Status: status, ExitCode: container.exitCode ?? 0, StartedAt: time },
+    mounts: Object.entries(mounts).map(([Destination, source]) => ({
+      Destination,
+      RW: true,
+      ...(source.startsWith('/') ? { Type: 'bind', Source: source } : { Type: 'volume', Name: source, Source: '/v' }),
+    })),
+  });
+}
+
+const isRunning = ({ status = 'running' }: SampleContainer): boolean => status === 'running';
+
+export function serviceRows(containers: readonly SampleContainer[]): string {
+  const rows = containers
+    .filter((each) => isRunning(each) && each.check !== undefined)
+    .map(({ name, check }) => ({
+      container: name,
+      address: '10.0.0.11:56000',
+      checks: [check === 'drained' ? { id: '_service_maintenance:x', status: 'critical' } : { id: 'x', status: check }],
+    }));
+  return JSON.stringify(rows);
+}
+
+export function dryRunOutput(containers: readonly SampleContainer[]): string {
+  return containers
+    .filter((each) => each.isOutdated || isRunning(each))
+    .map(({ name, isOutdated }) => ` Container ${name} ${isOutdated ? 'Recreate' : 'Running'} `)
+    .join('\n');
+}

@@ -1,0 +1,211 @@
+import { describe, expect, test } from 'vitest';
+import { planDeployment } from '../../../src/deployment/index.ts';
+import {
+  anonymous,
+  called,
+  database,
+  db,
+  needs,
+  on,
+  plan,
+  prepare,
+  reportOf,
+  requestOf,
+  type Sample,
+  volume,
+  web,
+} from './sample.ts';
+
+function refusalOf(sample: Sample): string {
+  const { refusal, steps } = plan(sample);
+  expect(refusal === '' || steps.length === 0).toBe(true);
+  return refusal;
+}
+
+describe('relative paths', () => {
+  test.each(['./postgres', '~/postgres'])('%s is refused with the path that the container has', (source) => {
+    const running = { a: [{ ...db, mounts: { '/data': '/srv/social/postgres' } }] };
+    const sample = { services: { db: volume(source) }, running, rollout: 'db' };
+    expect(refusalOf(sample)).toMatch(/is not copied to a\..*\n {2}- \/srv\/social\/postgres:\/data$/);
+    expect(prepare(sample)).toEqual([]);
+  });
+
+  test('one that the container already has is accepted on that host only', () => {
+    const running = { a: [{ ...db, mounts: { '/data': '/home/me/shop/postgres' } }] };
+    const services = { db: volume('./postgres') };
+    expect(refusalOf({ services, running, rollout: 'db' })).toBe('');
+    expect(refusalOf({ services, running, rollout: 'db a b', confirm: ['db'] })).toContain('is not copied to b.');
+  });
+
+  test.each([
+    [{ secrets: [{ source: 'key' }] }, { secrets: { key: { file: './key' } } }, 'file: /srv/shop/key'],
+    [{ configs: [{ source: 'logs' }] }, { configs: { logs: { file: './logs.xml' } } }, '"content:"'],
+    [volume('data'), { volumes: { data: { driver_opts: { o: 'bind', device: './pg' } } } }, 'device: /srv/shop/pg'],
+  ])('a path in a top-level section is refused: %j', (service, topLevel, line) => {
+    expect(refusalOf({ services: { db: { ...on('a'), ...service } }, topLevel })).toContain(line);
+  });
+});
+
+describe('writable volumes', () => {
+  const stopped = { ...db, status: 'exited' };
+
+  test.each<[string, Partial<Sample>, object, RegExp]>([
+    ['a further host', { rollout: 'db b', running: { a: [db] } }, {}, /on b would be separate from that on a/],
+    ['two hosts at once', {}, on('a', 'b'), /SERVICE_SEPARATE_VOLUMES/],
+    ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: \[a\]/],
+    ['a move while it is stopped', { running: { a: [stopped] } }, on('b'), /separate from that on a/],
+    ['a return to a stopped copy', { rollout: 'db a', running: { a: [stopped], b: [db] } }, {}, /from that on b/],
+    ['a choice between stopped copies', { rollout: 'db', running: { a: [stopped], b: [stopped] } }, {}, /separate/],
+    ['a move after "compose down"', { sections: { 'volume-sizes a': 'shop_data 40MB' } }, on('b'), /from that on a/],
+    ['a host beside an unreachable one', { rollout: 'db b', sections: { 'unreachable a': '' } }, {}, /may be on a/],
+    ['another volume', { running: { a: [db] } }, { ...on('a'), ...volume('other') }, /would get shop_other/],
+    ['a removed volume', { running: { a: [db] } }, { ...on('a'), volumes: [] }, /would no longer mount it/],
+    [
+      'a name for an anonymous volume',
+      { running: { a: [{ ...db, mounts: { '/data': anonymous } }] } },
+      on('a'),
+      /anonymous/,
+    ],
+    ["an image's volume on two hosts", { imageVolumes: ['/data'] }, { ...on('a', 'b'), volumes: [] }, /separate/],
+  ])('%s needs a confirmation', (_, sample, service, cause) => {
+    const services = { db: { ...database, ...service } };
+    expect(refusalOf({ ...sample, services })).toMatch(cause);
+    expect(refusalOf({ ...sample, services })).toContain('--confirm-volumes=db');
+    expect(refusalOf({ ...sample, services, confirm: ['db'] })).toBe('');
+  });
+
+  test('the empty volume that Compose creates on other hosts is measured, and does not count', () => {
+    const sample = {
+      services: { db: { ...database, ...on('b') } },
+      sections: { 'volumes a': 'shop_data', 'volume-sizes a': 'shop_data 0B' },
+    };
+    expect(prepare(sample)).toContain('measure_volumes a');
+    expect(refusalOf(sample)).toBe('');
+  });
+
+  test.each([{ SERVICE_SEPARATE_VOLUMES: 'true' }, { 'portolan.separate-volumes': 'yes' }])(
+    '%j allows a further host, but no move',
+    (labels) => {
+      const running = { a: [db] };
+      expect(refusalOf({ services: { db: { ...database, labels, ...on('a', 'b') } }, running })).toBe('');
+      expect(refusalOf({ services: { db: { ...database, labels, ...on('b') } }, running })).toContain('would not move');
+    },
+  );
+
+  test("the Docker socket and the time zone are not a service's data", () => {
+    for (const path of ['/var/run/docker.sock', '/etc/localtime']) {
+      expect(refusalOf({ services: { proxy: { ...on('a', 'b'), ...volume(path, path) } } })).toBe('');
+    }
+  });
+
+  test('services that share a volume must share a host', () => {
+    const reader = { volumes: [{ type: 'volume', source: 'data', target: '/static', read_only: true }] };
+    const services = { app: { ...on('a'), ...volume('data') }, proxy: { ...on('b'), ...reader } };
+    expect(refusalOf({ services })).toMatch(
+      /proxy on b would not see the files that app has on a.*\n {2}x-hosts: \[a\]/,
+    );
+  });
+});
+
+describe('a dependency on another host', () => {
+  const sample = (caller: object, callee: object, topLevel = {}): Sample => ({
+    services: { web: { ...on('a'), ...needs('db'), ...caller }, db: { ...on('b'), ...called, ...callee } },
+    topLevel: { networks: { back: { internal: true } }, ...topLevel },
+  });
+  const url = (host: string) => ({ environment: { URL: `postgres://app:secret@${host}:5432/app` } });
+
+  test.each<[object, object, string]>([
+    [{ dns: undefined }, {}, 'dns: 172.17.0.1'],
+    [{ dns: ['8.8.8.8'] }, {}, 'dns: 172.17.0.1'],
+    [{}, { labels: {} }, 'SERVICE_CLUSTER_PORTS'],
+    [{}, { networks: { back: null } }, 'all networks of db are internal'],
+    [{ network_mode: 'host' }, {}, "short names do not work in the host's network"],
+    [{ network_mode: 'service:db' }, {}, 'x-hosts: [b]'],
+    [url('postgres'), { container_name: 'postgres' }, 'the name postgres resolves only on its own host'],
+    [url('db'), { labels: { SERVICE_CLUSTER_PORTS: '5432', SERVICE_NAME: 'pg' } }, 'SERVICE_ALIAS: pg'],
+  ])('%j calling %j is refused', (caller, callee, line) => {
+    expect(refusalOf(sample(caller, callee))).toContain(line);
+    expect(refusalOf(sample(caller, callee))).not.toContain('secret');
+  });
+
+  test.each<[object, object]>([
+    [url('db'), { container_name: 'postgres' }],
+    [{ dns: undefined, ...on('b') }, { labels: {} }],
+    [{}, { labels: {}, environment: { SERVICE_CLUSTER_PORTS: '5432' } }],
+    [url('pg.virtual.consul'), { labels: { SERVICE_NAME: 'pg' }, ports: [{ published: '5432' }] }],
+    [needs('db', { required: false }), { labels: {} }],
+  ])('%j calling %j is accepted', (caller, callee) => {
+    expect(refusalOf(sample(caller, callee))).toBe('');
+  });
+
+  test('a rollout only warns where the service already runs', () => {
+    const rollout = { ...sample({ dns: undefined }, {}), running: { a: [web], b: [{ ...db, mounts: {} }] } };
+    expect(plan({ ...rollout, rollout: 'web' })).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('dns:'),
+    });
+    expect(refusalOf({ ...rollout, rollout: 'web c' })).toContain('dns:');
+  });
+});
+
+describe('the project and its hosts', () => {
+  test('deploy needs a name, and a rollout only if it would start a second copy', () => {
+    const sample = { services: { web: on('a') }, isNamed: false };
+    expect(refusalOf(sample)).toMatch(/\n {2}name: shop$/);
+    expect(refusalOf({ ...sample, rollout: 'web a' })).toBe('');
+    const running = { a: [{ name: 'site-web-1', project: 'site' }] };
+    expect(refusalOf({ ...sample, rollout: 'web a', running })).toMatch(/beside site-web-1[^]*name: site$/);
+  });
+
+  test.each([{}, on(), { 'x-hosts': { a: 1 } }])('a service with %j is refused with its current hosts', (hosts) => {
+    expect(refusalOf({ services: { web: hosts }, running: { b: [web], c: [web] } })).toContain('x-hosts: [b, c]');
+  });
+
+  test('a host may be one string, and may name a user, but must be listed', () => {
+    expect(plan({ services: { web: { 'x-hosts': 'admin@b' } } }).actions).toEqual(['web b create']);
+    expect(refusalOf({ services: { web: on('d') } })).toContain('name d, which the file "hosts" does not list');
+  });
+
+  test('a migration with a restart policy is refused', () => {
+    const services = {
+      web: { ...on('a'), ...needs('migrate', { condition: 'service_completed_successfully' }) },
+      migrate: { ...on('a'), restart: 'always' },
+    };
+    expect(refusalOf({ services })).toContain('restart: "no"');
+  });
+
+  const member = (reportAgeMs: number | null, ...names: string[]) => ({
+    'unlisted d alive': '',
+    cluster: JSON.stringify([{ node: 'd', reportAgeMs, rows: names.map((container) => ({ container })) }]),
+  });
+
+  test.each<[string, Record<string, string>, object, boolean]>([
+    ['does not respond', { 'unreachable c': '' }, called, true],
+    ['is unlisted and runs the service', member(1, 'shop-web-2'), called, true],
+    ['is unlisted and may run a worker', member(1), {}, true],
+    ['is unlisted and runs other services', member(1, 'blog-web-1'), called, false],
+    ['is an unlisted Consul server', member(null), {}, false],
+  ])('a host that %s', (_, sections, service, isRefused) => {
+    const sample = { services: { web: { ...on('a'), ...service } }, running: { a: [web] }, sections };
+    expect(refusalOf(sample).includes('may run a previous version of web')).toBe(isRefused);
+    expect(refusalOf({ ...sample, rollout: 'web' }) !== '').toBe(isRefused);
+    const named = plan({ ...sample, rollout: 'web a' });
+    expect([named.refusal, named.warning !== '']).toEqual(['', isRefused]);
+  });
+});
+
+test.each<[string, (report: string) => string, RegExp]>([
+  ['is cut off', (report) => report.slice(0, -9), /^The report of the hosts is incomplete\.$/],
+  [
+    'has invalid YAML',
+    (report) => report.replace('"PASSWORD"', '"PASSWORD" ]'),
+    /^Cannot read the output of "docker compose config"\.$/,
+  ],
+  ['is from a newer script', (report) => `### future\n${report}`, /cluster\.sh upgrade/],
+  ['lacks the response of an agent', (report) => report.replace('### services a', '### services x'), /The agent on a/],
+])('a report that %s is refused without being quoted', (_, change, message) => {
+  const sample = { services: { web: { ...on('a'), environment: { PASSWORD: 'secret' } } } };
+  expect(() => {
+    throw new Error(planDeployment(change(reportOf(sample)), requestOf(sample)).refusals.join());
+  }).toThrow(message);
+});

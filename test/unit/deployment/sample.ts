@@ -1,0 +1,83 @@
+/** Plans a deployment of the project `shop` to the hosts a, b and c. */
+import { formatStep, planDeployment, planPreparation } from '../../../src/deployment/index.ts';
+import { dryRunOutput, inspectedLine, type SampleContainer, serviceRows } from '../../helpers/deployment-report.ts';
+
+export interface Sample {
+  /** The services as `docker compose config` prints them. The image is `app:2` by default. */
+  services: Record<string, object>;
+  topLevel?: object;
+  running?: Record<string, SampleContainer[]>;
+  /** The service and the hosts of a rollout. */
+  rollout?: string;
+  confirm?: string[];
+  force?: boolean;
+  isNamed?: boolean;
+  imageVolumes?: string[];
+  /** Further sections, by their headings. They take precedence. */
+  sections?: Record<string, string>;
+}
+
+export function reportOf({
+  services,
+  topLevel,
+  running = {},
+  isNamed = true,
+  imageVolumes = [],
+  sections = {},
+}: Sample): string {
+  const withImages = Object.entries(services).map(([name, service]) => [name, { image: 'app:2', ...service }]);
+  const volumes = { data: { name: 'shop_data' }, other: { name: 'shop_other' } };
+  const project = JSON.stringify({ name: 'shop', services: Object.fromEntries(withImages), volumes, ...topLevel });
+  const image = JSON.stringify([
+    'sha256:222222222222bbbb',
+    { Volumes: Object.fromEntries(imageVolumes.map((each) => [each, {}])) },
+  ]);
+  const all = [
+    ...Object.entries(sections),
+    ['project', project.replaceAll(/"[.~]\//g, '"/home/me/shop/')],
+    ['project-with-relative-paths', project],
+    ...(isNamed ? [['named', '']] : []),
+    ...['a', 'b', 'c']
+      .filter((host) => !(`unreachable ${host}` in sections))
+      .flatMap((host) => [
+        [`containers ${host}`, (running[host] ?? []).map(inspectedLine).join('\n')],
+        [`services ${host}`, serviceRows(running[host] ?? [])],
+        [`dry-run ${host}`, dryRunOutput(running[host] ?? [])],
+        [`images ${host} app:2`, image],
+      ]),
+    ['end', ''],
+  ];
+  return all.map(([heading, text]) => `### ${heading}\n${text}\n`).join('');
+}
+
+export function requestOf({ rollout, confirm = [], force = false }: Sample) {
+  const [service, ...hosts] = rollout?.split(' ') ?? [];
+  return { service, hosts, confirmedVolumes: confirm, forcesRecreation: force };
+}
+
+export function plan(sample: Sample) {
+  const { refusals, warnings, rows, steps } = planDeployment(reportOf(sample), requestOf(sample));
+  return {
+    refusal: refusals.join('\n'),
+    warning: warnings.join('\n'),
+    rows,
+    actions: rows.map((row) => row.slice(0, 3).join(' ')),
+    steps: steps.filter(([name]) => name !== 'begin' && name !== 'advise').map((step) => step.join(' ')),
+    advice: steps.find(([name]) => name === 'advise')?.[1],
+  };
+}
+
+export const prepare = (sample: Sample): string[] =>
+  planPreparation(reportOf(sample), requestOf(sample)).steps.map(formatStep);
+
+export const on = (...hosts: string[]) => ({ 'x-hosts': hosts });
+export const called = { restart: 'always', labels: { SERVICE_CLUSTER_PORTS: '80', SERVICE_CHECK_TCP: 'true' } };
+export const volume = (source: string, target = '/data') => ({
+  volumes: [{ type: /^[./~]/.test(source) ? 'bind' : 'volume', source, target }],
+});
+export const database = { ...called, ...volume('data') };
+export const needs = (name: string, options: object = {}) => ({ dns: ['172.17.0.1'], depends_on: { [name]: options } });
+
+export const web: SampleContainer = { name: 'shop-web-1', check: 'passing' };
+export const db: SampleContainer = { name: 'shop-db-1', check: 'passing', mounts: { '/data': 'shop_data' } };
+export const anonymous = 'f'.repeat(64);

@@ -1,0 +1,250 @@
+import { execFileSync } from 'node:child_process';
+import { describe, expect, test } from 'vitest';
+import { formatStep } from '../../../src/deployment/index.ts';
+import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { anonymous, called, database, db, needs, on, plan, prepare, type Sample, volume, web } from './sample.ts';
+
+const outdated = { ...web, isOutdated: true };
+const fixedPort = { ...called, ports: [{ published: '80' }] };
+const completed = { condition: 'service_completed_successfully' };
+
+describe('the replacement of a container', () => {
+  const replace = (service: object, container: SampleContainer = outdated, rest: Partial<Sample> = {}) =>
+    plan({ services: { web: service }, running: { a: [container] }, rollout: 'web', ...rest });
+
+  test('stateless, registered containers overlap, and the plan shows both images', () => {
+    const { steps, rows } = replace({ ...called, deploy: { replicas: 2 } });
+    expect(steps).toEqual([
+      'keep a shop-web-1',
+      'up --no-recreate --scale=web=3',
+      'await registered 0',
+      'commit',
+      'drain a 0 shop-web-1',
+      'remove a shop-web-1',
+    ]);
+    expect(rows[0]![3]).toBe('app:2 (111111111111 -> 222222222222)');
+  });
+
+  test('a worker stops before its successor starts, which must keep running', () => {
+    expect(replace({ restart: 'always' }, { name: 'shop-web-1', isOutdated: true }).steps).toEqual([
+      'keep a shop-web-1',
+      'up --no-start --no-recreate --scale=web=2',
+      'stop a shop-web-1',
+      'start_new',
+      'await running 5',
+      'commit',
+      'remove a shop-web-1',
+    ]);
+  });
+
+  test.each<[object, string]>([
+    [{ ...called, ports: [{ target: 80 }] }, 'replace without downtime'],
+    [{ ...called, configs: [{ source: 'site' }], post_start: [{}] }, 'replace without downtime'],
+    [fixedPort, 'stop, then replace'],
+    [{ ...called, network_mode: 'host' }, 'stop, then replace'],
+    [{ ...called, networks: { lan: { ipv4_address: '172.20.0.5' } } }, 'stop, then replace'],
+    [{ ...called, container_name: 'web' }, 'stop, try, then replace'],
+    [{ ...fixedPort, configs: [{ source: 'site' }] }, 'stop, try, then replace'],
+    [{ ...fixedPort, post_start: [{}] }, 'recreate in place'],
+    [database, 'recreate in place'],
+  ])('%j: %s', (service, method) => {
+    const topLevel = { configs: { site: { content: 'text' } } };
+    expect(replace(service, outdated, { topLevel }).actions).toEqual([`web a ${method}`]);
+  });
+
+  test('Compose passes an anonymous volume on, and tmpfs makes the service stateless', () => {
+    const container = { ...outdated, mounts: { '/data': anonymous } };
+    const { steps, advice } = replace(called, container, { imageVolumes: ['/data'] });
+    expect(steps).toEqual(['drain a 1 shop-web-1', 'up', 'await registered 0']);
+    expect(advice).toMatch(/may have changed the data[^]*image: sha256:1111/);
+    expect(replace({ ...called, tmpfs: ['/data:size=1m'] }, container, { imageVolumes: ['/data'] }).actions).toEqual([
+      'web a replace without downtime',
+    ]);
+  });
+
+  test('an unchanged container is replaced only by force, or for a changed file', () => {
+    const services = { db: database };
+    const sample = { services, running: { a: [db] }, rollout: 'db' };
+    expect(plan(sample)).toMatchObject({ actions: ['db a unchanged'], steps: [] });
+    expect(plan({ ...sample, force: true }).steps).toContain('up --force-recreate');
+    expect(plan({ ...sample, sections: { 'changed-file a shop-db-1': '' } }).steps).toContain('up --force-recreate');
+  });
+
+  test('new and failing hosts come first, and a failing container is not drained', () => {
+    const running = { a: [outdated], b: [{ ...outdated, check: 'critical' as const }] };
+    const { actions, steps } = plan({ services: { web: fixedPort }, running, rollout: 'web a b c' });
+    expect(actions.map((each) => each.split(' ')[1])).toEqual(['b', 'c', 'a']);
+    expect(steps.filter((each) => each.startsWith('drain'))).toEqual(['drain a 1 shop-web-1']);
+  });
+
+  test('a rollout skips a stopped copy, but not a stateless one that has crashed', () => {
+    const stopped = { ...db, status: 'exited' };
+    const { actions, warning } = plan({
+      services: { db: database },
+      running: { a: [stopped], b: [db] },
+      rollout: 'db',
+    });
+    expect([actions, warning]).toEqual([['db b unchanged'], 'db is stopped on a, and is not updated there.']);
+    const running = { a: [{ ...web, status: 'exited', exitCode: 1 }], b: [web] };
+    expect(plan({ services: { web: called }, running, rollout: 'web' }).actions).toEqual([
+      'web a start',
+      'web b unchanged',
+    ]);
+  });
+
+  test('a successor in a restart loop does not become the version to return to', () => {
+    const containers = [
+      { name: 'shop-web-1', status: 'exited' },
+      { name: 'shop-web-2', restartCount: 3, at: 1 },
+    ];
+    const { steps } = plan({ services: { web: { restart: 'always' } }, running: { a: containers }, rollout: 'web' });
+    expect(steps.slice(0, 3)).toEqual(['remove a shop-web-2', 'resume a shop-web-1', 'keep a shop-web-1']);
+  });
+
+  test('nginx on the same host gets a warning, because it remembers the address', () => {
+    const services = { web: called, proxy: { image: 'nginx', ...needs('web') } };
+    const { warning } = plan({ services, running: { a: [outdated, { name: 'shop-proxy-1' }] }, rollout: 'web' });
+    expect(warning).toContain('let it call shop-web.virtual.consul');
+  });
+});
+
+describe('a whole application', () => {
+  const services = {
+    web: { ...on('a', 'b'), ...called, ...needs('migrate', completed) },
+    migrate: { ...on('a', 'b'), ...needs('db', { condition: 'service_healthy' }) },
+    db: { ...on('c'), ...database },
+  };
+  const migration = { name: 'shop-migrate-1', status: 'exited', at: 1 };
+  const actionsWith = (job: object, store: object = {}) =>
+    plan({ services, running: { a: [web, { ...migration, ...job }], b: [web], c: [{ ...db, ...store }] } });
+
+  test('follows depends_on, and runs the migration on one host', () => {
+    const { actions, steps } = plan({ services });
+    expect(actions).toEqual(['db c create', 'migrate a run', 'web a create', 'web b create']);
+    expect(steps.slice(2, 4)).toEqual(['up', 'await completed 0']);
+    expect(actionsWith({}).steps).toEqual([]);
+  });
+
+  test.each<[string, object, object, string]>([
+    ['it has changed', { isOutdated: true }, {}, 'run'],
+    ['it has failed', { exitCode: 1 }, {}, 'run'],
+    ['its database changes', {}, { isOutdated: true }, 'run'],
+    ['an interrupted deployment has changed its database', {}, { at: 2 }, 'run'],
+    ['it is still running', { status: 'running' }, {}, 'wait until it completes'],
+  ])('the migration is not skipped if %s', (_, job, store, action) => {
+    expect(actionsWith(job, store).actions.slice(1)).toEqual([
+      `migrate a ${action}`,
+      'web a unchanged',
+      'web b unchanged',
+    ]);
+  });
+
+  test('a rollout accepts a migration that completes, whether or not others wait for it', () => {
+    expect(plan({ services, rollout: 'migrate a' }).steps).toEqual(['up', 'await completed 0']);
+    expect(plan({ services: { migrate: {} }, rollout: 'migrate a' }).steps).toEqual([
+      'keep a',
+      'up',
+      'await running-or-completed 5',
+      'commit',
+    ]);
+  });
+
+  test('a job that fills a volume runs on each host of its readers', () => {
+    const reader = { volumes: [{ type: 'volume', source: 'data', target: '/www', read_only: true }] };
+    const assets = {
+      web: { ...on('a', 'b'), ...reader, ...needs('copy', completed) },
+      copy: { ...on('a', 'b'), ...volume('data') },
+    };
+    expect(plan({ services: assets }).actions).toEqual(['copy a run', 'copy b run', 'web a create', 'web b create']);
+  });
+
+  test('a stateless service leaves its host last, a store first, and a worker just before it starts', () => {
+    const moved = {
+      web: { ...on('b'), ...called },
+      db: { ...on('b'), ...database },
+      worker: { ...on('b'), restart: 'always' },
+    };
+    const { actions, steps } = plan({
+      services: moved,
+      running: { a: [web, db, { name: 'shop-worker-1' }] },
+      confirm: ['db'],
+    });
+    expect(actions).toEqual([
+      'web b create',
+      'db a remove, and keep its volumes',
+      'db b create',
+      'worker b move from a',
+      'web a remove',
+    ]);
+    expect(steps.slice(-8)).toEqual([
+      'keep a shop-worker-1',
+      'stop a shop-worker-1',
+      'up',
+      'await running 5',
+      'commit',
+      'remove a shop-worker-1',
+      'drain a 1 shop-web-1',
+      'remove a shop-web-1',
+    ]);
+  });
+
+  test('zero replicas remove a service, and one that the file lacks only gets a warning', () => {
+    const { actions, warning } = plan({ services: { web: { scale: 0 } }, running: { a: [web, db] } });
+    expect(actions).toEqual(['web a remove']);
+    expect(warning).toContain('a keeps running db');
+  });
+
+  test('an unchanged service that fails is checked after the others are deployed', () => {
+    const running = { a: [{ ...web, check: 'critical' as const }] };
+    expect(plan({ services: { web: { ...on('a'), ...called }, api: on('a') }, running }).actions).toEqual([
+      'api a create',
+      'web a unchanged, wait until it is healthy',
+    ]);
+  });
+
+  test('a container that uses the network of a replaced one is recreated after it', () => {
+    const attached = {
+      web: { ...on('a'), ...called },
+      vpn: { ...on('a'), ...needs('web'), network_mode: 'service:web' },
+    };
+    const { actions } = plan({ services: attached, running: { a: [outdated, { name: 'shop-vpn-1' }] } });
+    expect(actions).toEqual(['web a recreate in place', 'vpn a recreate in place']);
+  });
+});
+
+describe('the preparation', () => {
+  test.each<[object, string]>([
+    [{}, 'try_pull a web'],
+    [{ pull_policy: 'always' }, 'pull a web'],
+    [{ image: undefined, build: {} }, 'build a web'],
+    [{ build: {} }, 'pull_or_build a web'],
+    [{ build: {}, pull_policy: 'build' }, 'build a web'],
+  ])('%j starts with %s', (service, step) => {
+    expect(prepare({ services: { web: { ...on('a'), ...service } } })[0]).toBe(step);
+  });
+
+  test("a worker gets the image of another service's build", () => {
+    const services = { web: { ...on('a'), build: {}, pull_policy: 'build' }, worker: on('b') };
+    expect(prepare({ services })).toContain('build b web');
+  });
+
+  test('the files that Compose copies into a container are compared', () => {
+    const services = {
+      web: { ...on('a'), configs: [{ source: 'site' }], secrets: [{ source: 'key', target: 'tls' }] },
+    };
+    const topLevel = { configs: { site: { content: '$$a' } }, secrets: { key: { environment: 'KEY' } } };
+    expect(prepare({ services, topLevel, running: { a: [web] } }).slice(-3)).toEqual([
+      'dry_run a web',
+      String.raw`compare_content a shop-web-1 /site \0044a`,
+      'compare_variable a shop-web-1 /run/secrets/tls KEY',
+    ]);
+  });
+
+  test.each(['', '*', 'a b\n\n', String.raw`$(id) "\n" \c 1`, 'é😀'])(
+    'the shell reads the word %j unchanged',
+    (text) => {
+      const script = 'set -- $1; [ $# = 2 ] && printf %b "$2"';
+      expect(execFileSync('bash', ['-c', script, '-', formatStep(['advise', text])], { encoding: 'utf8' })).toBe(text);
+    },
+  );
+});
