@@ -28,6 +28,8 @@ export interface Cluster {
 
 /** What the LAN pool knows about nodes that are not in its member list. */
 export interface FormerMembers {
+  /** How long gossip suspects a silent member of a small pool before it declares it failed, in ms. */
+  readonly suspicionMs: number;
   /** Returns whether the pool remembers the node's gossip address, also from before a restart. */
   hasAddress(name: string): boolean;
   /** Returns whether gossip has reported that the node has left, by itself or through `force-leave`. */

@@ -159,6 +159,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
         await options.membership()?.forceLeave(name, { prune: false, wan: false });
       },
       formerMembers: {
+        suspicionMs: config.gossip.lan.suspicionMult * config.gossip.lan.probeIntervalMs,
         hasAddress: (name) => options.membership()?.lan.formerAddressOf(name) !== undefined,
         hasLeft: (name) => options.membership()?.lan.hasLeaveIntent(name) === true,
         reconnect: async (name, timeoutMs) => (await options.membership()?.lan.reconnectTo(name, timeoutMs)) === true,

@@ -41,8 +41,8 @@ export class MemberReconciler {
   readonly #formerMembers: FormerMembers | undefined;
   readonly #enqueue: (name: string) => void;
   #missing: MissingNodes | undefined;
-  /** The names of the last member list. Gossip returns the same list until a member changes. */
-  #known: { readonly members: readonly Member[]; readonly names: ReadonlySet<string> } | undefined;
+  /** An index of the last member list. Gossip returns the same list until a member changes. */
+  #known: { readonly members: readonly Member[]; readonly byName: ReadonlyMap<string, Member[]> } | undefined;
 
   constructor(deps: {
     readonly datacenter: string;
@@ -89,15 +89,14 @@ export class MemberReconciler {
   /** Reconciles every gossip member, and starts to follow the nodes that are missing from the pool. */
   async reconcileAll(signal: AbortSignal): Promise<void> {
     const yieldIfDue = pacer(this.#clock);
-    const all = this.#members();
-    for (const member of all) {
+    for (const member of this.#members()) {
       if (signal.aborted) return;
       await this.reconcileOne({ member, isReaped: false }).catch((error: unknown) =>
         this.#logger.error('failed to reconcile a member', { member: member.Name, error }),
       );
       await yieldIfDue();
     }
-    const missing = await this.#nodesWithout(all);
+    const missing = await this.#missingNodes();
     if (this.#missing?.signal !== signal) this.#missing = this.#createMissingNodes(signal);
     this.#missing.follow(missing);
   }
@@ -110,7 +109,7 @@ export class MemberReconciler {
         logger: this.#logger,
         formerMembers: this.#formerMembers,
         awaitsRejoins: this.#awaitsRejoins,
-        isMember: (name) => this.#isMember(name),
+        isMember: (node) => this.#isMember(node),
         markFailed: (node) => this.#failFormerMember(node),
         remove: (node, hasLeft) => this.#removeFormerMember(node, hasLeft),
       },
@@ -118,19 +117,22 @@ export class MemberReconciler {
     );
   }
 
-  #isMember(name: string): boolean {
+  /** Returns whether gossip lists the node. Another spelling of its name counts only for a live member that is renaming it. */
+  #isMember({ Node: name, ID: id }: Node): boolean {
     const members = this.#members();
-    if (this.#known?.members !== members) this.#known = { members, names: namesOf(members) };
-    return this.#known.names.has(name.toLowerCase());
+    if (this.#known?.members !== members) this.#known = { members, byName: byLowerCaseName(members) };
+    const mayHaveId = ({ Tags }: Member): boolean =>
+      !id || !Tags['id'] || Tags['id'].toLowerCase() === id.toLowerCase();
+    const candidates = this.#known.byName.get(name.toLowerCase()) ?? [];
+    return candidates.some((each) => each.Name === name || (each.Status === memberStatus.alive && mayHaveId(each)));
   }
 
-  /** Returns the catalog nodes that were once gossip members and are not in `members`. */
-  async #nodesWithout(members: readonly Member[]): Promise<readonly Node[]> {
-    const known = namesOf(members);
+  /** Returns the catalog nodes that were once gossip members and are not in the pool. */
+  async #missingNodes(): Promise<readonly Node[]> {
     const buildSteps = this.#store.prebuild('nodes');
     if (buildSteps !== undefined) await runSliced(this.#clock, buildSteps);
-    const wasMember = ({ Node }: Node): boolean =>
-      !known.has(Node.toLowerCase()) && this.#store.nodeCheck(Node, serfHealthCheckId) !== undefined;
+    const wasMember = (node: Node): boolean =>
+      !this.#isMember(node) && this.#store.nodeCheck(node.Node, serfHealthCheckId) !== undefined;
     return await runSliced(this.#clock, filterSliced(this.#store.nodes().result, wasMember));
   }
 
@@ -233,16 +235,18 @@ export class MemberReconciler {
   }
 
   /** Marks a catalog node that is no longer in the gossip pool as failed, unless it is a running server. */
-  async #failFormerMember({ Node: name, Address: address, ID: id }: Node): Promise<void> {
+  async #failFormerMember(node: Node): Promise<void> {
+    const { Node: name, Address: address, ID: id } = node;
     if (this.#presentEntryOf(id) !== undefined) return;
     this.#logger.info('marking a node as failed, because it is not a member and does not respond', { node: name });
     await this.#write({ name, address, id, status: 'failed' });
     // If the node has joined during the write, its event found nothing to change.
-    if (this.#isMember(name)) this.#enqueue(name);
+    if (this.#isMember(node)) this.#enqueue(name);
   }
 
   /** Removes a catalog node that is no longer in the gossip pool. */
-  async #removeFormerMember({ Node: name, Address: address }: Node, hasLeft: boolean): Promise<void> {
+  async #removeFormerMember(node: Node, hasLeft: boolean): Promise<void> {
+    const { Node: name, Address: address } = node;
     const service = this.#store.nodeService(name, consulServiceId);
     // After a restart of all servers, one that is still switched off is not in the pool either.
     if (service !== undefined && (hasLeft || this.#hasSpareVoter())) {
@@ -251,7 +255,7 @@ export class MemberReconciler {
       if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);
     }
     await this.#deregister(name, address);
-    if (this.#isMember(name)) this.#enqueue(name);
+    if (this.#isMember(node)) this.#enqueue(name);
   }
 
   /** Returns false for a server that has only failed, and for the former name of a renamed one. */
@@ -349,7 +353,12 @@ export class MemberReconciler {
   }
 }
 
-/** Returns lower-case names, because the catalog ignores case. */
-function namesOf(members: readonly Member[]): ReadonlySet<string> {
-  return new Set(members.map(({ Name }) => Name.toLowerCase()));
+/** Groups the members by their lower-case names, because the catalog ignores case. */
+function byLowerCaseName(members: readonly Member[]): ReadonlyMap<string, Member[]> {
+  const byName = new Map<string, Member[]>();
+  for (const member of members) {
+    const name = member.Name.toLowerCase();
+    byName.set(name, [...(byName.get(name) ?? []), member]);
+  }
+  return byName;
 }

@@ -14,8 +14,8 @@ import type { FormerMembers } from '../cluster-interface.ts';
 
 /** How long a missing node has to rejoin by itself before it is removed, in ms. Agents try to reach a lost server every 30 s. */
 export const rejoinMs = 60_000;
-/** How long a node must be silent before it counts as failed, in ms. It equals gossip's suspicion timeout in a small pool. */
-const silenceMs = 4_000;
+/** The shortest time for which a node must be silent before it counts as failed, in ms. It allows for two probes. */
+const silenceMsMin = 4_000;
 /** The timeout of one probe, in ms. It allows for one lost SYN. */
 const probeTimeoutMs = 2_000;
 /** The interval between reviews of the missing nodes, and between the probes of one node, in ms. */
@@ -38,7 +38,7 @@ interface MissingNodesDeps {
   readonly logger: Logger;
   /** It is undefined if the server has no gossip pool. */
   readonly formerMembers: FormerMembers | undefined;
-  readonly isMember: (name: string) => boolean;
+  readonly isMember: (node: Node) => boolean;
   /** Returns true during the first {@link rejoinMs} after the server's start or a restore. */
   readonly awaitsRejoins: () => boolean;
   readonly markFailed: (node: Node) => Promise<void>;
@@ -65,7 +65,7 @@ export class MissingNodes {
     for (const node of nodes) {
       if (this.#nodes.has(node.Node)) continue;
       // The previous leader may have heard of a new member a moment before this one.
-      const removableAtMs = sinceMs + (this.#healthOf(node) === 'passing' ? silenceMs : 0);
+      const removableAtMs = sinceMs + (this.#healthOf(node) === 'passing' ? silenceMsMin : 0);
       this.#nodes.set(node.Node, { node, sinceMs, removableAtMs, isProbing: false });
     }
     if (!this.#isReviewing) void this.#reviewAll();
@@ -127,7 +127,7 @@ export class MissingNodes {
 
   async #responds(node: Node, formerMembers: FormerMembers): Promise<boolean> {
     const { clock } = this.#deps;
-    const deadlineMs = clock.monotonicMs() + silenceMs;
+    const deadlineMs = clock.monotonicMs() + Math.max(silenceMsMin, formerMembers.suspicionMs);
     while (this.#isMissing(node) && clock.monotonicMs() < deadlineMs) {
       const nextProbeMs = clock.monotonicMs() + intervalMs;
       if (await formerMembers.reconnect(node.Node, probeTimeoutMs)) return true;
@@ -137,7 +137,10 @@ export class MissingNodes {
   }
 
   #isMissing(node: Node): boolean {
-    return !this.signal.aborted && this.#healthOf(node) !== undefined && !this.#deps.isMember(node.Node);
+    // The catalog ignores case, so the name can now belong to a renamed node or to another one.
+    const current = this.#deps.store.node(node.Node);
+    if (this.signal.aborted || current?.Node !== node.Node) return false;
+    return this.#healthOf(current) !== undefined && !this.#deps.isMember(current);
   }
 
   #healthOf({ Node }: Node): string | undefined {

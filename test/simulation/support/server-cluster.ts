@@ -243,6 +243,7 @@ export class ServerCluster {
           this.publish({ ...this.#members.get(nodeName)!, Status: memberStatus.left });
         },
         formerMembers: {
+          suspicionMs,
           hasAddress: (member) => addresses.has(member),
           hasLeft: () => false,
           reconnect: (member, timeoutMs) => this.#reconnect(machine, member, addresses.get(member), timeoutMs),

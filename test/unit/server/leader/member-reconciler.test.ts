@@ -61,7 +61,8 @@ beforeEach(() => {
     members: () => members(),
     awaitsRejoins: () => awaitsRejoins,
     formerMembers: {
-      hasAddress: () => false,
+      suspicionMs: 4_000,
+      hasAddress: (name) => name === 'WEB',
       hasLeft: (name) => leftNames.includes(name),
       reconnect: async () => false,
     },
@@ -221,6 +222,12 @@ describe('the catalog', () => {
       const { lastIndex } = store;
       await reconcileAll(() => [owner, other]);
       expect(store.lastIndex).toBe(lastIndex);
+    });
+
+    test('a missing node fails although gossip lists a failed host with its name in another case', async () => {
+      awaitsRejoins = true;
+      await reconcileAll(() => [named('web', 8, failed)]);
+      expect([store.node('web')?.ID, statusOf('web')]).toEqual([idOf(7), 'critical']);
     });
 
     test('a host that returns with its name in another case is renamed together with its health check', async () => {

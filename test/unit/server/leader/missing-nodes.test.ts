@@ -35,15 +35,20 @@ async function reconnect(name: string, timeoutMs: number): Promise<boolean> {
 }
 
 /** Starts a term of leadership on a server that started at time 0. */
-function elect(): AbortController {
+function elect(suspicionMs = 4_000): AbortController {
   const term = new AbortController();
   const missing = new MissingNodes(
     {
       store,
       clock,
       logger: silentLogger,
-      formerMembers: { hasAddress: (name) => name !== 'unknown', hasLeft: (name) => left.has(name), reconnect },
-      isMember: (name) => members.has(name),
+      formerMembers: {
+        suspicionMs,
+        hasAddress: (name) => name !== 'unknown',
+        hasLeft: (name) => left.has(name),
+        reconnect,
+      },
+      isMember: ({ Node }) => members.has(Node),
       awaitsRejoins: () => clock.monotonicMs() < 60_000,
       markFailed: async ({ Node }) => write(Node, 'failed'),
       remove: async ({ Node }) => write(Node, 'left'),
@@ -80,6 +85,15 @@ test('a node that joins by itself during the probes stays healthy', async () => 
   members.add('silent');
   await clock.advance(120_000);
   expect([healthOf('silent'), clock.pendingTimers]).toEqual(['passing', 0]);
+});
+
+test('a longer suspicion timeout of gossip also applies to a missing node', async () => {
+  write('silent', 'alive');
+  elect(20_000);
+  await clock.advance(19_000);
+  expect(healthOf('silent')).toBe('passing');
+  await clock.advance(2_000);
+  expect(healthOf('silent')).toBe('critical');
 });
 
 test('a second election neither probes a failed node again nor extends the wait for an unknown one', async () => {
