@@ -3,7 +3,7 @@ import type { FileStore, Logger } from '../interfaces/index.ts';
 import { messageOf } from './error-text.ts';
 
 /** A file is `damaged` if it cannot be read, is not JSON, or does not have the expected structure. */
-export type StoredState<State> =
+type StoredState<State> =
   | { readonly status: 'loaded'; readonly value: State }
   | { readonly status: 'missing' | 'damaged'; readonly value?: undefined };
 

@@ -10,7 +10,7 @@ function open(files: MemoryFiles | undefined) {
     if (count === null) throw new TypeError('the count is null');
     return typeof count === 'number' ? count : undefined;
   };
-  return { file: new StateFile({ files, logger, path: 'count.json', consequence: 'counting anew', decode }), lines };
+  return { file: new StateFile({ files, logger, path: 'count.json', consequence: 'starting at zero', decode }), lines };
 }
 
 describe('a state file', () => {
@@ -41,7 +41,7 @@ describe('a state file', () => {
       const { file, lines } = open(files);
       expect(await file.read()).toEqual({ status: 'damaged' });
       expect(lines).toEqual([
-        expect.stringMatching(/^WARN cannot read count.json in the data directory; counting anew/),
+        expect.stringMatching(/^WARN cannot read count.json in the data directory; starting at zero/),
       ]);
       expect(lines[0]).not.toContain('s3cret');
       await file.write(() => ({ count: 2 }));
