@@ -6,7 +6,7 @@ import { readLogs } from './logs.ts';
 /** The maximum number of output lines that are kept. */
 const linesMax = 4096;
 
-export interface ContainerSpec {
+interface ContainerSpec {
   readonly name: string;
   /** The body of `POST /containers/create`, without `HostConfig`. */
   readonly config: Readonly<Record<string, unknown>>;

@@ -83,7 +83,7 @@ export const mentions = ({ configuration }: LocalContainer, name: string): boole
 
 export const resolversOf = ({ owner }: LocalContainer): readonly string[] => owner.HostConfig?.Dns ?? [];
 
-export interface CallerCriteria {
+interface CallerCriteria {
   /** The name as a caller dials it. */
   readonly name: string;
   /** For a short name, the project to which the caller must belong. */
