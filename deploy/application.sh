@@ -9,7 +9,7 @@ compose_options=()
 plan_options=()
 # The resolved Compose file holds secrets, so the report is kept only in this variable.
 report=''
-# The hosts whose agents have responded.
+# The hosts whose agents have a leader, starting with the servers.
 agents=()
 unpulled_hosts=''
 
@@ -61,26 +61,23 @@ report_project() {
 
 # shellcheck disable=SC2086
 report_host() {
-  local ids containers='' volumes services
+  local ids containers='' volumes
   if ! ids=$(on "$1" ps --all --quiet --filter label=com.docker.compose.config-hash); then
     add_section "unreachable $1"
     return
   fi
   [ -z "$ids" ] || containers=$(on "$1" inspect --format "$container_format" $ids)
   volumes=$(on "$1" volume ls --quiet)
-  # The exit code is 1 if a service is unhealthy.
-  services=$(agent "$1" deploy ps -format=json 2>/dev/null) || true
   add_section "containers $1" "$containers"
   add_section "volumes $1" "$volumes"
-  [[ $services == '['*']' ]] || return 0
-  add_section "services $1" "$services"
-  agents+=("$1")
+  has_leader "$1" || return 0
+  if is_server "$1"; then agents=("$1" ${agents[@]+"${agents[@]}"}); else agents+=("$1"); fi
 }
 
 # Reports the members that the list of hosts lacks, and what the cluster knows of their containers.
 report_members() {
   local all unlisted='' name cluster
-  [ ${#agents[@]} != 0 ] || die "no agent in $inventory accepts $directory/secrets/deploy.token, or none responds"
+  [ ${#agents[@]} != 0 ] || die "no host in $inventory has an agent with a leader"
   [ -z "$ignores_unlisted" ] || return 0
   all=$(members "${agents[0]}" deploy)
   [ "$(grep -c ' alive ' <<<"$all")" = ${#agents[@]} ] || unlisted=$(unlisted_members deploy "${agents[0]}")
@@ -161,6 +158,13 @@ step_inspect_images() {
   images=$(on "$1" image inspect --format '[{{json .Id}},{{json .Config}}]' "${@:2}") ||
     die "$1 lacks an image, so no container was changed"
   add_section "images $*" "$images"
+}
+
+# The exit code of `ps` is 1 if a service is unhealthy.
+step_list_services() {
+  local services
+  services=$(agent "$1" deploy ps -format=json) || true
+  [[ $services != '['*']' ]] || add_section "services $1" "$services"
 }
 
 step_measure_volumes() {

@@ -33,6 +33,7 @@ export function planPreparation(report: string, request: Request): Plan {
 /** The checks are repeated, because an image can declare volumes and labels. */
 export function planDeployment(report: string, request: Request): Plan {
   const { situation, placements } = examine(report, request);
+  checkAgents(situation, placements);
   const { refusals, warnings } = situation;
   const actions = refusals.length > 0 ? [] : schedule(situation, placements);
   if (request.service === undefined) warnOfOrphans(situation);
@@ -57,7 +58,6 @@ function examine(text: string, request: Request): { situation: Situation; placem
   const placements = place(situation);
   checkProjectName(situation, placements);
   checkUnknownHosts(situation, placements);
-  checkAgents(situation, placements);
   for (const placement of placements) {
     checkJob(situation, placement);
     checkRelativePaths(situation, placement);

@@ -70,7 +70,7 @@ export interface Image {
 export interface Host {
   /** The SSH destination. */
   readonly name: string;
-  /** Whether its agent has responded. */
+  /** Whether its agent has listed its services. Only the hosts that take part are asked. */
   readonly hasAgent: boolean;
   /** The Compose containers of all projects, the oldest first. */
   readonly containers: readonly Container[];

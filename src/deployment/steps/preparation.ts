@@ -6,7 +6,15 @@ import type { PreparationStep } from './step.ts';
 
 export function preparationSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
   const measured = [...new Set(placements.flatMap(hostsWithUnusedVolume))];
-  return [...measured.map((host) => ['measure_volumes', host] as const), ...targetSteps(project, placements)];
+  // Only the hosts that take part receive the token with which their agents are asked.
+  const involved = new Set(
+    placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host.name)),
+  );
+  return [
+    ...measured.map((host) => ['measure_volumes', host] as const),
+    ...targetSteps(project, placements),
+    ...[...involved].map((host) => ['list_services', host] as const),
+  ];
 }
 
 /** A volume outlives its container, so a service that gets a new host may have left its data on another one. */

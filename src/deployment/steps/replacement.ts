@@ -73,7 +73,9 @@ export function awaitStep(site: Site): Step {
   const hasCheck = [...settings.keys()].some((key) => key.startsWith('check_'));
   const staysRegistered = site.containers.some((each) => each.isRegistered) && (hasCheck || settings.has('name'));
   const mustRegister = !settings.has('ignore') && (settings.has('cluster_ports') || staysRegistered);
-  const condition: Condition = mustRegister ? 'registered' : mayComplete(site) ? 'running-or-completed' : 'running';
+  // The successor of a running container must keep running too.
+  const isTask = mayComplete(site) && !site.containers.some(({ status }) => status === 'running');
+  const condition: Condition = mustRegister ? 'registered' : isTask ? 'running-or-completed' : 'running';
   const { test = ['NONE'], disable = false } = site.service.definition.healthcheck ?? {};
   // The time also lets the agent register a container whose labels do not show that it has a service.
   const isChecked = mustRegister && (hasCheck || (test[0] !== 'NONE' && !disable));

@@ -11,7 +11,7 @@ export type PreparationStep =
   | readonly ['pull_or_build', host: string, service: string]
   | readonly ['build', host: string, ...services: Names]
   | readonly ['inspect_images', host: string, ...images: Names]
-  | readonly ['measure_volumes', host: string]
+  | readonly ['measure_volumes' | 'list_services', host: string]
   | readonly ['dry_run', host: string, ...services: Names]
   | readonly ['compare_content', host: string, container: string, path: string, content: string]
   | readonly ['compare_variable', host: string, container: string, path: string, variable: string];

@@ -99,6 +99,7 @@ export class FakeHost {
 
   #portolan([command, ...args]: readonly string[], input: string): string {
     const named = this.containers.filter(({ name }) => args.includes(name) || args.includes(`-container=${name}`));
+    if (command === 'health') return 'Leader: 10.0.0.11:8300';
     if (command === 'members') return 'Node\nnode-a 10.0.0.11:8301 alive server';
     if (command === 'ps') return serviceRows(this.containers);
     if (command === 'deployment-plan')

@@ -26,7 +26,7 @@ describe('the replacement of a container', () => {
   });
 
   test('a worker stops before its successor starts, which must keep running', () => {
-    expect(replace({ restart: 'always' }, { name: 'shop-web-1', isOutdated: true }).steps).toEqual([
+    expect(replace({}, { name: 'shop-web-1', isOutdated: true }).steps).toEqual([
       'keep a shop-web-1',
       'up --no-start --no-recreate --scale=web=2',
       'stop a shop-web-1',
@@ -223,6 +223,11 @@ describe('the preparation', () => {
     expect(prepare({ services: { web: { ...on('a'), ...service } } })[0]).toBe(step);
   });
 
+  test('only the agents of the hosts that take part are asked', () => {
+    const steps = prepare({ services: { web: on('b') }, running: { a: [web] } });
+    expect(steps.filter((each) => each.startsWith('list_services'))).toEqual(['list_services b', 'list_services a']);
+  });
+
   test("a worker gets the image of another service's build", () => {
     const services = { web: { ...on('a'), build: {}, pull_policy: 'build' }, worker: on('b') };
     expect(prepare({ services })).toContain('build b web');
@@ -233,7 +238,7 @@ describe('the preparation', () => {
       web: { ...on('a'), configs: [{ source: 'site' }], secrets: [{ source: 'key', target: 'tls' }] },
     };
     const topLevel = { configs: { site: { content: '$$a' } }, secrets: { key: { environment: 'KEY' } } };
-    expect(prepare({ services, topLevel, running: { a: [web] } }).slice(-3)).toEqual([
+    expect(prepare({ services, topLevel, running: { a: [web] } }).slice(-4, -1)).toEqual([
       'dry_run a web',
       String.raw`compare_content a shop-web-1 /site \0044a`,
       'compare_variable a shop-web-1 /run/secrets/tls KEY',
