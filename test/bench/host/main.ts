@@ -36,10 +36,14 @@ const servicesOf = ({ name }: Machine): string[] => Array.from({ length: contain
 
 /** Lets a container call each service of the other host once. */
 async function callServices(cluster: ComposeCluster, caller: Machine, other: Machine): Promise<void> {
-  const script = 'for name; do wget -qO- -T 5 "http://$name.virtual.consul/"; done';
-  const call = (): Promise<string> =>
-    caller.docker('exec', servicesOf(caller)[0]!, 'sh', '-ec', script, '-', ...servicesOf(other));
-  await cluster.until(`the calls of ${caller.name}`, () => call().then(Boolean, () => false));
+  for (const name of servicesOf(other)) {
+    let failure = '';
+    const call = (): Promise<boolean> =>
+      caller
+        .docker('exec', servicesOf(caller)[0]!, 'wget', '-qO-', `http://${name}.virtual.consul/`)
+        .then(Boolean, (error: Error) => ((failure = error.message), false));
+    await cluster.until(() => `a call from ${caller.name} to ${name}: ${failure}`, call);
+  }
 }
 
 /** Returns the CPU time of the agent's container so far, and the time of that reading, both in ms. */
