@@ -139,8 +139,10 @@ describeWith('three datacenters', needs, ({ prerequisites }) => {
       env: { DOCKER_HOST: engine.host },
     });
     engine.run({ name: 'web', ports: { 80: 8080 }, labels: { SERVICE_NAME: 'web' } });
-    // The agent cannot detect the address of published ports when the tests run in a container.
-    host.start({ registrator: { enabled: true, ip: host.address } });
+    // `registrator.ip` would also apply to other datacenters, so the agent must detect the address. The bridge tells it
+    // that it is on a host's network, even if the tests run in a container.
+    host.host.run('ip', 'link', 'add', 'docker0', 'type', 'bridge');
+    host.start({ registrator: { enabled: true } });
     await waitUntil(
       'the WAN address',
       async () => (await addresses(main, 'web.service.far.consul')) === wanAddress,
