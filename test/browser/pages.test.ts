@@ -6,12 +6,13 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
+import { sizeOf } from '../helpers/settings.ts';
 import { browserSkipReason, openBrowser, openPage } from './support.ts';
 
 const master = '6f0c1c1e-3ba0-4a1c-9d5b-8d2a7c1a9b11';
 const acl = `acl { enabled = true default_policy = "deny" tokens { master = "${master}" } }`;
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
-const manyServices = 10_000;
+const manyServices = sizeOf({ quick: 3_000, soak: 10_000 });
 /** The number of services that fit into one transaction together with their node. */
 const servicesPerNode = 60;
 

@@ -13,7 +13,8 @@ import { createSession, recordHistory } from './support/kv-clients.ts';
 import { kvModel, type KvOperation } from './support/kv-model.ts';
 import { checkHistory } from './support/linearizability.ts';
 
-const histories = countFrom('PORTOLAN_HISTORIES', sizeOf({ quick: 60, soak: 200 }));
+/** An ordinary run has one round for each fault. */
+const histories = countFrom('PORTOLAN_HISTORIES', sizeOf({ quick: 40, soak: 200 }));
 /** The number of concurrent histories, each with its own keys. */
 const concurrency = 5;
 const clients = 4;

@@ -169,38 +169,40 @@ describe.each([
       },
     );
 
-    test('a killed leader is replaced and rejoins, and services stay discoverable throughout', async () => {
-      const before = await waitForLeader();
-      const leader = servers.find((server) => before[server] === 'leader')!;
-      const [other] = servers.filter((server) => server !== leader);
-      await compose('kill', leader);
-      // DNS must keep working while the leader is down, through the client agent and the remaining servers.
-      expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/')).toBe(
-        'the shop is open',
-      );
-      await waitForOutput(
-        'another leader',
-        async () => JSON.stringify(await peers(other!)),
-        (output) => output.includes('"leader"') && !output.includes(`"${leader}":"leader"`),
-      );
-      await waitForOutput('the shop passing', () => passing('shop'), one);
+    // The secure variant has the same servers and client agent as the plain one, so it covers both.
+    if (isSecure || program === 'consul')
+      test('a killed leader is replaced and rejoins, and services stay discoverable throughout', async () => {
+        const before = await waitForLeader();
+        const leader = servers.find((server) => before[server] === 'leader')!;
+        const [other] = servers.filter((server) => server !== leader);
+        await compose('kill', leader);
+        // DNS must keep working while the leader is down, through the client agent and the remaining servers.
+        expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/')).toBe(
+          'the shop is open',
+        );
+        await waitForOutput(
+          'another leader',
+          async () => JSON.stringify(await peers(other!)),
+          (output) => output.includes('"leader"') && !output.includes(`"${leader}":"leader"`),
+        );
+        await waitForOutput('the shop passing', () => passing('shop'), one);
 
-      await inside('shop', 'mv', '/www/index.html', '/www/closed.html');
-      await waitForOutput(
-        'the shop service to be critical',
-        () => passing('shop'),
-        (output) => output === '[]',
-      );
-      await inside('shop', 'mv', '/www/closed.html', '/www/index.html');
-      await waitForOutput('the shop passing', () => passing('shop'), one);
+        await inside('shop', 'mv', '/www/index.html', '/www/closed.html');
+        await waitForOutput(
+          'the shop service to be critical',
+          () => passing('shop'),
+          (output) => output === '[]',
+        );
+        await inside('shop', 'mv', '/www/closed.html', '/www/index.html');
+        await waitForOutput('the shop passing', () => passing('shop'), one);
 
-      await compose('start', leader);
-      await waitForOutput(
-        `${leader} alive and a follower`,
-        async () => `${await inside(other!, program, 'members')}\n${JSON.stringify(await peers(other!))}`,
-        (output) => new RegExp(`^${leader} .* alive `, 'm').test(output) && output.includes(`"${leader}":"follower"`),
-      );
-    });
+        await compose('start', leader);
+        await waitForOutput(
+          `${leader} alive and a follower`,
+          async () => `${await inside(other!, program, 'members')}\n${JSON.stringify(await peers(other!))}`,
+          (output) => new RegExp(`^${leader} .* alive `, 'm').test(output) && output.includes(`"${leader}":"follower"`),
+        );
+      });
 
     test('compose down leaves no containers or volumes', async () => {
       await compose('down', '-v', '-t', '1');

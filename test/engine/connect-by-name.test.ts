@@ -14,7 +14,7 @@ import { realConsul } from '../helpers/engine/images/program-image.ts';
 import { dnsmasq, exampleAddress, Router, runIn } from './support/router.ts';
 
 const timeout = 600_000;
-const replacements = sizeOf({ quick: 4, soak: 100 });
+const replacements = sizeOf({ quick: 2, soak: 100 });
 const consul = await realConsul();
 const skipReason =
   engineSkipReason({ kind: 'docker-28' }) ??

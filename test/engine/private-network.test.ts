@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { isSoak } from '../helpers/settings.ts';
 import { Mesh, publicGateway, tunnelAddressOf } from './private-network/mesh.ts';
 import { type Machine, Switch } from './production/machine.ts';
 import { pollCommand } from './support/poll-command.ts';
@@ -130,7 +131,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     }
   });
 
-  // The next test lasts long enough to show a connection that hangs after this one.
+  // A connection that hangs after this test is reported in one of the following tests.
   test('a recreated tunnel leaks no data', async () => {
     const host = mesh.hosts[1];
     await openConnectionsThrough(host);
@@ -140,16 +141,18 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     await expectPrivateCallsOnly();
   });
 
-  test('an outage of over a minute moves no service, leaks no data and leaves no connection hanging', async () => {
-    const host = mesh.hosts[2];
-    const opened = await eventsOf(host, 'open');
-    expect(opened.filter(({ instance }) => instance !== host.name)).not.toEqual([]);
-    await mesh.stopTunnel(host);
-    await sleep(outageMs);
-    expect(await cli(host, 'doctor')).toContain("The agent's address 10.8.0.13 on wg0 is missing");
-    await mesh.startTunnel(host);
-    await expectPrivateCallsOnly();
-  });
+  // In ordinary runs, the unit tests of the address watch and the address monitor cover this on the virtual clock.
+  if (isSoak)
+    test('an outage of over a minute moves no service, leaks no data and leaves no connection hanging', async () => {
+      const host = mesh.hosts[2];
+      const opened = await eventsOf(host, 'open');
+      expect(opened.filter(({ instance }) => instance !== host.name)).not.toEqual([]);
+      await mesh.stopTunnel(host);
+      await sleep(outageMs);
+      expect(await cli(host, 'doctor')).toContain("The agent's address 10.8.0.13 on wg0 is missing");
+      await mesh.startTunnel(host);
+      await expectPrivateCallsOnly();
+    });
 
   test('after a reboot with a late tunnel, the agent waits, says why, and resolves outside names', async () => {
     const host = mesh.hosts[0];

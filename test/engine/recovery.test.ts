@@ -14,9 +14,9 @@ const settleLimitMs = 25_000;
  * The test sizes: the containers that change while the agent is killed, the containers that start concurrently, and the
  * container restarts. Each start costs the engine about a second of CPU time.
  */
-const churning = sizeOf({ quick: 12, soak: 50 });
-const concurrent = sizeOf({ quick: 24, soak: 200 });
-const restarts = sizeOf({ quick: 40, soak: 500 });
+const churning = sizeOf({ quick: 8, soak: 50 });
+const concurrent = sizeOf({ quick: 12, soak: 200 });
+const restarts = sizeOf({ quick: 20, soak: 500 });
 /** The timeout of the tests that start or restart many containers, in ms. */
 const churnLimitMs = sizeOf({ quick: 300_000, soak: 1_800_000 });
 /** The containers ignore SIGTERM, so a restarting daemon would otherwise wait 10 s before it kills them. */

@@ -11,6 +11,7 @@ import { Stack } from '../../helpers/cloudformation.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
+import { isSoak } from '../../helpers/settings.ts';
 import { earlierRelease } from '../calls-by-name/releases.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { ContainerInstance } from './support/container-instance.ts';
@@ -265,33 +266,35 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await waitForAddress(first, 'www.example.test', externalAddress);
   });
 
-  test('replacing the tasks of a service under load fails no request', async () => {
-    const program = await readFile(join(import.meta.dirname, 'support/load-client.mjs'), 'utf8');
-    const { dnsServers = [] } = shop.containerDefinitions[0]!;
-    const client = await first.engine.run(
-      ...[...dnsServers.map((address) => `--dns=${address}`), '--no-healthcheck', '--label=SERVICE_IGNORE=true'],
-      ...['--entrypoint=node', image, '--input-type=module', '-e', program],
-    );
-    const results = async (): Promise<string[]> => (await first.engine.api.logs(client)).split('\n');
-    async function waitForRequests(tasks: typeof shopTasks, skipped = 0): Promise<void> {
-      const endpoints = tasks.map(endpointOf);
-      const hasAll = (lines: readonly string[]): boolean => endpoints.every((each) => lines.includes(`ok ${each}`));
-      await waitUntil(
-        `requests to ${endpoints.join()}`,
-        async () => hasAll((await results()).slice(skipped)),
-        waitTimeoutMs,
+  // The next test also replaces tasks under load, and e2e/containers/ecs-host checks the lookups of a stopping task.
+  if (isSoak)
+    test('replacing the tasks of a service under load fails no request', async () => {
+      const program = await readFile(join(import.meta.dirname, 'support/load-client.mjs'), 'utf8');
+      const { dnsServers = [] } = shop.containerDefinitions[0]!;
+      const client = await first.engine.run(
+        ...[...dnsServers.map((address) => `--dns=${address}`), '--no-healthcheck', '--label=SERVICE_IGNORE=true'],
+        ...['--entrypoint=node', image, '--input-type=module', '-e', program],
       );
-    }
+      const results = async (): Promise<string[]> => (await first.engine.api.logs(client)).split('\n');
+      async function waitForRequests(tasks: typeof shopTasks, skipped = 0): Promise<void> {
+        const endpoints = tasks.map(endpointOf);
+        const hasAll = (lines: readonly string[]): boolean => endpoints.every((each) => lines.includes(`ok ${each}`));
+        await waitUntil(
+          `requests to ${endpoints.join()}`,
+          async () => hasAll((await results()).slice(skipped)),
+          waitTimeoutMs,
+        );
+      }
 
-    await waitForRequests(shopTasks);
-    const replacements = await runShopTasks();
-    await waitForRequests(replacements);
-    await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
-    await waitForRequests(replacements, (await results()).length);
-    await first.engine.docker('kill', client);
-    expect((await results()).filter((line) => !line.startsWith('ok '))).toEqual([]);
-    shopTasks = replacements;
-  });
+      await waitForRequests(shopTasks);
+      const replacements = await runShopTasks();
+      await waitForRequests(replacements);
+      await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
+      await waitForRequests(replacements, (await results()).length);
+      await first.engine.docker('kill', client);
+      expect((await results()).filter((line) => !line.startsWith('ok '))).toEqual([]);
+      shopTasks = replacements;
+    });
 
   test('a task calls a service on another instance by name, and no call fails while the tasks of both are replaced', async () => {
     const caller = await startCaller();
@@ -451,15 +454,17 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await instance.terminate();
   });
 
-  test('after the only server is lost, its replacement starts a new cluster in which the clients register again', async () => {
-    await server.engine.docker('kill', 'portolan');
-    await server.terminate();
-    server = await launch(serverStack);
-    vpc.aws.replacements.add(server.id);
-    await server.boot();
-    const isListed = async (): Promise<boolean> =>
-      (await server.api('health/service/shop?passing')).includes(second.address);
-    await pollCommand(() => 'the service in the new catalog', isListed, waitTimeoutMs);
-    await expectCallByName();
-  });
+  // The clients wait for their next join attempt. chaos/incidents/client-without-servers covers this in ordinary runs.
+  if (isSoak)
+    test('after the only server is lost, its replacement starts a new cluster in which the clients register again', async () => {
+      await server.engine.docker('kill', 'portolan');
+      await server.terminate();
+      server = await launch(serverStack);
+      vpc.aws.replacements.add(server.id);
+      await server.boot();
+      const isListed = async (): Promise<boolean> =>
+        (await server.api('health/service/shop?passing')).includes(second.address);
+      await pollCommand(() => 'the service in the new catalog', isListed, waitTimeoutMs);
+      await expectCallByName();
+    });
 });
