@@ -5,6 +5,7 @@
 # decisions (src/deployment). That command prints one step per line, and each step is a function `step_NAME` below.
 # shellcheck disable=SC2154
 
+compose_directory=.
 compose_options=()
 plan_options=()
 # The resolved Compose file holds secrets, so the report is kept only in this variable.
@@ -23,9 +24,12 @@ container_format+=',"mounts":{{json .Mounts}}}'
 state_format='{{.Name}} is {{.State.Status}}{{if not .State.Running}} with code {{.State.ExitCode}}{{end}}'
 state_format+=', {{.RestartCount}} restarts{{with index .State "Health"}}, {{.Status}}{{end}}'
 
+# Runs a command in the directory in which Compose looks for its files. A file that uses $PWD still gets the user's.
+in_compose_directory() (CDPATH='' cd -- "$compose_directory" && export PWD=$OLDPWD && "$@")
+
 # Bash 3.2 takes an empty array for an unset variable, which explains the form of these expansions.
-compose() { docker compose ${compose_options[@]+"${compose_options[@]}"} "$@"; }
-compose_on() { on "$1" compose ${compose_options[@]+"${compose_options[@]}"} "${@:2}"; }
+compose() { in_compose_directory docker compose ${compose_options[@]+"${compose_options[@]}"} "$@"; }
+compose_on() { in_compose_directory on "$1" compose ${compose_options[@]+"${compose_options[@]}"} "${@:2}"; }
 
 # Docker opens several SSH connections for each command. This puts an `ssh` on the PATH that shares one connection to each
 # host, which makes a deployment several times faster. The directory is in /tmp, because the path of a socket must be short.
@@ -51,7 +55,8 @@ report_project() {
   text=$(compose config "$@")
   add_section project "$text"
   # With this PWD, a path that begins with that variable is relative too.
-  text=$(env PWD=. docker compose ${compose_options[@]+"${compose_options[@]}"} config --no-path-resolution "$@" 2>/dev/null) ||
+  text=$(in_compose_directory env PWD=. docker compose ${compose_options[@]+"${compose_options[@]}"} \
+    config --no-path-resolution "$@" 2>/dev/null) ||
     die 'Compose cannot print the relative paths of the file. A deployment needs Compose 2.26 or later.'
   add_section project-with-relative-paths "$text"
   if [ -n "$is_named" ] || compose config --no-interpolate --no-normalize 2>/dev/null | grep '^name:' >/dev/null; then
@@ -396,7 +401,7 @@ select_file() {
     compose_options=(-f "$1" ${compose_options[@]+"${compose_options[@]}"})
     return
   fi
-  compose_options=(--project-directory "$parent" ${compose_options[@]+"${compose_options[@]}"})
+  compose_directory=$parent
   for path in "$parent"/{,docker-}compose.override.y{a,}ml; do
     [ ! -e "$path" ] || say "Compose also reads $path. To omit that file, write: -f $1"
   done
@@ -410,7 +415,8 @@ parse_arguments() {
     case $1 in
       -f | --file | -p | --project-name | --profile | --env-file | --project-directory | --confirm-volumes)
         [ $# -gt 1 ] || die "$1 needs a value"
-        [[ $1 != -f && $1 != --file ]] || has_files=1
+        [[ $1 != -f && $1 != --file && $1 != --project-directory ]] || has_files=1
+        [[ $1 != --env-file || $2 == /* ]] || set -- "$1" "$(pwd)/$2" "${@:3}"
         [[ $1 != -p && $1 != --project-name ]] || is_named=1
         if [ "$1" = --confirm-volumes ]; then plan_options+=("-confirm-volumes=$2"); else compose_options+=("$1" "$2"); fi
         shift

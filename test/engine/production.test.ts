@@ -125,6 +125,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(before.join()).toMatch(/shop-migrate-1 .* exited[^]*shop-proxy-1 .* running[^]*shop-worker-1[^]*shop-db-1/);
   });
 
+  test('a failed migration stops the deployment before the web servers', async () => {
+    const before = await containers('shop-web');
+    const deploy = `sed 's/CREATE TABLE/NONSENSE/' ${shop} >~/broken.yaml; deploy/cluster.sh deploy ~/broken.yaml`;
+    await expect(type(deploy)).rejects.toThrow(/syntax error[^]*the deployment stopped at 10.0.0.11/);
+    expect(await containers('shop-web')).toEqual(before);
+  });
+
   test('a broken inline config of the proxy ends with the previous proxy on its fixed port', async () => {
     const rollout = `sed 's/listen 80/nonsense/' ${shop} >~/broken.yaml; deploy/cluster.sh rollout ~/broken.yaml proxy`;
     await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);

@@ -108,7 +108,7 @@ describe('the script', { timeout }, () => {
   });
 
   test.each([
-    ['rollout compose.yaml web', {}, '--project-directory .'],
+    ['rollout compose.yaml web', {}, ''],
     ['rollout -f compose.yaml web', {}, '-f compose.yaml'],
     ['rollout other.yaml web', {}, '-f other.yaml'],
     ['rollout compose.yaml -f other.yaml web a', {}, '-f compose.yaml -f other.yaml'],
