@@ -61,7 +61,7 @@ export interface Container {
   readonly hasChangedFile: boolean;
 }
 
-export interface Image {
+interface Image {
   readonly id: string;
   readonly volumes: readonly string[];
   readonly labels: Readonly<Record<string, string>>;

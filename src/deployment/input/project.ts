@@ -81,7 +81,7 @@ export interface Mount {
 }
 
 /** A config or secret that Compose copies into a container when it starts it. */
-export type CopiedFile = { readonly target: string } & ({ readonly content: string } | { readonly variable: string });
+type CopiedFile = { readonly target: string } & ({ readonly content: string } | { readonly variable: string });
 
 export interface Dependency {
   readonly name: string;
