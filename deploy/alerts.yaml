@@ -170,7 +170,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "Containers on {{ $labels.instance }} cannot connect by name"
+          summary: "Calls by name fail on {{ $labels.instance }}"
           description: The agent cannot write its nftables rules or serve DNS on port 53, or IP forwarding is off. `portolan doctor` names the cause.
       - alert: PortolanConnectByNameLimited
         expr: consul_agent_problems{code="virtual_addresses_limited"} > 0

@@ -72,7 +72,7 @@ const sections: Readonly<Record<string, Rows>> = {
   'HTTP and the web UI': httpKeys,
   Limits: limitKeys,
   DNS: dnsKeys,
-  'Connecting by name': connectByNameKeys,
+  'Calls by name': connectByNameKeys,
   'Gossip encryption and TLS': { ...encryptionKeys, ...inBlock('tls.LISTENER', tlsListenerKeys) },
   'Gossip tuning': gossipKeys,
   ACLs: aclKeys,

@@ -24,7 +24,7 @@ export function ConnectByName(props: {
   const lines = data.addresses.filter((each) => each.datacenter === datacenter.value).flatMap(describeVirtualAddress);
   return (
     <section>
-      <h2>Connect by name</h2>
+      <h2>Calls by name</h2>
       <div class="snip">
         <CopyButton text={virtualName} />
       </div>
