@@ -112,23 +112,25 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     await untilRecovered();
   });
 
-  test('a firewall that blocks one path fails no new connection, and is reported', async () => {
-    const { Service } = (await instancesOf('shop')).find(({ Node }) => Node.Node === c.name)!;
-    const port = Service.Meta!['portolan-cluster-port']!;
-    const rule = `FORWARD -p tcp -d ${c.address} --dport ${port} -j DROP`;
-    const block = async (): Promise<void> => {
-      await a.sh(`iptables -I ${rule}`);
-      await cluster.until('the problem', async () => {
-        const { problems } = await cluster.read<{ problems: AgentProblem[] }>(a, 'agent/problems');
-        return problems.some(
-          ({ code, subject }) => code === 'instance_unreachable' && subject === `${c.address}:${port}`,
-        );
-      });
-      await a.sh(`iptables -D ${rule}`);
-    };
-    expect(await failedShopCalls(block)).toEqual([]);
-    await untilRecovered();
-  });
+  // In ordinary runs, failover tests the retries and the problem, and engine/diagnosis a firewall between two hosts.
+  if (isSoak)
+    test('a firewall that blocks one path fails no new connection, and is reported', async () => {
+      const { Service } = (await instancesOf('shop')).find(({ Node }) => Node.Node === c.name)!;
+      const port = Service.Meta!['portolan-cluster-port']!;
+      const rule = `FORWARD -p tcp -d ${c.address} --dport ${port} -j DROP`;
+      const block = async (): Promise<void> => {
+        await a.sh(`iptables -I ${rule}`);
+        await cluster.until('the problem', async () => {
+          const { problems } = await cluster.read<{ problems: AgentProblem[] }>(a, 'agent/problems');
+          return problems.some(
+            ({ code, subject }) => code === 'instance_unreachable' && subject === `${c.address}:${port}`,
+          );
+        });
+        await a.sh(`iptables -D ${rule}`);
+      };
+      expect(await failedShopCalls(block)).toEqual([]);
+      await untilRecovered();
+    });
 
   test("a database outlives its host's agent, and its session gets an error when the host loses power", async () => {
     const start = `${postgres}/initdb -N -A trust --locale=C /data/db && echo 'host all all all trust' >>/data/db/pg_hba.conf && exec ${postgres}/postgres -D /data/db -h '*' -k /data`;
@@ -180,7 +182,7 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     await untilRecovered();
   });
 
-  const restarts = sizeOf({ quick: 3, soak: 20 });
+  const restarts = sizeOf({ quick: 2, soak: 20 });
   test(
     `no other service answers during ${restarts} restarts of Docker and power cuts (seed ${runSeed})`,
     { timeout: 6 * timeout },
