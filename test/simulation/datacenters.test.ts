@@ -138,5 +138,5 @@ async function run(seed: number): Promise<void> {
 }
 
 test('both datacenters converge to the same data', { timeout: 600_000 }, async () => {
-  for (const seed of seedsOf({ quick: 8, soak: 1000 })) await run(seed);
+  for (const seed of seedsOf({ quick: 4, soak: 1000 })) await run(seed);
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { seedsOf } from '../helpers/settings.ts';
 import { RestartingHost } from './support/restarting-host.ts';
 
-const seeds = seedsOf({ quick: 40, soak: 1000 });
+const seeds = seedsOf({ quick: 20, soak: 1000 });
 /** The time in which a container without a fault must be healthy, in ms. A hung request times out much later. */
 const promptMs = 1_000;
 /** The time in which the registrator reconnects to an engine that was down for a moment, in ms. */

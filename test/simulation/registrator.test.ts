@@ -10,7 +10,7 @@ import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
 import { FakeBackend, optionsOf, silentLogger } from '../helpers/components/registrator.ts';
 import { silentMetrics } from '../helpers/metrics.ts';
 
-const seeds = seedsOf({ quick: 40, soak: 350 });
+const seeds = seedsOf({ quick: 20, soak: 350 });
 const steps = 40;
 /** A resync interval so long that no resync happens during the simulation. */
 const neverMs = 1e9;

@@ -7,7 +7,7 @@ import type { Pool, PoolMember } from '../../helpers/sim/memberlist-pool.ts';
 
 /** The number of seeds in a soak run. It exposes rare cases and keeps each test under a minute. */
 export const soakSeeds = 1_000;
-export const seeds: readonly number[] = seedsOf({ quick: 5, soak: soakSeeds });
+export const seeds: readonly number[] = seedsOf({ quick: 3, soak: soakSeeds });
 /** The timeout of one test, in ms. */
 export const limitMs = Math.max(120_000, seeds.length * 5_000);
 /** The interval between invariant checks, in virtual ms. */

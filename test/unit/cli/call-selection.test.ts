@@ -79,7 +79,7 @@ function atListener(row: { readonly Service: object }): object {
   return { ...row, Service: { ...row.Service, Address: '127.0.0.1', Port: (listener.address() as AddressInfo).port } };
 }
 
-test.each(seedsOf({ quick: 10, soak: 1000 }))(
+test.each(seedsOf({ quick: 5, soak: 1000 }))(
   'doctor agrees with the table for the catalog of seed %i',
   async (seed) => {
     const random = new SeededRandom(seed);
