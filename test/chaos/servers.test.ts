@@ -366,7 +366,7 @@ describe.skipIf(needs === undefined).each(migrations)(
       },
     );
 
-    // This test needs the complete way back. interop/snapshot and interop/versions exchange snapshots in ordinary runs.
+    // This test needs all steps. interop/snapshot and interop/versions exchange snapshots in ordinary runs.
     if (isSoak)
       test('snapshots can be restored across implementations in both directions', { timeout: 180_000 }, async () => {
         const other = newCluster();
