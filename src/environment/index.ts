@@ -39,7 +39,7 @@ export { defaultRouteInterface, parseRoutes } from './routes.ts';
 export { collectStartupFacts } from './startup-facts.ts';
 export type { HttpRequest, ProbeDeps } from './probe-dependencies.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';
-export { type AddressDetection, type AgentSelfBody, runningAgentOf } from './running-agent.ts';
+export { type AddressDetection, type AgentSelfBody, type RunningAgent, runningAgentOf } from './running-agent.ts';
 export { type JoinDeps, resolveJoinAddresses } from './cloud-join.ts';
 export { ContainerProjects } from './container-projects.ts';
 export { ContainerNetworks, defaultBridges } from './container-networks.ts';

@@ -1,10 +1,4 @@
-import {
-  type AgentSelfBody,
-  collectDoctorReport,
-  type DoctorReport,
-  formatDoctor,
-  runningAgentOf,
-} from '../../environment/index.ts';
+import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../environment/index.ts';
 import { type DockerEngine, problemKindOf } from '../../interfaces/index.ts';
 import { memberStatus } from '../../model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
@@ -31,9 +25,6 @@ import { createContainerEngine } from '../shared/container-engine.ts';
 import { listAgentServices } from '../shared/container-service-lookup.ts';
 import { findSharedNames } from '../shared/shared-names.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
-
-/** The time that the agent gets to describe itself, in ms. Without servers, it needs seconds to check a token. */
-const selfTimeoutMs = 10_000;
 
 const metadataModes = ['auto', 'always', 'never'] as const;
 
@@ -135,14 +126,8 @@ export const doctor = command({
     }
     const engine = await openEngine();
     const { endpoint } = client();
-    const [findings, self] = await Promise.all([
-      examineAgent(client()),
-      // The findings say why an agent cannot be read, and the report says that its addresses are then only detected.
-      client()
-        .json<AgentSelfBody | null>('GET', '/v1/agent/self', { timeoutMs: selfTimeoutMs })
-        .then(runningAgentOf, () => undefined),
-    ]);
-    const { state, problems, members, virtualAddresses } = findings;
+    const findings = await examineAgent(client());
+    const { state, problems, self, members, virtualAddresses } = findings;
     const alive = members.filter(({ Status }) => Status === memberStatus.alive);
     const report = await collectDoctorReport(createProbeDeps(clock, engine), {
       flags: {

@@ -1,6 +1,7 @@
 /** Examines the local agent for `doctor`. Whatever cannot be read is a finding, and never an empty list. */
 import { type AgentClient, AgentConnectionError, UnexpectedResponseError } from '../../api-client/index.ts';
 import { parseGoJson } from '../../codec/index.ts';
+import { type AgentSelfBody, type RunningAgent, runningAgentOf } from '../../environment/index.ts';
 import type { ProblemsView } from '../../http/index.ts';
 import { problemKindOf } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
@@ -24,6 +25,8 @@ export interface AgentFindings {
   /** False for Consul and early Portolan versions, of which only the leader and the servers can be checked. */
   readonly hasProblemList: boolean;
   readonly problems: readonly DisplayedProblem[];
+  /** The role, addresses and ports of the agent. Without them, its network settings cannot be checked. */
+  readonly self: RunningAgent | undefined;
   readonly members: readonly Member[];
   readonly virtualAddresses: readonly VirtualAddress[];
 }
@@ -52,7 +55,7 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     }
   };
   const hasProblems = (body: ProblemsView): boolean => Array.isArray(body?.problems);
-  const [listed, connectivity, leader, peers, raft, members, virtual] = await Promise.all([
+  const [listed, connectivity, leader, peers, raft, members, virtual, self] = await Promise.all([
     read('/v1/agent/problems', hasProblems),
     read('/v1/agent/connectivity', hasProblems),
     read<string>('/v1/status/leader', (body) => typeof body === 'string'),
@@ -60,6 +63,7 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     read<RaftServers>('/v1/operator/raft/configuration', (body) => Array.isArray(body?.Servers), { stale: true }),
     read<readonly Member[]>('/v1/agent/members', Array.isArray),
     read<VirtualAddressesView>('/v1/agent/virtual-addresses', (body) => Array.isArray(body?.addresses)),
+    read<AgentSelfBody | null>('/v1/agent/self', (body) => runningAgentOf(body) !== undefined),
   ]);
   const isReached = [listed, connectivity, leader, members].some(
     ({ error }) => !(error instanceof AgentConnectionError),
@@ -85,9 +89,10 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     if (lacksLeader && !problems.some(isLeaderless)) problems.push(unexplained(leader));
   }
 
+  const supported = [virtual, self].filter((reading) => statusOf(reading) !== 404);
   const required = [
     ...(hasProblemList ? [listed] : []),
-    ...(problems.some(isLeaderless) ? [] : [leader, peers, members, ...(statusOf(virtual) === 404 ? [] : [virtual])]),
+    ...(problems.some(isLeaderless) ? [] : [leader, peers, members, ...supported]),
   ];
   const failed = required.find(({ value }) => value === undefined);
   return {
@@ -95,6 +100,7 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
     ...(failed && { error: { message: messageOf(failed.error), isDenial: statusOf(failed) === 403 } }),
     hasProblemList,
     problems,
+    self: runningAgentOf(self.value ?? null),
     members: members.value ?? [],
     virtualAddresses: virtual.value?.addresses ?? [],
   };

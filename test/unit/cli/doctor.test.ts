@@ -19,6 +19,7 @@ const healthy = {
   problems: { json: { problems: [] } },
   members: { json: [server(1), server(2), server(3)] },
   'virtual-addresses': { json: { enabled: false, addresses: [] } },
+  self: { json: { Config: { Server: true }, Member: { Addr: '10.0.0.1' } } },
   leader: { json: voters[0] },
   peers: { json: voters },
   configuration: { status: 403, text: 'Permission denied' },
@@ -74,6 +75,7 @@ test.each([
   ['the problem list is not JSON', { problems: { status: 200, text: '<html>' } }],
   ['the problem list has another form', { problems: { json: {} } }],
   ['the virtual addresses fail', { 'virtual-addresses': { status: 500, text: 'failed' } }],
+  ['the agent does not describe its addresses and ports', { self: disconnect }],
   ['another program has the port', { problems: missing, members: missing, leader: missing, peers: missing }],
 ])('doctor fails if %s', async (_, changes) => {
   const stdout = expect.stringMatching(/^The agent at \S+ cannot be read\.\n/);
