@@ -14,7 +14,7 @@ export const connectionsMax = 200;
 const watchMs = 250;
 
 /** `closed` means that the other side has closed the connection at once, without sending data. */
-export type Connection = 'connected' | 'closed' | 'refused' | 'timed out' | 'unreachable';
+export type Connection = 'connected' | 'closed' | 'refused' | 'timed out' | 'unreachable' | 'no local port';
 
 /** Opens a TCP connection and closes it without sending data. */
 export function tryConnection(host: string, port: number): Promise<Connection> {
@@ -33,17 +33,23 @@ export function tryConnection(host: string, port: number): Promise<Connection> {
     socket.on('data', () => finish('connected'));
     socket.on('end', () => finish('closed'));
     socket.on('timeout', () => finish(isOpen ? 'connected' : 'timed out'));
-    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-      finish(isOpen || code === 'ECONNRESET' ? 'closed' : code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
-    );
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(isOpen ? 'closed' : failureOf(code, host)));
   });
+}
+
+function failureOf(code: string | undefined, host: string): Connection {
+  if (code === 'ECONNRESET') return 'closed';
+  if (code === 'ECONNREFUSED') return 'refused';
+  // For IPv6, this code usually means that the caller has no IPv6 address.
+  return code === 'EADDRNOTAVAIL' && isIP(host) === 4 ? 'no local port' : 'unreachable';
 }
 
 /** Tells a stopped agent from a dead host: only a running host refuses a connection to the gossip port. */
 export function explainDownNodes(nodes: readonly ClusterNode[], members: readonly Member[]): Promise<Finding[]> {
   const memberOf = new Map(members.map((member) => [member.Name, member]));
-  const probe = async ({ Addr, Port }: Member): Promise<HostProbe> => {
+  const probe = async ({ Addr, Port }: Member): Promise<HostProbe | undefined> => {
     const result = await tryConnection(Addr, Port);
+    if (result === 'no local port') return undefined;
     return result === 'timed out' ? 'unreachable' : result === 'closed' ? 'connected' : result;
   };
   return Promise.all(

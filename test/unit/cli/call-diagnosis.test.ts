@@ -46,12 +46,13 @@ const problem = (code: ProblemCode, subject = '') => ({
   remedy: 'R.',
 });
 
-/** Returns the verdict and the findings of a working call, with the given changes. */
-function judge({
+/** Judges a working call, with the given changes. */
+function judgement({
   text = `${dnsName}:80`,
   problems = [],
   remote = [],
   call = {},
+  ofInstances = [],
   ...more
 }: Record<string, unknown> = {}) {
   const lookup = { addresses: [address] };
@@ -71,11 +72,15 @@ function judge({
     hostAttempts: attempts('connected'),
     containerCall: {
       ...{ name: dnsName, ...lookup, agentLookup: lookup, attempts: attempts('connected') },
-      ...{ caller: container('app'), containers: [], resolvers: [], agentResolver, ...(call as object) },
+      ...{ caller: container('app'), containers: [], networks: [], resolvers: [], agentResolver, ...(call as object) },
     },
     ...more,
   };
-  const { verdict, findings } = judgeCall(trace as never, []);
+  return judgeCall(trace as never, ofInstances as never);
+}
+
+function judge(changes: Record<string, unknown>) {
+  const { verdict, findings } = judgement(changes);
   return [verdict, ...findings.map(({ severity, code }) => `${severity} ${code}`)];
 }
 
@@ -183,6 +188,68 @@ test.each([
   ['on a UDP port', { connection: undefined }, 'could be tested with a TCP connection'],
 ])('an instance %s is not declared free of problems', (_, changes, limit) => {
   expect(judge({ instances: [instance(changes)] })).toEqual([expect.stringMatching(`^${works} .*${limit}`)]);
+});
+
+/** Returns an instance on h2 that this host cannot reach. */
+function unreachable(host: string, isUsed = true) {
+  const Service = { ID: 'web-1', Service: 'web', Address: host, Port: 80 };
+  const registered = { Node: { Node: 'h2', Address: '10.0.0.2' }, Service, Checks: [] };
+  return instance({ instance: registered, endpoint: { host, port: 80 }, connection: 'unreachable', isUsed });
+}
+
+const lan = (Driver: string) => [{ Name: 'lan', Driver, IPAM: { Config: [{ Subnet: '10.0.0.0/28' }] } }];
+
+/** Returns a failed call to an unregistered container, whose address comes from Docker's own DNS. */
+function directCall(port: number, result: string, Options = {}) {
+  const host = '172.18.0.9';
+  const NetworkSettings = { Networks: { apps: { IPAddress: host } }, Ports: { '80/tcp': [{ HostPort: '8080' }] } };
+  const containers = [container('web', { owner: { NetworkSettings }, networks: [{ Name: 'apps', Options }] })];
+  return {
+    text: `web:${port}`,
+    instances: [],
+    hostAttempts: [],
+    ofInstances: [{ code: 'container_not_registered', severity: 'critical' }],
+    call: { name: 'web', addresses: [host], attempts: [{ host, port, result }], containers },
+  };
+}
+
+test.each([
+  ['a published port in a call between containers', directCall(8080, 'refused'), /Call web:80\.$/],
+  [
+    'a network without inter-container communication',
+    directCall(80, 'timed out', { 'com.docker.network.bridge.enable_icc': 'false' }),
+    /The network apps does not let its containers reach each other/,
+  ],
+  ['a wrong registered address', { ...timedOut, instances: [unreachable('10.0.0.77')] }, /SERVICE_IP/],
+  [
+    'a bridge network that contains the address of a failed node',
+    {
+      instances: [unreachable('10.0.0.2', false)],
+      hostAttempts: [],
+      ofInstances: [{ code: 'host_down', severity: 'critical' }],
+      call: { attempts: [], networks: lan('bridge') },
+    },
+    /Docker network lan contains 10\.0\.0\.2/,
+  ],
+  [
+    'a firewall, although a macvlan network contains the address of the node',
+    { instances: [unreachable('10.0.0.2')], call: { ...timedOut.call, networks: lan('macvlan') } },
+    /A firewall or a missing route/,
+  ],
+  ['exhausted ephemeral ports', { call: { attempts: attempts('no local port') } }, /ip_local_port_range/],
+  ['an unreadable resolv.conf', { call: { addresses: [], attempts: [], isResolvConfDenied: true } }, /chmod 644/],
+  [
+    "the loss of Docker's rules",
+    { ...timedOut, problems: [problem('virtual_addresses_limited', 'docker-rules')] },
+    /Restart Docker/,
+  ],
+])('the first finding names %s', (_, changes, expected) => {
+  const { verdict, findings } = judgement(changes);
+  expect([verdict, `${findings[0]?.cause} ${findings[0]?.remedy}`]).toEqual([fails, expect.stringMatching(expected)]);
+});
+
+test("a failed call through Docker's own DNS is not attributed to a missing registration", () => {
+  expect(judge(directCall(80, 'refused'))).toEqual([fails, 'critical connection_refused']);
 });
 
 test('the default caller is the one most likely to make the call, and to fail', () => {

@@ -54,13 +54,18 @@ export function judgeCall(trace: CallTrace, ofInstances: readonly Finding[]): Ju
   const hasNoPath = call?.addresses.length === 0 || (attempts.length > 0 && successes === 0);
   const working = hasNoPath ? [] : isOnlyHostBlocked ? used : reachable;
   const ofConnections = used.flatMap((each) => connectionFinding(each, trace) ?? []);
+  const ofUnused = instances.flatMap((each) => (each.isUsed ? [] : (connectionFinding(each, trace) ?? [])));
+  // A container that is reached through Docker's own DNS needs no registration.
+  const isDirect =
+    call !== undefined && instances.length === 0 && bypassesAgent(trace) && containerAt(call) !== undefined;
+  const ofOthers = isDirect ? [] : [...ofUnused, ...ofInstances];
   const findings = criticalFirst([
     ...hostFindings(trace, working.length > 0),
     ...spellingFindings(trace),
     ...pathFindings(trace),
     ...(isOnlyHostBlocked ? ofConnections.map(asWarning) : ofConnections),
     // While an instance gets calls, the failure of another container or node is only a warning.
-    ...(reachable.length > 0 || isOnlyHostBlocked ? ofInstances.map(asWarning) : ofInstances),
+    ...(reachable.length > 0 || isOnlyHostBlocked ? ofOthers.map(asWarning) : ofOthers),
     ...translatedPortFindings(trace),
     ...observedCallFindings(trace),
     ...gapFindings(trace),

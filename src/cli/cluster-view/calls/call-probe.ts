@@ -41,17 +41,21 @@ export interface NameResult {
 export interface ProbeResult {
   /** The DNS servers to which outside names go, as far as `/etc/resolv.conf` tells. */
   readonly resolvers: readonly string[];
+  /** Whether the permissions of `/etc/resolv.conf` deny access to the probe, which does not run as root. */
+  readonly isResolvConfDenied: boolean;
   readonly names: readonly NameResult[];
   readonly targets: readonly Attempt[];
 }
 
 export async function probeCall(request: ProbeRequest): Promise<ProbeResult> {
   const [settings, names, targets] = await Promise.all([
-    readFile('/etc/resolv.conf', 'utf8').catch(() => ''),
+    readFile('/etc/resolv.conf', 'utf8').catch(({ code }: NodeJS.ErrnoException) =>
+      code === 'EACCES' ? undefined : '',
+    ),
     Promise.all(request.names.map((name) => probeName(name, request))),
     Promise.all(request.targets.map(attempt)),
   ]);
-  return { resolvers: resolversIn(settings), names, targets };
+  return { resolvers: resolversIn(settings ?? ''), isResolvConfDenied: settings === undefined, names, targets };
 }
 
 async function probeName(name: string, { ports, agentResolver, isRouted }: ProbeRequest): Promise<NameResult> {

@@ -30,17 +30,13 @@ export interface Caller extends LocalContainer {
   readonly isKnownCaller: boolean;
 }
 
-/** @throws EngineError, with the status 404 if there is no such container. */
-export async function inspectCaller(engine: DockerEngine, name: string, signal: AbortSignal): Promise<LocalContainer> {
-  return describeContainer(engine, name, await listNetworks(engine, signal), signal);
-}
-
 /** Returns the containers that are running or restarting, the newest first. */
-export async function listCallers(engine: DockerEngine, signal: AbortSignal): Promise<readonly LocalContainer[]> {
-  const [listed, networks] = await Promise.all([
-    engine.listContainers({ all: false }, signal),
-    listNetworks(engine, signal),
-  ]);
+export async function listCallers(
+  engine: DockerEngine,
+  networks: readonly NetworkInspect[],
+  signal: AbortSignal,
+): Promise<readonly LocalContainer[]> {
+  const listed = await engine.listContainers({ all: false }, signal);
   const limiter = new ConcurrencyLimiter(concurrentMax);
   const described = listed
     .slice(0, inspectedMax)
@@ -49,11 +45,12 @@ export async function listCallers(engine: DockerEngine, signal: AbortSignal): Pr
   return (await Promise.all(described)).flat();
 }
 
-async function listNetworks(engine: DockerEngine, signal: AbortSignal): Promise<readonly NetworkInspect[]> {
+export async function listNetworks(engine: DockerEngine, signal: AbortSignal): Promise<readonly NetworkInspect[]> {
   return (await engine.listNetworks?.(signal).catch(() => undefined)) ?? [];
 }
 
-async function describeContainer(
+/** @throws EngineError, with the status 404 if there is no such container. */
+export async function describeContainer(
   engine: DockerEngine,
   reference: string,
   networks: readonly NetworkInspect[],

@@ -1,5 +1,6 @@
 /** Explains the instances that this host cannot use, and adds what the agents have observed themselves. */
 import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../interfaces/index.ts';
+import { inNetwork } from '../../../lib/index.ts';
 import type { AgentProblem } from '../../../model/index.ts';
 import {
   containerOfInstance,
@@ -20,7 +21,11 @@ export const failureTexts: Readonly<Record<Exclude<Connection, 'connected'>, str
   closed: 'is accepted and closed at once',
   'timed out': 'times out',
   unreachable: 'finds no route',
+  'no local port': 'gets no local port, because all ephemeral ports are in use',
 };
+
+export const localPortsRemedy =
+  "Make the caller's programs close or reuse their connections, or widen the caller's net.ipv4.ip_local_port_range.";
 
 export function exclusionFinding({ instance: { Node, Service }, excluded }: TracedInstance): Finding {
   return {
@@ -44,9 +49,11 @@ export function hasKnownBlock({ host, cluster, revokedNodes }: CallTrace, node: 
 export function connectionFinding(traced: TracedInstance, trace: CallTrace): Finding | undefined {
   const { instance, endpoint, connection } = traced;
   const node = instance.Node.Node;
+  if (connection === undefined || connection === 'connected') return undefined;
+  const overlap = overlapFinding(traced, trace);
+  if (overlap !== undefined) return overlap;
   // The finding about the node explains an instance that is only the last resort.
-  if (connection === undefined || connection === 'connected' || isNodeDown(instance.Checks)) return undefined;
-  if (hasKnownBlock(trace, node)) return undefined;
+  if (!traced.isUsed || isNodeDown(instance.Checks) || hasKnownBlock(trace, node)) return undefined;
   const container = containerOfInstance(
     instance.Service,
     trace.cluster.reports.find((report) => report.node === node),
@@ -64,11 +71,43 @@ export function connectionFinding(traced: TracedInstance, trace: CallTrace): Fin
         : { remedy: `${listening}, and read its logs on ${node}:`, command: logsCommand(container) }),
     };
   }
+  const unreachable = { ...common, code: 'instance_unreachable' } as const;
+  if (connection === 'no local port') return { ...unreachable, cause: observed, remedy: localPortsRemedy };
+  if (endpoint.host === instance.Service.Address && endpoint.host !== instance.Node.Address) {
+    return {
+      ...unreachable,
+      cause: `${observed} It is registered with that address, but its node has the address ${instance.Node.Address}.`,
+      remedy: `If ${endpoint.host} is wrong, correct the label SERVICE_IP, the setting registrator.ip or the service definition on ${node}. Otherwise check the route to it, and allow TCP port ${endpoint.port} in its firewall.`,
+    };
+  }
   return {
-    ...common,
-    code: 'instance_unreachable',
+    ...unreachable,
     cause: `${observed} A firewall or a missing route probably blocks it, unless the instance or its host has only just failed.`,
     remedy: `Allow TCP port ${endpoint.port} from this host in the firewall of ${node}, including its DOCKER-USER chain, and in any security group.`,
+  };
+}
+
+/** Docker adds a route for each bridge network, even for one without containers. */
+function overlapFinding(
+  { instance: { Node, Service }, connection }: TracedInstance,
+  { containerCall: call, host }: CallTrace,
+): Finding | undefined {
+  // Only an agent on the host's network has a resolver. The peers of an agent on a bridge may belong to that bridge.
+  if ('reason' in call || call.agentResolver === undefined || Node.Node === host?.name) return undefined;
+  if (connection !== 'unreachable' && connection !== 'timed out') return undefined;
+  const network = call.networks.find(
+    ({ Driver, IPAM }) =>
+      Driver === 'bridge' && IPAM?.Config?.some(({ Subnet = '' }) => inNetwork(Node.Address, Subnet)),
+  );
+  if (network === undefined) return undefined;
+  return {
+    code: 'instance_unreachable',
+    severity: 'critical',
+    node: Node.Node,
+    services: [Service.Service],
+    cause: `The subnet of this host's Docker network ${network.Name} contains ${Node.Address}, the address of ${Node.Node}. Packets for that host probably go to the network's bridge.`,
+    remedy: 'Remove the network, or recreate it with another subnet. To see the route, run this on the host:',
+    command: `ip route get ${shellQuote(Node.Address)}`,
   };
 }
 

@@ -2,14 +2,14 @@
 import type { AgentClient } from '../../../api-client/index.ts';
 import { defaultBridges } from '../../../environment/index.ts';
 import type { AgentSelf } from '../../../http/index.ts';
-import { type DockerEngine, EngineError } from '../../../interfaces/index.ts';
+import { type DockerEngine, EngineError, type NetworkInspect } from '../../../interfaces/index.ts';
 import { isLoopback, messageOf } from '../../../lib/index.ts';
 import { DockerodeEngine } from '../../../platform/docker/dockerode-engine.ts';
 import { interfacesOnRoutes } from '../../../platform/net/no-carrier-interfaces.ts';
 import { CliError, type CliIo } from '../../command.ts';
 import type { Host } from '../../host-view/index.ts';
 import type { ProbeRequest, ProbeResult } from './call-probe.ts';
-import { type Caller, inspectCaller, listCallers, type LocalContainer } from './callers.ts';
+import { type Caller, describeContainer, listCallers, listNetworks, type LocalContainer } from './callers.ts';
 import { probeInContainer } from './probe-container.ts';
 
 /** The time limit for reading the containers, and that for the probe, in ms. Each silent resolver takes five seconds. */
@@ -35,6 +35,7 @@ export interface ContainerAccess {
   /** The container that the user has named. */
   readonly named: Caller | undefined;
   readonly containers: readonly LocalContainer[];
+  readonly networks: readonly NetworkInspect[];
   readonly probe: (caller: Caller | undefined, request: ProbeRequest) => Promise<ProbeResult | Untested>;
 }
 
@@ -70,14 +71,16 @@ export async function accessContainers(
     if (!(engine instanceof DockerodeEngine)) return untested('this ECS task has no Docker daemon');
     if ((await engine.remoteAddress()) !== undefined) return untested('the Docker daemon runs on another host');
     const signal = AbortSignal.timeout(timeoutMs);
+    const networks = await listNetworks(engine, signal);
     const [named, containers] = await Promise.all([
-      from === undefined ? undefined : inspectCaller(engine, from, signal),
-      listCallers(engine, signal),
+      from === undefined ? undefined : describeContainer(engine, from, networks, signal),
+      listCallers(engine, networks, signal),
     ]);
     return {
       agentResolver,
       named: named && { ...named, isKnownCaller: true },
       containers,
+      networks,
       probe(caller, request) {
         // An interruption waits for the removal of the probe's container.
         const interruption = new AbortController();

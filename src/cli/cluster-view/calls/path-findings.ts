@@ -3,13 +3,16 @@ import { readServiceMeta } from '../../../lib/index.ts';
 import { type Finding, formatList, logsCommand } from '../../../views/index.ts';
 import type { Attempt } from './call-probe.ts';
 import { type Caller, type LocalContainer, resolversOf } from './callers.ts';
-import { failureTexts, hasKnownBlock } from './connection-findings.ts';
+import { failureTexts, hasKnownBlock, localPortsRemedy } from './connection-findings.ts';
 import { aboutName } from './name-findings.ts';
 import type { CallTrace, ContainerCall } from './trace-call.ts';
 import { targetOf } from './trace-instances.ts';
 
 /** The resolver in the manual's examples, which is wrong on a host whose default bridge has another address. */
 const usualResolver = '172.17.0.1';
+
+/** The option of a bridge network that allows inter-container communication. */
+const iccOption = 'com.docker.network.bridge.enable_icc';
 
 type Explanation = Pick<Finding, 'code' | 'cause' | 'remedy' | 'command'>;
 
@@ -127,6 +130,13 @@ function resolverFailure(trace: CallTrace, call: ContainerCall, observed: string
         "Start the agent with -container-dns on the host's network, and give the container the default bridge's gateway as its resolver.",
     };
   }
+  if (call.isResolvConfDenied) {
+    return {
+      code,
+      cause: `${observed} Its /etc/resolv.conf is not readable for all users, so a program that does not run as root may find no resolver.`,
+      remedy: 'Run "chmod 644 /etc/resolv.conf" as root in the container.',
+    };
+  }
   const configured = caller === undefined ? [] : resolversOf(caller);
   const resolvers = configured.length > 0 ? configured : call.resolvers;
   const settings =
@@ -162,11 +172,19 @@ function connectionFailure(trace: CallTrace, call: ContainerCall): Explanation |
   const failed = firstFailure(call.attempts);
   if (failed === undefined) return undefined;
   const observed = `A connection from ${describeCaller(call)} to ${describeFailure(failed)}.`;
-  if (bypassesAgent(trace)) return bypassFailure(call, observed);
+  if (failed.result === 'no local port') return { code: 'caller_blocked', cause: observed, remedy: localPortsRemedy };
+  if (bypassesAgent(trace)) return bypassFailure(call, failed, observed);
   const isolation = call.caller && isolationOf(call.caller, observed);
   const onHost = hostCallFailure(trace);
   if (isolation !== undefined || onHost !== undefined) return isolation ?? onHost;
   if (!reachesAllInstances(trace) || hasKnownBlock(trace, trace.host?.name ?? '')) return undefined;
+  if (trace.host?.problems.some(({ subject }) => subject === 'docker-rules') === true) {
+    return {
+      code: 'caller_blocked',
+      cause: `${observed} The host itself reaches the instances, but Docker's firewall rules are missing.`,
+      remedy: 'Restart Docker, which writes its rules again.',
+    };
+  }
   return {
     code: 'caller_blocked',
     cause: `${observed} The host itself reaches the instances, so a rule on this host or in the container probably blocks the container's packets.`,
@@ -211,11 +229,33 @@ function describeAddresses(call: ContainerCall): string {
   return `${call.name} resolves to ${formatList(call.addresses)} there. That comes from ${source}, and not from the agent.`;
 }
 
-function bypassFailure(call: ContainerCall, observed: string): Explanation {
+function bypassFailure(call: ContainerCall, failed: Attempt, observed: string): Explanation {
   const container = containerAt(call);
   const cause = `${observed} ${describeAddresses(call)}`;
   if (container === undefined)
     return { code: 'unexpected_address', cause, remedy: 'Remove or correct that entry, and recreate the container.' };
+  const { Networks, Ports } = container.owner.NetworkSettings ?? {};
+  const network = container.networks.find(({ Name = '' }) => Networks?.[Name]?.IPAddress === failed.host);
+  if (failed.result === 'timed out' && network?.Options?.[iccOption] === 'false') {
+    return {
+      code: 'caller_isolated',
+      cause: `${cause} The network ${network.Name} does not let its containers reach each other.`,
+      remedy: `Recreate the network without the option ${iccOption}=false, or move both containers to another network.`,
+    };
+  }
+  const containerPort = Object.entries(Ports ?? {})
+    .filter(
+      ([key, bindings]) => key.endsWith('/tcp') && bindings?.some(({ HostPort }) => Number(HostPort) === failed.port),
+    )
+    .map(([key]) => Number.parseInt(key, 10))
+    .find((port) => port !== failed.port);
+  if (containerPort !== undefined) {
+    return {
+      code: 'unknown_port',
+      cause: `${cause} Port ${failed.port} is published on the host, and the container's own port is ${containerPort}.`,
+      remedy: `Call ${call.name}:${containerPort}.`,
+    };
+  }
   return {
     code: 'connection_refused',
     cause,

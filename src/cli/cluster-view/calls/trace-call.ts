@@ -34,10 +34,11 @@ import {
 const portsMax = 8;
 
 /** The call that was made from a container. */
-export interface ContainerCall extends NameResult, Pick<ContainerAccess, 'agentResolver' | 'containers'> {
+export interface ContainerCall extends NameResult, Pick<ContainerAccess, 'agentResolver' | 'containers' | 'networks'> {
   /** Undefined for a new container on the default bridge. */
   readonly caller: Caller | undefined;
   readonly resolvers: readonly string[];
+  readonly isResolvConfDenied: boolean;
 }
 
 export interface CallTrace {
@@ -209,7 +210,7 @@ function portsOf(selected: readonly SelectedInstance[]): readonly number[] {
 }
 
 async function callFromContainer(
-  { agentResolver, named, containers, probe }: ContainerAccess,
+  { agentResolver, named, containers, networks, probe }: ContainerAccess,
   { called, meaning: { project }, dnsName, isVirtual, cluster }: KnownName,
   selected: readonly SelectedInstance[],
   ports: readonly number[],
@@ -232,5 +233,15 @@ async function callFromContainer(
   if ('reason' in result) return result;
   const call = result.names.find(({ addresses }) => addresses.length > 0) ?? result.names.at(-1)!;
   const attempts = [...call.attempts, ...result.targets];
-  return { ...call, attempts, caller, resolvers: result.resolvers, agentResolver, containers };
+  const { resolvers, isResolvConfDenied } = result;
+  return {
+    ...call,
+    attempts,
+    caller,
+    resolvers,
+    isResolvConfDenied,
+    agentResolver,
+    containers,
+    networks,
+  };
 }
