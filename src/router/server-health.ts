@@ -186,6 +186,8 @@ export class ServerHealth {
   #report(): void {
     const { clock, problems, datacenter } = this.#options;
     if (problems === undefined) return;
+    // A responding server that has not answered a probe yet may have a leader, so the diagnosis waits for that probe.
+    if (this.#outage !== undefined && this.isCurrent && !this.hasLeader) return;
     const problem = this.hasLeader ? undefined : diagnoseOutage(this.#all, datacenter);
     if (this.#outage !== undefined && this.#outage.code !== problem?.code) problems.clear(this.#outage.code);
     const sinceMs = this.#outage?.sinceMs ?? clock.monotonicMs();

@@ -73,6 +73,16 @@ describe('periodic probes', () => {
     }
   });
 
+  test('a server that responds after an outage is not reported as leaderless before its first probe ends', async () => {
+    const { behaviour, clock, problems, router } = start({ s1: refused });
+    await clock.advance(10_000);
+    behaviour.set('s1', responds);
+    router.health.next()!.recordResponse();
+    expect(problems.current).toMatchObject([{ code: 'servers_unreachable' }]);
+    await clock.advance(1_000);
+    expect(problems.current).toEqual([]);
+  });
+
   test('a server that holds reads because it has no leader is an outage, but is not reported as unreachable', async () => {
     const holds: Behaviour = (method, ...rest) =>
       method === 'Status.Leader' ? Promise.resolve('') : hangs(method, ...rest);
