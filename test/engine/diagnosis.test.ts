@@ -137,6 +137,19 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     expect(await deployment.portolan(hostA, 'viewer', 'catalog', 'services')).toBe('consul\nshop\nshop-db\nstock');
   });
 
+  test('a path that loses large packets is reported until both hosts have the smaller MTU', async () => {
+    const args = ['doctor', 'stock.virtual.consul:80', '-from', 'caller'];
+    // Gossip packets still fit.
+    await other.sh('ip link set eth0 mtu 1450');
+    try {
+      await untilSays(args, 0, /^Calls to stock reach[^]*but large ones are lost/);
+      await observer.sh('ip link set eth0 mtu 1450');
+      await untilSays(args, 0, /^No problems found\./);
+    } finally {
+      await Promise.all([other, observer].map((host) => host.sh('ip link set eth0 mtu 1500')));
+    }
+  });
+
   test('a caller that has exited is tested with its settings, and an unknown one is an error', async () => {
     await observer.docker('run', '--name=job', '--network=apps', 'busybox', 'true');
     await untilSays(

@@ -33,6 +33,7 @@ export const findingCodes = [
   'instance_excluded',
   'instance_in_maintenance',
   'instance_unreachable',
+  'large_packets_lost',
   'lookup_failed',
   'name_covers_other_image',
   'name_shared',

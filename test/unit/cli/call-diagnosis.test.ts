@@ -72,6 +72,7 @@ function judgement({
     hostAttempts: attempts('connected'),
     containerCall: {
       ...{ name: dnsName, ...lookup, agentLookup: lookup, attempts: attempts('connected') },
+      hostsWithoutLargePackets: [],
       ...{ caller: container('app'), containers: [], networks: [], resolvers: [], agentResolver, ...(call as object) },
     },
     ...more,
@@ -90,6 +91,11 @@ const elsewhere = { addresses: ['172.18.0.9'], attempts: attempts('connected', '
 
 test.each([
   ['a working call', {}, [`No problems found. ${works}`]],
+  [
+    'a path that loses large packets',
+    { call: { hostsWithoutLargePackets: ['10.0.0.2'] } },
+    [works, 'warning large_packets_lost'],
+  ],
   [
     'a failure of container DNS',
     { problems: [problem('container_dns_failure')] },

@@ -49,7 +49,7 @@ export function callDetails(trace: CallTrace, nowMs: number): Pick<Diagnosis, 's
 }
 
 function describeTest({ containerCall: call, from }: CallTrace): readonly string[] {
-  const limit = 'No data was sent, so the protocol, TLS, passwords and large packets were not tested.';
+  const limit = 'No data was sent to the program, so its protocol, TLS, passwords and large responses were not tested.';
   const others = from === undefined ? ['To test the settings of a specific container, add -from CONTAINER.'] : [];
   if ('reason' in call)
     return [`Only the host's path was tested, because ${call.reason.replace(/\.$/, '')}.`, limit, ...others];

@@ -3,8 +3,9 @@ import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { type Connection, lookUp, type Lookup, tryConnection } from '../probes.ts';
+import { losesLargePackets } from './packet-size.ts';
 
-/** The maximum number of a name's addresses that are dialed. */
+/** The maximum number of a name's addresses that are dialed, and of hosts whose paths are tested. */
 const addressesMax = 8;
 const dnsPort = 53;
 
@@ -23,6 +24,8 @@ export interface ProbeRequest {
   readonly ports: readonly number[];
   /** Further destinations, which are dialed without a lookup. */
   readonly targets: readonly Endpoint[];
+  /** The IPv4 addresses of the instances' hosts, whose paths are tested with large packets. */
+  readonly hosts: readonly string[];
   /** The address of the agent's DNS server for containers. */
   readonly agentResolver: string | undefined;
   /** False if the agent's addresses lead to no instance. The agent would report a call to them as a problem. */
@@ -45,17 +48,26 @@ export interface ProbeResult {
   readonly isResolvConfDenied: boolean;
   readonly names: readonly NameResult[];
   readonly targets: readonly Attempt[];
+  readonly hostsWithoutLargePackets: readonly string[];
 }
 
 export async function probeCall(request: ProbeRequest): Promise<ProbeResult> {
-  const [settings, names, targets] = await Promise.all([
+  const hosts = request.hosts.slice(0, addressesMax);
+  const [settings, names, targets, losses] = await Promise.all([
     readFile('/etc/resolv.conf', 'utf8').catch(({ code }: NodeJS.ErrnoException) =>
       code === 'EACCES' ? undefined : '',
     ),
     Promise.all(request.names.map((name) => probeName(name, request))),
     Promise.all(request.targets.map(attempt)),
+    Promise.all(hosts.map(losesLargePackets)),
   ]);
-  return { resolvers: resolversIn(settings ?? ''), isResolvConfDenied: settings === undefined, names, targets };
+  return {
+    resolvers: resolversIn(settings ?? ''),
+    isResolvConfDenied: settings === undefined,
+    names,
+    targets,
+    hostsWithoutLargePackets: hosts.filter((_, index) => losses[index]),
+  };
 }
 
 async function probeName(name: string, { ports, agentResolver, isRouted }: ProbeRequest): Promise<NameResult> {

@@ -76,11 +76,25 @@ export function pathFindings(trace: CallTrace): readonly Finding[] {
     proxySetting(call),
     stoppedCaller(call),
     outdatedResolvers(trace, call),
+    lostLargePackets(call),
   ];
   return [
     ...(failure ? [{ ...own, ...failure }] : []),
     ...warnings.flatMap((warning): Finding[] => (warning ? [{ ...own, ...warning, severity: 'warning' }] : [])),
   ];
+}
+
+/** It is only a warning, because a router that lowers the MSS of TCP connections hides such a path from them. */
+function lostLargePackets(call: ContainerCall): Explanation | undefined {
+  const hosts = call.hostsWithoutLargePackets;
+  if (hosts.length === 0) return undefined;
+  return {
+    code: 'large_packets_lost',
+    cause: `Small packets from ${describeCaller(call)} reach ${formatList(hosts)}, but large ones are lost. Connections probably hang at their first large message.`,
+    remedy:
+      'Lower the MTU of the interface between the hosts, on both of them, or allow ICMP on the path. To find the largest size that passes, run:',
+    command: `tracepath -n ${hosts[0]}`,
+  };
 }
 
 function hostLookupFailure({ lookup, dnsName, instances }: CallTrace): Explanation | undefined {

@@ -1,6 +1,6 @@
 /** Follows a call: it reads the name's instances, connects to each from this host, and makes the call from a container. */
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
-import { messageOf, readServiceMeta } from '../../../lib/index.ts';
+import { ipFamily, messageOf, readServiceMeta } from '../../../lib/index.ts';
 import {
   type Member,
   memberMetaKeys,
@@ -39,6 +39,7 @@ export interface ContainerCall extends NameResult, Pick<ContainerAccess, 'agentR
   readonly caller: Caller | undefined;
   readonly resolvers: readonly string[];
   readonly isResolvConfDenied: boolean;
+  readonly hostsWithoutLargePackets: readonly string[];
 }
 
 export interface CallTrace {
@@ -229,17 +230,20 @@ async function callFromContainer(
           .filter(isConnectable)
           .slice(0, connectionsMax)
           .map(({ endpoint }) => endpoint);
-  const result = await probe(caller, { names, ports, targets, agentResolver, isRouted: used.length > 0 });
+  const onNodes = used.filter(({ instance, endpoint }) => endpoint.host === instance.Node.Address);
+  const hosts = [...new Set(onNodes.map(({ endpoint }) => endpoint.host))].filter((host) => ipFamily(host) === 4);
+  const result = await probe(caller, { names, ports, targets, hosts, agentResolver, isRouted: used.length > 0 });
   if ('reason' in result) return result;
   const call = result.names.find(({ addresses }) => addresses.length > 0) ?? result.names.at(-1)!;
   const attempts = [...call.attempts, ...result.targets];
-  const { resolvers, isResolvConfDenied } = result;
+  const { resolvers, isResolvConfDenied, hostsWithoutLargePackets } = result;
   return {
     ...call,
     attempts,
     caller,
     resolvers,
     isResolvConfDenied,
+    hostsWithoutLargePackets,
     agentResolver,
     containers,
     networks,
