@@ -47,8 +47,11 @@ function obstaclesOf(callerSite: Site, dependency: Dependency, calleeSites: read
   if (networkMode === 'host' && !usesFullNames)
     obstacles.push(`short names do not work in the host's network. ${sameHosts}`);
   if (!settings.has('cluster_ports') && !(usesFullNames && callee.definition.ports !== undefined)) {
+    const alternative = dependency.isRequired
+      ? ', or write "required: false" in depends_on if nothing calls it'
+      : ' if it is called';
     obstacles.push(
-      `${callee.name} has no cluster port. Add this label with its ports to ${callee.name}, or write "required: false" in depends_on if nothing calls it:\n  SERVICE_CLUSTER_PORTS: "PORT"`,
+      `${callee.name} has no cluster port. Add this label with its ports to ${callee.name}${alternative}:\n  SERVICE_CLUSTER_PORTS: "PORT"`,
     );
   }
   for (const { name } of [caller, callee].filter((each) => each.hasOnlyInternalNetworks)) {

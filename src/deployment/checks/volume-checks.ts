@@ -45,7 +45,10 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
   const { name } = placement.service;
   if (situation.request.confirmedVolumes.includes(name)) return;
   const refusal =
-    changedSource(placement) ?? changedHost(situation, placement) ?? splitVolume(situation, placement, all);
+    changedSource(placement) ??
+    volumeInUse(situation, placement) ??
+    changedHost(situation, placement) ??
+    splitVolume(situation, placement, all);
   if (refusal !== undefined)
     situation.refusals.push(`${refusal}\n  To deploy it as it is, add --confirm-volumes=${name}`);
 }
@@ -70,6 +73,27 @@ function keepsData(old: ContainerMount, next: Mount | undefined, all: readonly M
   return (next === undefined ? all : [next]).some(
     ({ source }) => source.replace(/\/$/, '') === old.source.replace(/\/$/, ''),
   );
+}
+
+/** The containers of a renamed service keep running under its former name, so two programs would write the same files. */
+function volumeInUse({ project }: Situation, { service, targets }: Placement): string | undefined {
+  const isReplaced = (old: ContainerMount): boolean =>
+    old.holdsData &&
+    service.mounts.some(({ source, target, holdsData }) => holdsData && source === old.source && target === old.target);
+  for (const site of targets.filter((each) => !service.isJob && !isActive(each))) {
+    const former = site.host.containers.filter(
+      (each) =>
+        each.project === project.name &&
+        (project.services.get(each.service)?.replicas ?? 0) === 0 &&
+        isActive({ ...site, containers: [each] }) &&
+        each.mounts.some(isReplaced),
+    );
+    if (former[0] === undefined) continue;
+    const docker = `docker -H ssh://${site.host.name}`;
+    const names = former.map(({ name }) => name).join(' ');
+    return `${service.name} on ${site.host.name} would write to ${former[0].mounts.find(isReplaced)!.source} while ${former[0].service} still does. If you have renamed the service, remove its former containers first:\n  ${docker} stop ${names} && ${docker} rm ${names}`;
+  }
+  return undefined;
 }
 
 function changedHost(situation: Situation, placement: Placement): string | undefined {

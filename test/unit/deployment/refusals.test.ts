@@ -98,6 +98,19 @@ describe('writable volumes', () => {
     }
   });
 
+  test('a renamed service does not start while its former container writes to the volume', () => {
+    const postgres = { ...database, ...on('a') };
+    const running = { a: [db] };
+    for (const services of [{ postgres }, { postgres, db: { ...database, scale: 0 } }]) {
+      expect(refusalOf({ services, running })).toMatch(
+        /postgres on a would write to shop_data while db still does.*\n {2}docker -H ssh:\/\/a stop shop-db-1 /,
+      );
+    }
+    expect(refusalOf({ services: { postgres }, running, confirm: ['postgres'] })).toBe('');
+    expect(refusalOf({ services: { postgres }, running: { a: [{ ...db, status: 'exited' }] } })).toBe('');
+    expect(refusalOf({ services: { postgres, db: postgres }, running })).toBe('');
+  });
+
   test('services that share a volume must share a host', () => {
     const reader = { volumes: [{ type: 'volume', source: 'data', target: '/static', read_only: true }] };
     const services = { app: { ...on('a'), ...volume('data') }, proxy: { ...on('b'), ...reader } };
@@ -136,6 +149,12 @@ describe('a dependency on another host', () => {
     [needs('db', { required: false }), { labels: {} }],
   ])('%j calling %j is accepted', (caller, callee) => {
     expect(refusalOf(sample(caller, callee))).toBe('');
+  });
+
+  test('the warning about an optional dependency does not advise making it optional', () => {
+    const { warning } = plan(sample(needs('db', { required: false }), { labels: {} }));
+    expect(warning).toContain('db has no cluster port');
+    expect(warning).not.toContain('required: false');
   });
 
   test('a rollout only warns where the service already runs', () => {
