@@ -66,12 +66,18 @@ report_project() {
 
 # shellcheck disable=SC2086
 report_host() {
-  local ids containers='' volumes
-  if ! ids=$(on "$1" ps --all --quiet --filter label=com.docker.compose.config-hash); then
-    add_section "unreachable $1"
-    return
-  fi
-  [ -z "$ids" ] || containers=$(on "$1" inspect --format "$container_format" $ids)
+  local ids failed_ids='' containers volumes
+  # A container of any project can be removed between the two commands, so a failure counts only if the list is unchanged.
+  while :; do
+    if ! ids=$(on "$1" ps --all --quiet --filter label=com.docker.compose.config-hash); then
+      add_section "unreachable $1"
+      return
+    fi
+    containers=''
+    if [ -z "$ids" ] || containers=$(on "$1" inspect --format "$container_format" $ids); then break; fi
+    [ "$ids" != "$failed_ids" ] || die "the containers of $1 cannot be inspected, so no container was changed"
+    failed_ids=$ids
+  done
   volumes=$(on "$1" volume ls --quiet)
   add_section "containers $1" "$containers"
   add_section "volumes $1" "$volumes"

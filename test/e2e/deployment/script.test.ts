@@ -168,3 +168,16 @@ describe('the script', { timeout }, () => {
     expect(await record('deploy', {}, respond)).toMatchObject({ code: 1, state: unchanged });
   });
 });
+
+test('a container that is removed while the hosts are examined does not stop the deployment', { timeout }, async () => {
+  const host = hostWith({ labels }, 'new');
+  let isListed = false;
+  workstation.docker = (args, input) => {
+    if (args.includes('removed')) throw new Error('No such object: removed');
+    if (isListed || !args.includes('--quiet') || args[2] !== 'ps') return host.docker(args, input);
+    isListed = true;
+    return `${host.docker(args, input)}removed\n`;
+  };
+  expect((await workstation.run('deploy')).code).toBe(0);
+  expect(host.state).toEqual(['new running passing']);
+});
