@@ -47,6 +47,26 @@ share_connections() {
 # Usage: add_section HEADING [TEXT]
 add_section() { report+="### $1"$'\n'"${2:-}"$'\n'; }
 
+# With this PWD, a path that begins with that variable is relative too.
+print_relative_paths() { env PWD=. docker compose ${compose_options[@]+"${compose_options[@]}"} config --no-path-resolution "$@"; }
+
+# Runs a command in the directory of the first file, or in --project-directory. Without path resolution, Compose looks for an
+# env_file in the working directory. Call it in a subshell, because it makes the paths in compose_options absolute.
+in_project_directory() {
+  local index path project_directory=''
+  for ((index = 0; index < ${#compose_options[@]}; index += 2)); do
+    path=${compose_options[index + 1]}
+    [[ $path == /* ]] || path=$(pwd)/$path
+    case ${compose_options[index]} in
+      -f | --file) project_directory=${project_directory:-$(dirname "$path")} ;;
+      --project-directory) project_directory=$path ;;
+      *) continue ;;
+    esac
+    compose_options[index + 1]=$path
+  done
+  (CDPATH='' cd -- "${project_directory:-$compose_directory}" && "$@")
+}
+
 # Usage: report_project [SERVICE]
 report_project() {
   local text
@@ -54,10 +74,8 @@ report_project() {
   if [ $# = 1 ] && compose config --services 2>/dev/null | grep -xF "$1" >/dev/null; then shift; fi
   text=$(compose config "$@")
   add_section project "$text"
-  # With this PWD, a path that begins with that variable is relative too.
-  text=$(in_compose_directory env PWD=. docker compose ${compose_options[@]+"${compose_options[@]}"} \
-    config --no-path-resolution "$@" 2>/dev/null) ||
-    die 'Compose cannot print the relative paths of the file. A deployment needs Compose 2.26 or later.'
+  text=$(in_compose_directory print_relative_paths "$@" 2>/dev/null || in_project_directory print_relative_paths "$@") ||
+    die "Compose cannot print the relative paths of the file. Run this command in the file's directory, with Compose 2.26 or later."
   add_section project-with-relative-paths "$text"
   if [ -n "$is_named" ] || compose config --no-interpolate --no-normalize 2>/dev/null | grep '^name:' >/dev/null; then
     add_section named

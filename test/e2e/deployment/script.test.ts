@@ -1,5 +1,5 @@
 // Runs `cluster.sh deploy` and `rollout` against a simulated host, and interrupts them at every step.
-import { rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Definition, FakeHost } from './fake-host.ts';
@@ -179,5 +179,21 @@ test('a container that is removed while the hosts are examined does not stop the
     return `${host.docker(args, input)}removed\n`;
   };
   expect((await workstation.run('deploy')).code).toBe(0);
+  expect(host.state).toEqual(['new running passing']);
+});
+
+test('a file in another directory can have a relative env_file', { timeout }, async () => {
+  const host = hostWith({ labels }, 'new');
+  const { directory } = workstation;
+  mkdirSync(join(directory, 'app/bin'), { recursive: true });
+  writeFileSync(join(directory, 'app/app.env'), '');
+  // Without path resolution, Compose looks for an env_file in the working directory.
+  const docker = `#!/bin/sh
+case "$*" in *--no-path-resolution*) [ -e app.env ] && [ -e "$3" ] || exit 1 ;; esac
+exec '${directory}/docker' "$@"`;
+  writeFileSync(join(directory, 'app/bin/docker'), docker, { mode: 0o755 });
+  writeFileSync(join(directory, 'app/production.yaml'), '');
+  const PATH = `${directory}/app/bin:${directory}:${process.env['PATH']}`;
+  expect((await workstation.run('deploy app/production.yaml', { PATH })).code).toBe(0);
   expect(host.state).toEqual(['new running passing']);
 });
