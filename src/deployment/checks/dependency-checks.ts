@@ -1,5 +1,5 @@
 /** Checks that each service can call its dependencies from the hosts that it gets. */
-import type { Dependency, Service } from '../input/project.ts';
+import type { Dependency, Project, Service } from '../input/project.ts';
 import { hostNames, isActive, type Placement, settingsOf, type Site, sitesOf, type Situation } from '../placement.ts';
 
 /** The agent listens on a bridge or on a private address of its host, so a public resolver is not the agent. */
@@ -11,7 +11,7 @@ export function checkDependencies(
   all: readonly Placement[],
 ): void {
   const { request, project, refusals, warnings } = situation;
-  for (const dependency of service.dependencies) {
+  for (const dependency of [...service.dependencies, ...undeclaredDependencies(service, project)]) {
     const callee = project.services.get(dependency.name)!;
     const calleeSites =
       all.find((each) => each.service === callee)?.targets ?? sitesOf(situation, callee).filter(isActive);
@@ -27,6 +27,15 @@ export function checkDependencies(
       if (!texts.some((each) => each.endsWith(obstacle))) texts.push(text);
     }
   }
+}
+
+/** Many files name a service only in a URL. That may be another host with the same name, so it is never required. */
+function undeclaredDependencies(caller: Service, { services }: Project): Dependency[] {
+  const addresses = addressesOf(caller);
+  return [...services.keys()]
+    .filter((name) => name !== caller.name && !caller.dependencies.some((each) => each.name === name))
+    .filter((name) => mentionsHost(addresses, name))
+    .map((name) => ({ name, condition: 'service_started', isRequired: false, restarts: false, isAttached: false }));
 }
 
 /** Each result completes a sentence that ends with "because". */

@@ -125,13 +125,13 @@ function changedHost(situation: Situation, placement: Placement): string | undef
   return undefined;
 }
 
-/** A volume has the same name on each host, but not the same contents. */
+/** A volume or a directory has the same name on each host, but not the same contents. */
 function splitVolume(
   situation: Situation,
   { service, targets }: Placement,
   all: readonly Placement[],
 ): string | undefined {
-  const volumes = service.mounts.filter(({ type, source }) => type === 'volume' && source !== '');
+  const volumes = service.mounts.filter(({ source, relativePath }) => source !== '' && relativePath === undefined);
   // A job's container has exited, so it is not active.
   const added = targets.filter((site) => site.containers.length === 0 && !declaresSeparateVolumes(site));
   for (const other of situation.project.services.values()) {
@@ -143,7 +143,7 @@ function splitVolume(
       all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
     const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
     if (apart.length === 0 || otherSites.length === 0) continue;
-    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in the volume ${shared.source}. Give both the same hosts:\n  x-hosts: [${otherSites.map(({ host }) => host.name).join(', ')}]`;
+    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.source}. Give both the same hosts:\n  x-hosts: [${otherSites.map(({ host }) => host.name).join(', ')}]`;
   }
   return undefined;
 }

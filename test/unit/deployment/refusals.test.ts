@@ -118,6 +118,17 @@ describe('writable volumes', () => {
       /proxy on b would not see the files that app has on a.*\n {2}x-hosts: \[a\]/,
     );
   });
+
+  test('services that write to the same directory must share a host, unless it is a socket or read-only', () => {
+    const apart = (mount: object) => ({
+      services: { app: { ...on('a'), ...mount }, worker: { ...on('b'), ...mount } },
+    });
+    expect(refusalOf(apart(volume('/srv/uploads')))).toMatch(/app on a would not see .* on b in \/srv\/uploads\./);
+    expect(refusalOf(apart(volume('/var/run/docker.sock')))).toBe('');
+    expect(refusalOf(apart({ volumes: [{ type: 'bind', source: '/srv/ca', target: '/ca', read_only: true }] }))).toBe(
+      '',
+    );
+  });
 });
 
 describe('a dependency on another host', () => {
@@ -155,6 +166,16 @@ describe('a dependency on another host', () => {
     const { warning } = plan(sample(needs('db', { required: false }), { labels: {} }));
     expect(warning).toContain('db has no cluster port');
     expect(warning).not.toContain('required: false');
+  });
+
+  test('a service that only a URL names gets a warning if it cannot be reached', () => {
+    const undeclared = (host: string, callee: object) => plan(sample({ depends_on: {}, ...url(host) }, callee));
+    expect(undeclared('db', { labels: {} })).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('db has no cluster port'),
+    });
+    expect(undeclared('db', {}).warning).toBe('');
+    expect(undeclared('db.example.com', { labels: {} }).warning).toBe('');
   });
 
   test('a rollout only warns where the service already runs', () => {
