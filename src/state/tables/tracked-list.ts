@@ -8,8 +8,10 @@ import { isSameEntry, type ListEntry } from '../../model/index.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import type { Transaction } from '../storage/transaction.ts';
 
-/** The history has between this many changes and twice as many. A reader that has missed more gets the full list. */
-const historyLengthMin = 2048;
+/** At this many changes, the history drops its older half. A reader that has missed more gets the full list. */
+const historyLengthMax = 4096;
+/** The same happens at this total length of its names, in characters, because removed names must not hold much memory. */
+const historyCharactersMax = 512 * 1024;
 /** The size of a hash, in bytes. The sum of two is still an exact number. */
 const hashBytes = 6;
 const checksumModulus = 2 ** (8 * hashBytes);
@@ -41,6 +43,7 @@ export class TrackedList {
   readonly watchKey: string;
   readonly #rows = new OrderedMap<Row>();
   #history: ListChange[] = [];
+  #historyCharacters = 0;
   /** The history has every change after this index. */
   #historyStart = 0;
   #checksum = 0;
@@ -75,6 +78,7 @@ export class TrackedList {
   /** Is called after a restore, which writes the records in an order that is not that of their indexes. */
   startHistoryAt(index: number): void {
     this.#history = [];
+    this.#historyCharacters = 0;
     this.#historyStart = index;
   }
 
@@ -100,7 +104,7 @@ export class TrackedList {
     tx.touch(this.watchKey);
     tx.onRollback(() => {
       this.#put(name, isAdded ? undefined : row);
-      this.#history.pop();
+      this.#historyCharacters -= this.#history.pop()?.name.length ?? 0;
       this.#checksum = checksum;
     });
   }
@@ -111,10 +115,13 @@ export class TrackedList {
   }
 
   #append(change: ListChange): void {
-    if (this.#history.length >= 2 * historyLengthMin) {
-      this.#historyStart = this.#history.splice(0, historyLengthMin).at(-1)!.index;
+    if (this.#history.length >= historyLengthMax || this.#historyCharacters >= historyCharactersMax) {
+      const dropped = this.#history.splice(0, Math.ceil(this.#history.length / 2));
+      for (const { name } of dropped) this.#historyCharacters -= name.length;
+      this.#historyStart = dropped.at(-1)!.index;
     }
     this.#history.push(change);
+    this.#historyCharacters += change.name.length;
     this.#checksum = addHashes(this.#checksum, [change]);
   }
 }
