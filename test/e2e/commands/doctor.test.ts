@@ -113,7 +113,7 @@ test('doctor fails on both remaining servers after the third has left', { timeou
   const hasTokens = async (): Promise<boolean> =>
     (await third.get('/v1/acl/tokens?stale', secrets.adminToken)).status === 200;
   await waitUntil('the tokens', hasTokens, timeout / 3);
-  expect(await codeWhenDoctorSays(third, secrets.adminToken, /^The agent reports no problems/)).toBe(0);
+  expect(await codeWhenDoctorSays(third, secrets.adminToken, /^No problems found\.$/)).toBe(0);
   expect((await third.get('/v1/agent/connectivity')).json).toEqual({ problems: [] });
   expect(await third.put('/v1/agent/leave', undefined, secrets.adminToken)).toMatchObject({ status: 200 });
   for (const server of [first, second]) {
