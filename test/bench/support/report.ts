@@ -117,7 +117,7 @@ export function writeReport(
 }
 
 function markdown(name: string, machine: Machine, sections: readonly Section[], command: string): string {
-  const parts = ['# Benchmark report', machineText(machine, command)];
+  const parts = ['# Benchmark report', machineText(machine, command), `The agent's revision was ${machine.revision}.`];
   for (const section of sections) {
     parts.push(
       `## ${section.title}`,
@@ -131,9 +131,9 @@ function markdown(name: string, machine: Machine, sections: readonly Section[], 
 }
 
 export function machineText(machine: Machine, command: string): string {
-  const { date, revision, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
+  const { date, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
   return (
-    `\`${command}\` measured commit ${revision} on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
+    `\`${command}\` measured these results on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
     `memory, Linux ${kernel} and Node.js ${node}. Its load average was ${loadAtStart.toFixed(1)} before the run and ` +
     `${loadAtEnd.toFixed(1)} after it.`
   );
