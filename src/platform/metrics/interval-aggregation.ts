@@ -120,6 +120,7 @@ interface Aggregate {
 }
 
 interface Interval {
+  readonly number: number;
   readonly startMs: number;
   readonly gauges: Map<string, { readonly name: string; readonly labels: MetricLabels; value: number }>;
   readonly counters: Map<string, Aggregate>;
@@ -131,7 +132,8 @@ interface NameCacheEntry {
   readonly full: readonly string[];
   readonly dotted: string;
   readonly passes: boolean;
-  interval: Interval | null;
+  /** The number of the interval of `aggregate`. A reference would keep all its series until the name is used again. */
+  intervalNumber: number;
   /**
    * The labels of the last observation. If the next observation has the same labels, as is common, `aggregate` is
    * reused without a lookup.
@@ -200,7 +202,7 @@ class MetricsSink implements Metrics {
         : undefined;
     this.#prometheusProcess = options.prometheusProcess ?? (() => '');
     this.#exporters = [...(this.#prometheus ? [this.#prometheus] : []), ...(options.exporters ?? [])];
-    this.#current = this.#newInterval();
+    this.#current = this.#newInterval(1);
   }
 
   count(name: readonly string[], value = 1, givenLabels = noLabels): void {
@@ -293,14 +295,14 @@ class MetricsSink implements Metrics {
     if (known === undefined) {
       const full = this.#fullName(name, false);
       const dotted = full.join('.');
-      known = { full, dotted, passes: this.#passes(dotted), interval: null, labels: noLabels, aggregate: null };
+      known = { full, dotted, passes: this.#passes(dotted), intervalNumber: 0, labels: noLabels, aggregate: null };
       this.#nameCache[kind].set(name, known);
     }
     return known;
   }
 
   #aggregate(kind: 'counters' | 'samples', known: NameCacheEntry, value: number, labels: MetricLabels): void {
-    if (known.aggregate !== null && known.labels === labels && known.interval === this.#current) {
+    if (known.aggregate !== null && known.labels === labels && known.intervalNumber === this.#current.number) {
       ingest(known.aggregate, value);
       return;
     }
@@ -315,7 +317,7 @@ class MetricsSink implements Metrics {
       aggregate = newAggregate(known.dotted, labels, value);
       series.set(key, aggregate);
     }
-    known.interval = this.#current;
+    known.intervalNumber = this.#current.number;
     known.labels = labels;
     known.aggregate = aggregate;
     ingest(aggregate, value);
@@ -335,9 +337,9 @@ class MetricsSink implements Metrics {
     ingest(aggregate, 1);
   }
 
-  #newInterval(): Interval {
+  #newInterval(number: number): Interval {
     const startMs = Math.floor(this.#clock.wallMs() / metricsIntervalMs) * metricsIntervalMs;
-    return { startMs, gauges: new Map(), counters: new Map(), samples: new Map() };
+    return { number, startMs, gauges: new Map(), counters: new Map(), samples: new Map() };
   }
 
   #runCollector(): void {
@@ -352,7 +354,7 @@ class MetricsSink implements Metrics {
   #arm(): void {
     const intoInterval = this.#clock.wallMs() % metricsIntervalMs;
     this.#timer = this.#clock.after(metricsIntervalMs - intoInterval, () => {
-      const next = this.#newInterval();
+      const next = this.#newInterval(this.#current.number + 1);
       this.#arm();
       // The timer can fire slightly before the wall clock reaches the end of the interval. In that case, the interval
       // stays open until the timer fires again.

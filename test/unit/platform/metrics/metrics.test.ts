@@ -12,6 +12,7 @@ import {
   prefixFilter,
 } from '../../../../src/platform/metrics/interval-aggregation.ts';
 import { createStatsdExporter, openStatsdSocket } from '../../../../src/platform/metrics/statsd.ts';
+import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const start = Date.UTC(2026, 10, 20, 10, 22, 20);
@@ -22,6 +23,22 @@ function open(options: Partial<MetricsOptions> = {}, wallStartMs = start) {
 }
 
 describe('an interval', () => {
+  test('a counter that is not used again does not keep the other series of its interval in memory', async () => {
+    const { clock, metrics } = open();
+    const names = Array.from({ length: 10 }, (_, at) => ['rare', String(at)]);
+    const retained = await bytesRetainedBy(() => {
+      for (const name of names) {
+        metrics.count(name);
+        for (let at = 0; at < 5000; at++) metrics.gauge(['instances'], 1, [{ name: 'name', value: `web${at}` }]);
+        clock.advanceSync(10_000);
+      }
+      clock.advanceSync(10_000);
+    });
+    // The series of these intervals need over 10 MB.
+    expect(retained).toBeLessThan(2e6);
+    for (const name of names) metrics.count(name);
+  });
+
   test('a metrics interval is returned with its statistics once it is complete', () => {
     const { clock, metrics, snapshot } = open();
     for (const value of [2, 4, 4, 4, 5, 5, 7, 9]) metrics.sample(['raft', 'commitTime'], value);
