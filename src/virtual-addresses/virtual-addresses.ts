@@ -187,9 +187,10 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     const { metrics, resetGauge, dns } = this.#options;
     for (const gauge of ['connections', 'instances']) resetGauge(['virtual', gauge]);
     metrics.gauge(['virtual', 'names'], this.#names.size);
-    for (const watched of this.#names.all) {
-      const { entry, instances, isIdle } = watched;
-      if (isIdle) continue;
+    const inUse = this.#names.all.filter(({ isIdle }) => !isIdle);
+    // The number of series is limited, so the names that have instances come first.
+    for (const watched of inUse.toSorted((a, b) => Number(b.isRegistered) - Number(a.isRegistered))) {
+      const { entry, instances } = watched;
       const labels = [
         { name: 'name', value: domainNameOf(entry.name, dns()) },
         { name: 'address', value: entry.address },

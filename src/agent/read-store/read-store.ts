@@ -4,7 +4,7 @@
  * entries, runs their blocking queries (watch-loop.ts), knows their age and keeps their indexes from going backwards.
  */
 import type { Clock, Random } from '../../interfaces/index.ts';
-import { BoundedMap, DiscardedIndexes, nsPerMs, waitAtMost } from '../../lib/index.ts';
+import { BoundedMap, DiscardedIndexes, flattenString, nsPerMs, waitAtMost } from '../../lib/index.ts';
 import { CallError, noClusterLeader } from '../../model/index.ts';
 import type { CallName, CallReply, CallRequest, NamedCaller, QueryMeta, QueryOptions } from '../../model/index.ts';
 import type { Router } from '../../router/index.ts';
@@ -47,7 +47,7 @@ export class ReadStore implements NamedCaller {
     const key = `${method} ${Connect === true} ${Ingress === true} ${Datacenter} ${ServiceName.toLowerCase()}`;
     if (ServiceName === '' || key.length > historyKeyLengthMax) return undefined;
     const history = this.#histories.get(key) ?? new ReadHistory();
-    this.#histories.set(key, history);
+    this.#histories.set(flattenString(key), history);
     return history;
   }
 

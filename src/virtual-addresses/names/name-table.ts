@@ -117,7 +117,7 @@ export class NameTable {
     if (watched === undefined) return undefined;
     this.#book.markUsed(watched.entry);
     watched.setIdle(false);
-    const prepared = this.#prepared.get(watched) ?? this.#prepare(watched, watched.firstRead);
+    const prepared = this.#prepared.get(watched) ?? this.#prepare(watched, watched.firstRead());
     await prepared;
     await this.#context.kernel.ready(watched.owner);
     return watched.entry.address;

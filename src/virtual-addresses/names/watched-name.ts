@@ -19,6 +19,8 @@ import { type Candidate, candidatesOf, type HostFacts, isOwn } from './targets.t
 
 /** The service that the leader registers for each server. It is not in the local state. */
 const serverServiceId = 'consul';
+/** Thousands of names may be idle, so they share one empty map. */
+const noWatches: ReadonlyMap<string, ServiceWatch> = new Map();
 
 /** What all names share. */
 export interface NameContext {
@@ -36,8 +38,6 @@ export interface NameContext {
 
 export class WatchedName {
   readonly entry: Entry;
-  /** Resolves when the catalog has responded about all services of the name. */
-  readonly firstRead: Promise<void>;
   routes: Routes = noRoutes;
   /** It is undefined until the catalog has responded. */
   instances: readonly VirtualInstance[] | undefined;
@@ -48,11 +48,12 @@ export class WatchedName {
   readonly #context: NameContext;
   /** It exists only while the name has instances. */
   #lastResort: LastResort | undefined;
-  readonly #watches = new Map<string, ServiceWatch>();
-  readonly #listener = (): void => this.update();
+  #watches = noWatches;
   /** The routes in the table of an earlier process. They stay in use until the catalog responds. */
   readonly #inherited: InheritedRoutes | undefined;
-  #onRead: () => void = () => undefined;
+  /** These exist only if a lookup has waited for the catalog. */
+  #firstRead: Promise<void> | undefined;
+  #onRead: (() => void) | undefined;
 
   /** @param known.reads the results that the caller has just read, by service. */
   constructor(
@@ -64,7 +65,6 @@ export class WatchedName {
     this.#context = context;
     const hasTargets = known.inherited !== undefined && inheritedCandidates(known.inherited).length > 0;
     this.#inherited = hasTargets ? known.inherited : undefined;
-    this.firstRead = new Promise((resolve) => (this.#onRead = resolve));
     // The file is outdated if the earlier process has ended just after the name got an instance.
     if (hasTargets) context.book.change(entry, { state: 'active' });
     this.update(known.reads);
@@ -84,6 +84,12 @@ export class WatchedName {
     if (this.isRegistered || (this.instances === undefined && !this.isIdle)) return false;
     for (const { rows } of this.#watches.values()) if (rows === undefined) return false;
     return true;
+  }
+
+  /** Resolves when the catalog has responded about all services of the name. */
+  firstRead(): Promise<void> {
+    if (this.instances !== undefined) return Promise.resolve();
+    return (this.#firstRead ??= new Promise((resolve) => (this.#onRead = resolve)));
   }
 
   setIdle(isIdle: boolean): void {
@@ -112,7 +118,7 @@ export class WatchedName {
       ...rows.filter((row) => !isFromLocalState(row)),
       ...ownRows.map((row) => withCatalogTags(row, accepted.get(row.Service.ID))),
     ].filter((row) => belongsTo(name, row));
-    if (isComplete) this.#onRead();
+    if (isComplete) this.#onRead?.();
     if (instances.length > 0 || this.isRegistered) book.markUsed(this.entry);
     if (instances.length > 0) book.change(this.entry, { state: 'active', dialedAtMs: undefined });
     // Thousands of former tags may share the watch of one service, so a name that stays empty does no further work.
@@ -147,15 +153,10 @@ export class WatchedName {
     const { names } = watches.directoryOf(datacenter);
     const watchesOwnService = !this.isIdle || names?.has(service) === true;
     const services = [...(watchesOwnService ? [service] : []), ...(names?.suffixedOf(service) ?? [])];
-    for (const [each, watch] of this.#watches) {
-      if (services.includes(each)) continue;
-      watch.release();
-      this.#watches.delete(each);
-    }
-    for (const each of services) {
-      if (!this.#watches.has(each))
-        this.#watches.set(each, watches.watch(datacenter, each, this.#listener, reads?.get(each)));
-    }
+    for (const [each, watch] of this.#watches) if (!services.includes(each)) watch.release();
+    const watchOf = (each: string): ServiceWatch =>
+      this.#watches.get(each) ?? watches.watch(datacenter, each, () => this.update(), reads?.get(each));
+    this.#watches = services.length === 0 ? noWatches : new Map(services.map((each) => [each, watchOf(each)]));
     const lists = [...this.#watches.values()].map(({ rows }) => rows);
     // Only the list of services tells whether an idle name has returned, and whether the inherited ports still exist.
     const needsNames = names === undefined && (this.isIdle || (this.#inherited?.byPort.size ?? 0) > 0);

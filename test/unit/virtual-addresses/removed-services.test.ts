@@ -1,5 +1,5 @@
 // Tests what a name costs after its service has been removed, and that its address works when the service returns.
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { parseCidr } from '../../../src/lib/index.ts';
 import { createMetrics } from '../../../src/platform/metrics/interval-aggregation.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
@@ -88,6 +88,19 @@ describe('idle names', () => {
     expect(series()).toHaveLength(4);
     await host.clock.advance(2 * idleMs + 60_000);
     expect(series()).toEqual(['connections{name="dialed', 'instances{name="dialed']);
+  });
+
+  test('names with instances report their series first, so that the limit on series drops the others', async () => {
+    const telemetry = createMetrics({ clock: host.clock, hostName: null, prometheusRetentionMs: dayMs });
+    const gauge = vi.spyOn(telemetry.metrics, 'gauge');
+    await host.restart({ metrics: telemetry.metrics });
+    await callAndRemove('gone');
+    await host.register('web', '10.0.0.1');
+    await host.lookUp('web');
+    gauge.mockClear();
+    host.virtual.setGauges();
+    const names = gauge.mock.calls.flatMap(([, , labels]) => labels?.[0]?.value ?? []);
+    expect([...new Set(names)]).toEqual(['web.virtual.consul', 'gone.virtual.consul']);
   });
 
   test('a name returns with a port suffix or with its tag', async () => {
