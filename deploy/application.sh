@@ -159,27 +159,28 @@ run_steps() {
 
 # These steps prepare the plan. Their first argument is the host.
 
+# Usage of the next four: step_NAME HOST IMAGES SERVICE...
 step_pull() {
-  say "$1: pulling the images of ${*:2}"
-  compose_on "$1" pull --quiet "${@:2}"
+  say "$1: pulling $2"
+  compose_on "$1" pull --quiet "${@:3}"
 }
 
 step_try_pull() {
   local output
-  say "$1: pulling the images of ${*:2}"
-  if output=$(compose_on "$1" pull --quiet "${@:2}" 2>&1); then return; fi
+  say "$1: pulling $2"
+  if output=$(compose_on "$1" pull --quiet "${@:3}" 2>&1); then return; fi
   say "$1: a pull failed, so that image is used as the host has it: ${output##*$'\n'}"
   unpulled_hosts+=" $1"
   # The first failure has cancelled the other pulls.
-  [ $# = 2 ] || compose_on "$1" pull --quiet --ignore-pull-failures "${@:2}" 2>/dev/null
+  [ $# = 3 ] || compose_on "$1" pull --quiet --ignore-pull-failures "${@:3}" 2>/dev/null
 }
 
 step_pull_or_build() { step_pull "$@" 2>/dev/null || step_build "$@"; }
 
 # An attestation has a timestamp, which would give an unchanged image a new ID.
 step_build() {
-  say "$1: building the images of ${*:2}"
-  BUILDX_NO_DEFAULT_ATTESTATIONS=1 compose_on "$1" build "${@:2}" >&2
+  say "$1: building $2"
+  BUILDX_NO_DEFAULT_ATTESTATIONS=1 compose_on "$1" build "${@:3}" >&2
 }
 
 step_inspect_images() {
@@ -323,13 +324,17 @@ step_compare_variable() {
         break
       elif [ "$condition" != completed ] && all_match 'is running.* restarts(, healthy)?$' "$states"; then
         reason=$(agent "$host" deploy wait -timeout=2s "${@/#/-container=}" 2>&1) || true
+        reason=${reason#Timed out after *: }
         if [[ $reason == Passing* ]] || [[ $condition != registered && $reason == *'is not in service'* ]]; then
           [ $((SECONDS - since)) -lt "$stable_s" ] || return 0
           reason=$states
         fi
       fi
       # A migration may take any time, unless it has failed and Docker keeps restarting it.
-      [[ $condition == completed && $states == *', 0 restarts'* ]] || [ "$SECONDS" -lt "$deadline" ] || break
+      if [[ $condition != completed || $states != *', 0 restarts'* ]] && [ "$SECONDS" -ge "$deadline" ]; then
+        reason="Timed out after ${timeout_s}s (PORTOLAN_TIMEOUT): $reason"
+        break
+      fi
       sleep 0.5
     done
     echo "$reason"
@@ -402,12 +407,12 @@ run_protected() {
 # The steps of a command that was killed continue until their next safe point.
 await_previous_steps() {
   local pid
-  pid=$(cat "$directory/deployment.pid" 2>/dev/null) || return 0
-  while [[ $(ps -p "$pid" -o args= 2>/dev/null) =~ cluster\.sh\ (deploy|rollout) ]]; do
-    say "waiting for another deployment to end (process $pid)"
-    sleep 2
-  done
+  pid=$(cat "$directory/deployment.pid" 2>/dev/null) && is_deployment "$pid" || return 0
+  say "waiting for another deployment to end (process $pid)"
+  while is_deployment "$pid"; do sleep 1; done
 }
+
+is_deployment() { [[ $(ps -p "$1" -o args= 2>/dev/null) =~ cluster\.sh\ (deploy|rollout) ]]; }
 
 # Selects a file as Compose would. A file with a default name gets its override file, and one that COMPOSE_FILE lists
 # gets the others in that list.

@@ -2,7 +2,7 @@
 import { groupBy } from '../../views/index.ts';
 import type { Project, Service } from '../input/project.ts';
 import type { Placement, Site } from '../placement.ts';
-import type { PreparationStep } from './step.ts';
+import type { ImageStepKind, PreparationStep } from './step.ts';
 
 export function preparationSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
   const measured = [...new Set(placements.flatMap(hostsWithUnusedVolume))];
@@ -31,13 +31,18 @@ function targetSteps(project: Project, placements: readonly Placement[]): readon
   return [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]): PreparationStep[] => {
     const byImage = new Map(sites.map(({ service }) => [service.image, sourceOf(project, service)]));
     const sources = groupBy([...byImage.values()], imageStepOf);
-    const names = (kind: string): string[] => (sources.get(kind) ?? []).map(({ name }) => name);
+    const imageStep = (kind: ImageStepKind, services: readonly Service[]): PreparationStep => [
+      kind,
+      host,
+      services.map(({ image }) => image).join(', '),
+      ...services.map(({ name }) => name),
+    ];
     const existing = sites.filter(({ containers }) => containers.length > 0);
     return [
       ...(['pull', 'try_pull', 'build'] as const).flatMap((kind) =>
-        sources.has(kind) ? [[kind, host, ...names(kind)] as const] : [],
+        sources.has(kind) ? [imageStep(kind, sources.get(kind)!)] : [],
       ),
-      ...names('pull_or_build').map((name) => ['pull_or_build', host, name] as const),
+      ...(sources.get('pull_or_build') ?? []).map((service) => imageStep('pull_or_build', [service])),
       ['inspect_images', host, ...byImage.keys()],
       ...(existing.length > 0 ? [['dry_run', host, ...existing.map(({ service }) => service.name)] as const] : []),
       ...existing.flatMap(fileComparisons),
@@ -54,7 +59,7 @@ function sourceOf(project: Project, service: Service): Service {
 }
 
 /** Without a `pull_policy`, a failed pull is no error, because the image may exist only on the host. */
-function imageStepOf({ definition: { image, build, pull_policy: policy } }: Service): string {
+function imageStepOf({ definition: { image, build, pull_policy: policy } }: Service): ImageStepKind {
   if (build === undefined) return policy === undefined ? 'try_pull' : 'pull';
   if (image === undefined || policy === 'build' || policy === 'never') return 'build';
   return policy === 'always' ? 'pull' : 'pull_or_build';

@@ -5,11 +5,11 @@ type Names = readonly string[];
 /** What new containers must show. `registered` needs passing services, and `completed` the exit code 0. */
 export type Condition = 'registered' | 'running' | 'running-or-completed' | 'completed';
 
+export type ImageStepKind = 'pull' | 'try_pull' | 'pull_or_build' | 'build';
+
 export type PreparationStep =
-  | readonly ['pull', host: string, ...services: Names]
-  | readonly ['try_pull', host: string, ...services: Names]
-  | readonly ['pull_or_build', host: string, service: string]
-  | readonly ['build', host: string, ...services: Names]
+  /** Each image has one of the services that use it. `images` lists the images for the output. */
+  | readonly [ImageStepKind, host: string, images: string, ...services: Names]
   | readonly ['inspect_images', host: string, ...images: Names]
   | readonly ['measure_volumes' | 'list_services', host: string]
   | readonly ['dry_run', host: string, ...services: Names]

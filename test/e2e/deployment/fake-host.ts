@@ -106,7 +106,8 @@ export class FakeHost {
       return args.includes('-help') ? '-prepare' : this.#plan(args.includes('-prepare'), input);
     if (command === 'wait') {
       if (named.every(({ check }) => check === 'passing')) return 'Passing';
-      throw new Error(named[0]!.check === undefined ? 'the container is not in service' : 'the check is critical');
+      const reason = named[0]!.check === undefined ? 'the container is not in service' : 'the check is critical';
+      throw new Error(`Timed out after 2s: ${reason}`);
     }
     // Another host is healthy, so no drain is refused.
     const [from, to] = args.includes('-undo') ? (['drained', 'passing'] as const) : (['passing', 'drained'] as const);

@@ -102,6 +102,13 @@ describe('the script', { timeout }, () => {
     expect(await record('deploy --dry-run')).toMatchObject({ code: 0, state: unchanged });
   });
 
+  test('names the image that it pulls, and the configured limit after a timeout', async () => {
+    hostWith({ labels }, 'broken');
+    const { output } = await workstation.run('deploy', { PORTOLAN_TIMEOUT: '1' });
+    expect(output).toContain('a: pulling broken\n');
+    expect(output.match(/Timed out.*/g)).toEqual(['Timed out after 1s (PORTOLAN_TIMEOUT): the check is critical']);
+  });
+
   test('prints how to return from a broken version with a volume', async () => {
     hostWith(services['a volume']!, 'broken');
     expect((await workstation.run('deploy')).output).toMatch(/may have changed the data.* Its image was old\./);

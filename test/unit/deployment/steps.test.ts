@@ -214,11 +214,11 @@ describe('a whole application', () => {
 
 describe('the preparation', () => {
   test.each<[object, string]>([
-    [{}, 'try_pull a web'],
-    [{ pull_policy: 'always' }, 'pull a web'],
-    [{ image: undefined, build: {} }, 'build a web'],
-    [{ build: {} }, 'pull_or_build a web'],
-    [{ build: {}, pull_policy: 'build' }, 'build a web'],
+    [{}, 'try_pull a app:2 web'],
+    [{ pull_policy: 'always' }, 'pull a app:2 web'],
+    [{ image: undefined, build: {} }, 'build a shop-web web'],
+    [{ build: {} }, 'pull_or_build a app:2 web'],
+    [{ build: {}, pull_policy: 'build' }, 'build a app:2 web'],
   ])('%j starts with %s', (service, step) => {
     expect(prepare({ services: { web: { ...on('a'), ...service } } })[0]).toBe(step);
   });
@@ -230,7 +230,7 @@ describe('the preparation', () => {
 
   test("a worker gets the image of another service's build", () => {
     const services = { web: { ...on('a'), build: {}, pull_policy: 'build' }, worker: on('b') };
-    expect(prepare({ services })).toContain('build b web');
+    expect(prepare({ services })).toContain('build b app:2 web');
   });
 
   test('the files that Compose copies into a container are compared', () => {
