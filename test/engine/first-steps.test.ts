@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
 import { Machine, Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
@@ -16,6 +16,7 @@ const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipRe
 
 const readPage = (path: string): string => readFileSync(join(repository, path), 'utf8');
 const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
+const warningsIn = (log: string): string[] => linesOf(log).filter((line) => /\[(WARN|ERROR)\]/.test(line));
 
 /** Returns the command blocks below a heading. */
 function commandsOf(page: string, heading: string): string[] {
@@ -30,6 +31,8 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   let machine: Machine;
 
   const inClone = (commands: string): Promise<string> => machine.sh(`cd ${repository}\n${commands}`);
+  /** The later tests need the agent's container name, so this also runs after a failure. */
+  const removeExample = async (): Promise<void> => void (await inClone(remove));
   const rules = (): Promise<string> => machine.sh('nft list ruleset; iptables-save');
 
   /** Repeats a command until its output is accepted, whatever its exit code. */
@@ -64,11 +67,14 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   }, timeout);
 
   test('the quick start calls three replicas by name, and no new connection fails when one is killed', async () => {
+    onTestFinished(removeExample, timeout);
     const replicasIn = (output: string): string[] => output.match(/(?<=replica )[\da-f]{12}/g) ?? [];
     await inFirstTerminal(linesOf(start).at(-1)!);
     await waitForOutput('cat terminal', (output) => new Set(replicasIn(output)).size === 3);
     expect(await machine.sh('curl -sSf --noproxy "*" http://localhost:8500/ui/')).toContain('<title>');
     expect(await machine.sh('docker exec portolan portolan doctor -metadata=never')).toMatch(/^No problems found\./);
+
+    expect(warningsIn(await machine.sh('cat terminal'))).toEqual([]);
 
     const [killReplica, callByName] = linesOf(kill);
     await inClone(killReplica!);
@@ -77,7 +83,9 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     // Only a connection that the killed replica had already accepted may be lost.
     expect(linesOf(output).filter((line) => /wget:/.test(line) && !/error getting response/.test(line))).toEqual([]);
     expect(output.match(/FAILED/g)?.length ?? 0).toBe(output.match(/error getting response/g)?.length ?? 0);
-    expect(output).not.toMatch(/\[(WARN|ERROR)\]/);
+    // The check of the killed replica fails if it runs before Docker has reported the exit.
+    const killedReplica = 'Check is now critical: check=service:laptop:demo-shop-1:80';
+    expect(warningsIn(output).filter((line) => !line.includes(killedReplica))).toEqual([]);
     expect(await inClone(callByName!)).toMatch(/^replica [\da-f]{12}$/);
 
     await inClone(remove);
@@ -86,11 +94,11 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   });
 
   test('the quick start says so if the agent cannot load its rules', async () => {
+    onTestFinished(removeExample, timeout);
     writeFileSync(join(directory, 'limited.yaml'), 'services: { portolan: { cap_add: !override [SETUID, SETGID] } }');
     await inFirstTerminal(linesOf(start).at(-1)!.replace(' up --build', ` -f ${directory}/limited.yaml up`));
     await waitForOutput('cat terminal', (output) => output.includes('Calls by name do not work on this machine'));
     await waitForOutput('docker exec portolan portolan doctor', (output) => output.includes('NET_ADMIN'));
-    await inClone(remove);
   });
 
   test('the tutorial calls the healthy replicas by their short and full names', async () => {

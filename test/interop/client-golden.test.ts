@@ -107,7 +107,8 @@ interface Scenario {
 
 /**
  * Adapts a scenario to client agents. It drops the expected JSON formatting, because only -dev pretty-prints. With
- * ACLs, it also waits until the client can resolve tokens.
+ * ACLs, it also waits until the client can resolve tokens. Without them, it waits until the server has synced its own
+ * node, which happens at a random time in its first seconds.
  */
 function forClients(scenario: Scenario): Scenario {
   return {
@@ -122,7 +123,9 @@ function forClients(scenario: Scenario): Scenario {
             ...agent,
             ready: [
               ...agent.ready,
-              ...(agent.config.acl === undefined ? [] : [{ path: '/v1/agent/services', match: '^\\{\\}' }]),
+              agent.config.acl === undefined
+                ? { path: '/v1/catalog/node/pair-server', match: '"wan_ipv4"' }
+                : { path: '/v1/agent/services', match: '^\\{\\}' },
             ],
           })),
         }),

@@ -354,7 +354,8 @@ class DedicatedEngine extends ExternalEngine {
     for (const mount of mounts.filter((path) => path.startsWith(`${this.#dir}/`)).toReversed()) {
       await run('umount', ['-l', mount]).catch(() => undefined);
     }
-    await rm(this.#dir, { recursive: true, force: true });
+    // Podman starts a cleanup process after a container has ended. It can outlive the service, and logs in the folder.
+    await rm(this.#dir, { recursive: true, force: true, maxRetries: 10 });
     await freeSlot(this.#slot);
   }
 
