@@ -1,6 +1,7 @@
 #!/bin/sh
 # Unpacks Docker 28, Podman 5 and Compose 5 into the folder $1 without installing them, because Debian 12 has only Docker
-# 20.10. The engines come from Debian unstable, through a separate apt state, and Compose comes from conda-forge.
+# 20.10. The engines come from Debian unstable, through a separate apt state. Compose comes from conda-forge, and so does
+# the Docker CLI, because Debian's build needs several times as much CPU time to start.
 #
 #   docker/bin/           dockerd, docker, containerd, runc
 #   docker/cli-plugins/   compose and buildx; `docker/` serves as DOCKER_CONFIG
@@ -17,8 +18,8 @@ stamp="$folder $(cksum <"$0")"
 [ "$(cat "$folder/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 
 if ! command -v micromamba >/dev/null 2>&1; then
-  echo 'engine tests: micromamba is required to install Compose 5 from conda-forge. Install micromamba and run this' \
-    'script again, or test on the system'"'"'s Docker with PORTOLAN_TEST_DOCKER=system.' >&2
+  echo 'engine tests: micromamba is required to install Compose 5 and the Docker CLI from conda-forge. Install' \
+    'micromamba and run this script again, or test on the system'"'"'s Docker with PORTOLAN_TEST_DOCKER=system.' >&2
   exit 1
 fi
 
@@ -49,7 +50,7 @@ CONF
 apt-get -c "$work/apt.conf" -qq --error-on=any update
 
 # Resolve the packages against an empty system, and keep only the libraries among their dependencies.
-packages='docker.io docker-cli docker-buildx containerd runc tini-static podman conmon netavark aardvark-dns catatonit'
+packages='docker.io docker-buildx containerd runc tini-static podman conmon netavark aardvark-dns catatonit'
 # shellcheck disable=SC2086
 apt-get -c "$work/apt.conf" -qq --simulate --no-install-recommends install $packages >"$work/plan"
 libraries=$(awk '$1 == "Inst" && $2 ~ /^(lib|zlib)/ { print $2 }' "$work/plan")
@@ -68,14 +69,15 @@ provide() {
   fi
   ln -s "$program" "$folder/$1/${3:-$2}"
 }
-for name in dockerd docker docker-proxy containerd containerd-shim-runc-v2 runc; do provide docker/bin "$name"; done
+for name in dockerd docker-proxy containerd containerd-shim-runc-v2 runc; do provide docker/bin "$name"; done
 provide docker/bin tini-static docker-init
 provide docker/cli-plugins docker-buildx
 for name in podman conmon runc netavark aardvark-dns catatonit; do provide podman/bin "$name"; done
 
-micromamba create --quiet --yes --root-prefix "$work/mamba" --prefix "$work/compose" --override-channels \
-  --channel conda-forge --no-deps 'docker-compose=5' >/dev/null
-cp -L "$(find "$work/compose" -name docker-compose | head -n 1)" "$folder/docker/cli-plugins/"
+micromamba create --quiet --yes --root-prefix "$work/mamba" --prefix "$work/clients" --override-channels \
+  --channel conda-forge --no-deps 'docker-compose=5' 'docker-cli=28' >/dev/null
+cp -L "$work/clients/bin/docker" "$folder/docker/bin/"
+cp -L "$(find "$work/clients" -name docker-compose | head -n 1)" "$folder/docker/cli-plugins/"
 
 "$folder/docker/bin/dockerd" --version
 DOCKER_CONFIG=$folder/docker "$folder/docker/bin/docker" compose version
