@@ -203,11 +203,21 @@ step_measure_volumes() {
   add_section "volume-sizes $1" "$sizes"
 }
 
+compose_dry_run() { compose_on "$1" --dry-run --ansi never up --no-start --no-deps --no-build --pull never "${@:2}" 2>&1; }
+
+# Compose looks for external networks and volumes first. Later errors are ignored, because a dry run can fail for a new
+# service that needs a container of the same deployment.
+step_check_external() {
+  local output missing
+  if output=$(compose_dry_run "$@"); then return; fi
+  missing=$(grep -E 'declared as external|external volume' <<<"$output") || return 0
+  die "$1: $missing. Create it there, also if only a dependency of that host's services uses it. No container was changed."
+}
+
 # Older versions of Compose fail after they have reported a change to a service with an inline config.
 step_dry_run() {
   local output service
-  if output=$(compose_on "$1" --dry-run --ansi never up --no-start --no-deps --no-build --pull never "${@:2}" 2>&1) ||
-    [[ $# = 2 && $output == *Recreate* ]]; then
+  if output=$(compose_dry_run "$@") || [[ $# = 2 && $output == *Recreate* ]]; then
     add_section "dry-run $1" "$output"
   else
     [ $# -gt 2 ] || die "Compose cannot compare $2 with its containers on $1: $output"

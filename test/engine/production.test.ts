@@ -132,6 +132,14 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await containers('shop-web')).toEqual(before);
   });
 
+  test('a missing external network stops the deployment before its first change', async () => {
+    const before = await containers();
+    const network = 'networks: { default: { name: edge, external: true } }';
+    const deploy = `echo '${network}' >~/external.yaml; deploy/cluster.sh deploy -f ${shop} -f ~/external.yaml`;
+    await expect(type(deploy)).rejects.toThrow(/10\.0\.0\.1\d: network edge declared as external.* Create it there/);
+    expect(await containers()).toEqual(before);
+  });
+
   test('a broken inline config of the proxy ends with the previous proxy on its fixed port', async () => {
     const rollout = `sed 's/listen 80/nonsense/' ${shop} >~/broken.yaml; deploy/cluster.sh rollout ~/broken.yaml proxy`;
     await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);

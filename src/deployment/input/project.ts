@@ -61,9 +61,10 @@ interface ProjectDefinition {
   readonly services: Dictionary<ServiceDefinition>;
   readonly volumes?: Dictionary<{
     readonly name?: string;
+    readonly external?: boolean;
     readonly driver_opts?: { readonly device?: string; readonly o?: string };
   } | null>;
-  readonly networks?: Dictionary<{ readonly internal?: boolean } | null>;
+  readonly networks?: Dictionary<{ readonly internal?: boolean; readonly external?: boolean } | null>;
   readonly configs?: FileDefinitions;
   readonly secrets?: FileDefinitions;
 }
@@ -111,6 +112,8 @@ export interface Project {
   readonly name: string;
   /** If false, Compose has taken the name from the directory. */
   readonly isNamed: boolean;
+  /** Whether it uses a network or a volume that Compose does not create. */
+  readonly hasExternalResources: boolean;
   /** The services of the active profiles. Each comes after its dependencies. */
   readonly services: ReadonlyMap<string, Service>;
 }
@@ -147,7 +150,13 @@ export function readProject(report: Report): Project {
     });
   };
   for (const name of definitions.keys()) add(name);
-  return { name: resolved.name, isNamed: report.find('named') !== undefined, services };
+  const resources = [...Object.values(resolved.networks ?? {}), ...Object.values(resolved.volumes ?? {})];
+  return {
+    name: resolved.name,
+    isNamed: report.find('named') !== undefined,
+    hasExternalResources: resources.some((each) => each?.external === true),
+    services,
+  };
 }
 
 function parseDefinition(text = ''): ProjectDefinition {

@@ -44,6 +44,9 @@ function targetSteps(project: Project, placements: readonly Placement[]): readon
       ),
       ...(sources.get('pull_or_build') ?? []).map((service) => imageStep('pull_or_build', [service])),
       ['inspect_images', host, ...byImage.keys()],
+      ...(project.hasExternalResources
+        ? [['check_external', host, ...sites.map(({ service }) => service.name)] as const]
+        : []),
       ...(existing.length > 0 ? [['dry_run', host, ...existing.map(({ service }) => service.name)] as const] : []),
       ...existing.flatMap(fileComparisons),
     ];

@@ -12,7 +12,7 @@ export type PreparationStep =
   | readonly [ImageStepKind, host: string, images: string, ...services: Names]
   | readonly ['inspect_images', host: string, ...images: Names]
   | readonly ['measure_volumes' | 'list_services', host: string]
-  | readonly ['dry_run', host: string, ...services: Names]
+  | readonly ['check_external' | 'dry_run', host: string, ...services: Names]
   | readonly ['compare_content', host: string, container: string, path: string, content: string]
   | readonly ['compare_variable', host: string, container: string, path: string, variable: string];
 

@@ -233,6 +233,15 @@ describe('the preparation', () => {
     expect(prepare({ services })).toContain('build b app:2 web');
   });
 
+  test.each(['networks', 'volumes'])('each host is asked for external %s, also for its new services', (section) => {
+    const services = { web: on('a', 'b'), worker: on('b') };
+    const checks = (external: boolean): string[] =>
+      prepare({ services, topLevel: { [section]: { shared: { external } } }, running: { a: [web] } }).filter((each) =>
+        each.startsWith('check_external'),
+      );
+    expect([checks(true), checks(false)]).toEqual([['check_external a web', 'check_external b web worker'], []]);
+  });
+
   test('the files that Compose copies into a container are compared', () => {
     const services = {
       web: { ...on('a'), configs: [{ source: 'site' }], secrets: [{ source: 'key', target: 'tls' }] },
