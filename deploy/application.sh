@@ -356,7 +356,7 @@ step_compare_variable() {
   # The new containers are removed last, so that a repeated command finds that this one was interrupted.
   return_to_kept() {
     local new
-    say "$host: returning to the previous containers"
+    say "$host: undoing the change to $service"
     new=$(new_containers) || return 1
     # A trial may have failed before its container existed.
     [ -z "$new" ] || step_stop "$host" $new || [ -n "$trial" ] || return 1
@@ -373,6 +373,8 @@ step_compare_variable() {
     elif [ -z "$kept" ]; then
       [ -z "$drained" ] || agent "${drained%% *}" deploy drain -undo ${drained#* } >/dev/null 2>&1
       [ -z "$advice" ] || echo "$advice"
+    elif [ "$kept" = "$host" ]; then
+      return_to_kept && say "$host has no container of $service, as before."
     elif return_to_kept; then
       say "${kept%% *} keeps its previous containers of $service."
     else

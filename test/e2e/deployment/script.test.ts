@@ -109,6 +109,14 @@ describe('the script', { timeout }, () => {
     expect(output.match(/Timed out.*/g)).toEqual(['Timed out after 1s (PORTOLAN_TIMEOUT): the check is critical']);
   });
 
+  test('a broken first version is removed, and the output claims no previous containers', async () => {
+    const host = Object.assign(hostWith({ labels }, 'broken'), { containers: [] });
+    const { code, output } = await workstation.run('deploy');
+    expect([code, host.state]).toEqual([1, []]);
+    expect(output).toContain('a has no container of web, as before.');
+    expect(output).not.toContain('previous containers');
+  });
+
   test('prints how to return from a broken version with a volume', async () => {
     hostWith(services['a volume']!, 'broken');
     expect((await workstation.run('deploy')).output).toMatch(/may have changed the data.* Its image was old\./);
