@@ -45,7 +45,7 @@ export class ContainerPortList implements ContainerPortSource {
   }
 
   list(): readonly ContainerPort[] | undefined {
-    return this.isComplete ? [...this.#byContainer.values()].flat() : undefined;
+    return this.isComplete ? ofLatestRuns([...this.#byContainer.values()].flat()) : undefined;
   }
 
   uncomparedIds(): ReadonlySet<string> {
@@ -123,4 +123,16 @@ export class ContainerPortList implements ContainerPortSource {
   #notify(): void {
     if (this.isComplete) for (const listener of this.#listeners) listener();
   }
+}
+
+/**
+ * Gives each address to the container that has started last. After a restart of the engine, the container that had the
+ * address before stays listed until it has been inspected again, and its calls would reach the new one.
+ */
+function ofLatestRuns(ports: readonly ContainerPort[]): readonly ContainerPort[] {
+  const latestMs = new Map<string, number>();
+  for (const { address, startedAtMs = 0 } of ports) {
+    latestMs.set(address, Math.max(startedAtMs, latestMs.get(address) ?? 0));
+  }
+  return ports.filter(({ address, startedAtMs = 0 }) => startedAtMs >= latestMs.get(address)!);
 }

@@ -13,6 +13,8 @@ export interface ContainerPort {
   readonly hardwareAddress: string;
   /** It differs between two runs of a container, even if they have the same addresses. */
   readonly run: string;
+  /** When that run started, in ms since the epoch. The table of an earlier process does not tell it. */
+  readonly startedAtMs?: number | undefined;
   readonly engine: 'docker' | 'podman';
   /** The firewall that Docker uses, if it is known. */
   readonly firewall?: DockerFirewall | undefined;

@@ -134,6 +134,7 @@ export class PortTranslations {
           port,
           hardwareAddress,
           run: `${owner.Id} ${owner.State?.StartedAt ?? ''}`,
+          startedAtMs: Date.parse(owner.State?.StartedAt ?? '') || undefined,
           engine: engine.podman ? 'podman' : 'docker',
           firewall: engine.firewall,
           clusterPort,

@@ -101,7 +101,6 @@ export class FakeEngine implements DockerEngine {
   #buffer: EngineEvent[] = [];
   #up = true;
   #nextId = 1;
-  #nextAddress = 2;
   #lastNano = 0n;
   /** The latency of a request, in ms. With a `random`, it varies between 0.5 and 1.5 times this value. */
   latencyMs: number;
@@ -109,6 +108,8 @@ export class FakeEngine implements DockerEngine {
   eventLatencyMs: number;
   /** The host port that the engine chooses next. */
   nextHostPort = 32_768;
+  /** The host part of the next container's IP address. */
+  nextAddress = 2;
   /** Networks that are not plain bridges, by name. */
   readonly networks = new Map<string, Pick<NetworkInspect, 'Driver' | 'Internal'>>();
   /** Swarm services by ID, or undefined if the engine is not a swarm manager. */
@@ -613,7 +614,7 @@ export class FakeEngine implements DockerEngine {
   }
 
   #address(): string {
-    const host = this.#nextAddress++;
+    const host = this.nextAddress++;
     return `172.17.${(host >> 8) & 0xff}.${host & 0xff}`;
   }
 

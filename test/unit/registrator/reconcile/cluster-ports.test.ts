@@ -245,6 +245,28 @@ describe('the list of container ports', () => {
     expect(state()).toEqual([2, 2, [], []]);
   });
 
+  test('after a restart of Docker, an entry ends as soon as another container has its address', async () => {
+    const host = await new HostWithTable().startAgent();
+    const { engine } = host;
+    const slow = await host.start('a', unpublished);
+    await host.start('b', unpublished);
+    engine.down();
+    for (const name of ['a', 'b']) engine.stop(name);
+    engine.nextAddress = 2;
+    for (const name of ['b', 'a']) engine.start(name);
+    const inspect = engine.inspectContainer.bind(engine);
+    engine.inspectContainer = async (id, signal) => {
+      if (id === slow) await sleep(host.clock, 10_000, signal);
+      return await inspect(id, signal);
+    };
+    engine.up();
+    const addresses = () => host.table.written.map(({ serviceId, address }) => `${serviceId} ${address}`);
+    await host.settle(5000);
+    expect(addresses()).toEqual(['reghost:b:5432 172.17.0.2']);
+    await host.settle(10_000);
+    expect(addresses()).toEqual(['reghost:a:5432 172.17.0.3', 'reghost:b:5432 172.17.0.2']);
+  });
+
   test('an entry stays while the container is stopping, paused or unhealthy, and while Docker is down', async () => {
     const host = await new HostWithTable().startAgent();
     await host.start('db', { ...unpublished, healthcheck: { Test: ['CMD', 'true'] } });
