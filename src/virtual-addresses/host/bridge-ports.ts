@@ -10,8 +10,10 @@ import {
 import { messageOf, parseIpBytes } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
 import type { HostPrograms } from '../host-programs.ts';
+import { ipv4Of } from '../ipv4.ts';
 import { reportLimit } from '../limits.ts';
 import { deleteCommands } from '../table/commands.ts';
+import type { KernelTable } from '../table/kernel-table.ts';
 import type { Nft } from '../table/nft.ts';
 import { bridgeRulesetText, bridgeTable } from '../table/ruleset.ts';
 
@@ -41,22 +43,42 @@ interface Container {
 
 export class BridgePorts {
   readonly #options: BridgePortsOptions;
+  readonly #kernel: KernelTable;
   /** The containers by their run and address. */
   #containers = new Map<string, Container>();
-  /** The content of the bridge table, or undefined if it is unknown. */
-  #guarded: ReadonlyMap<string, string> | undefined;
+  #guarded: ReadonlyMap<string, string> = new Map();
+  /** Whether this process has written the bridge table, and the kernel still has it. */
+  #isWritten = false;
 
-  constructor(options: BridgePortsOptions) {
+  constructor(options: BridgePortsOptions, kernel: KernelTable) {
     this.#options = options;
+    this.#kernel = kernel;
+  }
+
+  /** The last known content of the bridge table: the bridge port of each container address. */
+  get guarded(): ReadonlyMap<string, string> {
+    return this.#guarded;
+  }
+
+  /** Reads the bridge table of an earlier process, if one of the ports needs it. */
+  async inherit(ports: readonly ContainerPort[]): Promise<void> {
+    if (!ports.some(hasDerivedHardwareAddress)) return;
+    const listed = await this.#options.nft.listBridgePorts().catch(() => []);
+    const pairs = listed.map(({ key: [address = '', bridgePort = ''] }) => [address, bridgePort] as const);
+    this.#guarded = new Map(pairs.filter(([address, port]) => ipv4Of(address) === address && isInterfaceName(port)));
   }
 
   /** Makes the next update write the bridge table, which a firewall may have removed. */
   forgetTable(): void {
-    this.#guarded = undefined;
+    this.#isWritten = false;
   }
 
-  /** Must not be called again before it has finished. */
-  async update(ports: readonly ContainerPort[]): Promise<void> {
+  /**
+   * Must not be called again before it has finished.
+   * @param unconfirmed the ports of an earlier process whose containers could not be inspected. They keep their bridge
+   * port, because a lookup could find another container with the same addresses.
+   */
+  async update(ports: readonly ContainerPort[], unconfirmed: readonly ContainerPort[]): Promise<void> {
     const { readFile, problems } = this.#options;
     const entryOf = ({ run, address, hardwareAddress }: ContainerPort): [string, Container] => {
       const key = `${run} ${address}`;
@@ -68,12 +90,13 @@ export class BridgePorts {
     const needsHairpin =
       containers.length > 0 && (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables'))?.trim() === '1';
     const guarded = containers.filter(hasDerivedHardwareAddress);
+    const kept = unconfirmed.map(({ address }) => ({ address, bridgePort: this.#guarded.get(address) }));
     try {
       try {
         await this.#find(needsHairpin ? containers : guarded);
       } finally {
         // An outdated entry would block the container that has the address now.
-        await this.#guard(guarded);
+        await this.#guard([...kept, ...guarded]);
       }
       if (needsHairpin) await this.#enableHairpin(containers);
       reportLimit(problems, 'bridge-ports', false);
@@ -110,14 +133,19 @@ export class BridgePorts {
     }
   }
 
-  async #guard(containers: readonly Container[]): Promise<void> {
+  async #guard(containers: readonly Pick<Container, 'address' | 'bridgePort'>[]): Promise<void> {
     const ports = new Map(containers.flatMap(({ address, bridgePort }) => (bridgePort ? [[address, bridgePort]] : [])));
-    if (isDeepStrictEqual(ports, this.#guarded)) return;
+    if (this.#isWritten && isDeepStrictEqual(ports, this.#guarded)) return;
+    // A stopped container's entry is all that keeps the next one at its address from answering its calls. It therefore
+    // stays until the other table no longer leads there. The repair of that table causes another update.
+    await this.#kernel.flushed();
+    if (this.#kernel.needsRepair) return;
     const { nft } = this.#options;
     // A kernel that rejects the family has no table to delete.
     if (ports.size === 0) await nft.apply(deleteCommands(bridgeTable)).catch(() => undefined);
     else await nft.apply([...deleteCommands(bridgeTable), bridgeRulesetText(ports)]);
     this.#guarded = ports;
+    this.#isWritten = true;
   }
 
   async #enableHairpin(containers: readonly Container[]): Promise<void> {
@@ -133,6 +161,6 @@ export class BridgePorts {
 }
 
 /** Returns whether the next container with this IP address will have the same hardware address, as before Docker 28. */
-function hasDerivedHardwareAddress({ address, hardwareAddress }: Container): boolean {
+function hasDerivedHardwareAddress({ address, hardwareAddress }: Container | ContainerPort): boolean {
   return hardwareAddress.replaceAll(':', '') === `0242${Buffer.from(parseIpBytes(address)!).toString('hex')}`;
 }

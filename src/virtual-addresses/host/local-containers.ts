@@ -79,7 +79,7 @@ export class LocalContainers {
     this.#signal = parts.signal;
     this.#onChange = parts.onChange;
     this.#filter = new DockerFilter(options);
-    this.#bridgePorts = new BridgePorts(options);
+    this.#bridgePorts = new BridgePorts(options, parts.kernel);
     this.#file = savedStateFile(options.files, options.logger);
   }
 
@@ -94,7 +94,7 @@ export class LocalContainers {
     if (hasTable) {
       // The rule that an earlier process has left may need the mark, until this one has checked it.
       this.#setFilterState({ ...openFilter, needsMark: await readMarking(this.#options.nft) });
-      this.#setPorts(saved?.ports ?? []);
+      if (saved !== undefined) await this.#restorePorts(saved);
     }
     this.#kernel.onRewrite(() => {
       this.#bridgePorts.forgetTable();
@@ -156,9 +156,11 @@ export class LocalContainers {
 
   /** Returns the listed ports, and those that the table still has for containers that could not be inspected yet. */
   #currentPorts(): readonly ContainerPort[] | undefined {
-    const { containerPorts } = this.#options;
-    const listed = containerPorts.list();
-    if (listed === undefined) return undefined;
+    const listed = this.#options.containerPorts.list();
+    return listed && [...listed, ...this.#unconfirmedPorts(listed)];
+  }
+
+  #unconfirmedPorts(listed: readonly ContainerPort[]): readonly ContainerPort[] {
     const isReplaced = (kept: ContainerPort): boolean =>
       listed.some(
         ({ serviceId, address, run, clusterPort }) =>
@@ -166,8 +168,17 @@ export class LocalContainers {
           (address === kept.address && run !== kept.run) ||
           (clusterPort !== undefined && clusterPort === kept.clusterPort),
       );
-    const kept = [...containerPorts.uncomparedIds()].flatMap((id) => this.#ports.get(id) ?? []);
-    return [...listed, ...kept.filter((port) => !isReplaced(port))];
+    const kept = [...this.#options.containerPorts.uncomparedIds()].flatMap((id) => this.#ports.get(id) ?? []);
+    return kept.filter((port) => !isReplaced(port));
+  }
+
+  /** The file may be older than the bridge table, which then lets another container reply at a saved address. */
+  async #restorePorts({ ports, bridgePorts }: SavedState): Promise<void> {
+    await this.#bridgePorts.inherit(ports);
+    const { guarded } = this.#bridgePorts;
+    const isCurrent = ({ address }: ContainerPort): boolean =>
+      bridgePorts === undefined || bridgePorts[address] === guarded.get(address);
+    this.#setPorts(ports.filter(isCurrent));
   }
 
   async #readKernel(): Promise<SavedState> {
@@ -177,8 +188,10 @@ export class LocalContainers {
   }
 
   async #prepareHost(): Promise<void> {
-    const { readFile } = this.#options;
-    const prepared = this.#currentPorts()?.filter(isValidPort);
+    const { readFile, containerPorts } = this.#options;
+    const listed = containerPorts.list()?.filter(isValidPort);
+    const unconfirmed = listed === undefined ? [] : this.#unconfirmedPorts(listed);
+    const prepared = listed && [...listed, ...unconfirmed];
     const ports = prepared ?? [...this.#ports.values()];
     const dockerPort = ports.find(({ engine, run }) => engine === 'docker' && run !== unknownRun);
     const hasRules = this.#kernel.has('containers');
@@ -193,7 +206,7 @@ export class LocalContainers {
       // Without its userland proxy, Docker lets the bridge route loopback addresses. It has no API for the setting.
       this.#hasUserlandProxy = (await readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1';
     }
-    if (prepared !== undefined && hasRules) await this.#bridgePorts.update(prepared);
+    if (listed !== undefined && hasRules) await this.#bridgePorts.update(listed, unconfirmed);
     if (prepared !== undefined) this.#setPorts(inSameRuns(this.#currentPorts() ?? [], prepared));
     if (!isDeepStrictEqual(before, [this.#filterState.passage, this.#hasUserlandProxy])) this.#writePorts();
     this.#report();
@@ -253,7 +266,11 @@ export class LocalContainers {
   }
 
   #save(): void {
-    void this.#file.tryWrite((): SavedState => ({ ports: [...this.#ports.values()], members: this.#members }));
+    void this.#file.tryWrite((): SavedState => ({
+      ports: [...this.#ports.values()],
+      members: this.#members,
+      bridgePorts: Object.fromEntries(this.#bridgePorts.guarded),
+    }));
   }
 
   /** A published port that Docker's proxy serves still works, so it is no problem. */

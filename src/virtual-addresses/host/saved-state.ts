@@ -9,6 +9,8 @@ import { ipv4Of, isPort } from '../ipv4.ts';
 export interface SavedState {
   readonly ports: readonly ContainerPort[];
   readonly members: readonly string[];
+  /** The content of the bridge table that belongs to the ports. Earlier versions did not store it. */
+  readonly bridgePorts?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** Returns whether a port may be written to the table. The values come from an engine or from the disk. */
@@ -29,11 +31,12 @@ export function savedStateFile(files: FileStore | undefined, logger: Logger): St
     path: 'cluster-port-rules.json',
     consequence: 'waiting for Docker and the servers',
     decode: (document) => {
-      const { ports, members } = fieldsOf(document) ?? {};
+      const { ports, members, bridgePorts } = fieldsOf(document) ?? {};
       if (!Array.isArray(ports) || !Array.isArray(members)) return undefined;
       return {
         ports: (ports as ContainerPort[]).filter(isValidPort),
         members: (members as string[]).filter((address) => ipv4Of(address) === address),
+        bridgePorts: fieldsOf(bridgePorts),
       };
     },
   });

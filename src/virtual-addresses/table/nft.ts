@@ -4,7 +4,7 @@
  * crashes it beside the sets of a newer version.
  */
 import type { HostPrograms, ProgramError } from '../host-programs.ts';
-import { type SetName, table } from './ruleset.ts';
+import { bridgeTable, type SetName, table } from './ruleset.ts';
 
 const listRevision = `list set ${table} revision`;
 const maps: readonly SetName[] = ['by_port', 'any_port', 'targets', 'cluster_ports'];
@@ -63,15 +63,23 @@ export class Nft {
   }
 
   /** @throws Error if the set does not exist. */
-  async list(name: SetName): Promise<readonly ListedElement[]> {
-    const kind = maps.includes(name) ? 'map' : 'set';
-    const objects = await this.#listJson<{ readonly set?: Listed; readonly map?: Listed }>([kind, table, name]);
-    return objects.flatMap((object) => object[kind]?.elem ?? []).map(parseElement);
+  list(name: SetName): Promise<readonly ListedElement[]> {
+    return this.#listElements(maps.includes(name) ? 'map' : 'set', table, name);
+  }
+
+  /** Lists the pairs of a container's address and its bridge port. @throws Error if there is no bridge table. */
+  listBridgePorts(): Promise<readonly ListedElement[]> {
+    return this.#listElements('set', bridgeTable, 'ports');
   }
 
   /** Lists the whole table, which takes long. @throws Error */
   listTable<T>(): Promise<readonly T[]> {
     return this.#listJson(['table', table]);
+  }
+
+  async #listElements(kind: 'set' | 'map', inTable: string, name: string): Promise<readonly ListedElement[]> {
+    const objects = await this.#listJson<{ readonly set?: Listed; readonly map?: Listed }>([kind, inTable, name]);
+    return objects.flatMap((object) => object[kind]?.elem ?? []).map(parseElement);
   }
 
   async #listJson<T>(object: readonly string[]): Promise<readonly T[]> {

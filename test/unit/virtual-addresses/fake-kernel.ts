@@ -22,6 +22,8 @@ export class FakeKernel implements ProcessRunner {
   rejectIptables: (command: string) => Partial<ProcessResult> | string | undefined = () => undefined;
   /** The bridge port of each hardware address. */
   fdb: Record<string, string> = {};
+  /** Is called after each change of either table. */
+  onWrite: () => void = () => undefined;
   /** Returns how nft fails for a batch, if it does. */
   reject: (batch: string) => Partial<ProcessResult> | string | undefined = () => undefined;
   /** Whether a set is listed without elements if the same run lists a chain, as by nft 1.1. */
@@ -75,6 +77,11 @@ export class FakeKernel implements ProcessRunner {
     return this.targetOf(this.sets!.get('cluster_ports')!.get(String(port)));
   }
 
+  /** Returns the bridge port from which each guarded address may reply. */
+  bridgePorts(): Record<string, string> {
+    return Object.fromEntries([...this.bridgeTable.matchAll(/([\d.]+) \. "(\w+)"/g)].map((match) => match.slice(1)));
+  }
+
   /** Returns the targets that a connection tries in turn, starting with one of them. */
   ring(address: string | undefined, first: string): string[] {
     const ring = [this.numberOf(first)];
@@ -99,6 +106,11 @@ export class FakeKernel implements ProcessRunner {
 
   #nft(args: readonly string[], batch: string | undefined): string {
     if (batch !== undefined) return this.#load(batch, args.includes('-c'));
+    if (args.includes('bridge portolan')) {
+      if (this.bridgeTable === '') throw new Error('Error: No such file or directory');
+      const elem = Object.entries(this.bridgePorts()).map((concat) => ({ concat }));
+      return JSON.stringify({ nftables: [{ set: { elem } }] });
+    }
     const recorded = this.recorded[args.join(' ')];
     if (this.sets === undefined && recorded !== undefined) return recorded;
     if (this.sets === undefined) throw new Error('Error: No such file or directory');
@@ -122,6 +134,7 @@ export class FakeKernel implements ProcessRunner {
       throw new Error('nft would read the sets of other tables');
     if (batch.startsWith('add table bridge')) {
       this.bridgeTable = /^table bridge[^]*^\}/m.exec(batch)?.[0] ?? '';
+      this.onWrite();
       return '';
     }
     const ruleset = /^table ip portolan \{[^]*^\}/m.exec(batch)?.[0];
@@ -149,6 +162,7 @@ export class FakeKernel implements ProcessRunner {
     this.sets = sets;
     this.ruleset = ruleset ?? this.ruleset;
     this.batches.push(batch);
+    this.onWrite();
     return '';
   }
 

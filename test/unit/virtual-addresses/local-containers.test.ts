@@ -224,6 +224,82 @@ describe('bridge ports', () => {
   });
 });
 
+describe('a container that takes the IP and hardware address of another one', () => {
+  const derived = { ...webPort, hardwareAddress: '02:42:ac:11:00:02' };
+  const successor = { ...dbPort, address: '172.17.0.2', hardwareAddress: derived.hardwareAddress, run: 'second' };
+  let address: string | undefined;
+  /** Whether the successor could have answered for `web`, after each write. */
+  let exposures: boolean[];
+
+  beforeEach(async () => {
+    host.kernel.fdb = { [derived.hardwareAddress]: 'veth1' };
+    await host.setLocal([web], [derived]);
+    address = await host.lookUp('web');
+    host.kernel.fdb = { [derived.hardwareAddress]: 'veth2' };
+    exposures = [];
+    host.kernel.onWrite = () => {
+      const targets = [host.kernel.clusterPort(56_001), ...Object.keys(host.kernel.targets(address))];
+      exposures.push(targets.includes('172.17.0.2:80') && host.kernel.bridgePorts()['172.17.0.2'] !== 'veth1');
+    };
+  });
+
+  const restartWithoutEngine = async (): Promise<void> => {
+    host.virtual.stop();
+    await host.setLocal([web], undefined);
+    await host.restart();
+  };
+  /** The next batch then waits for its pause. */
+  const writeBatch = async (): Promise<void> => {
+    void host.virtual.holdLookups('172.17.0.1');
+    await host.clock.advance(0);
+  };
+
+  test.each([
+    ['is registered', [successor], { '172.17.0.2': 'veth2' }],
+    ['is not registered', [], {}],
+  ])('never answers for it if it %s', async (_, ports, bridgePorts) => {
+    await restartWithoutEngine();
+    await writeBatch();
+    await host.setLocal([web, db], ports);
+    expect(host.kernel.bridgePorts()).toEqual(bridgePorts);
+    expect(new Set(exposures)).toEqual(new Set([false]));
+  });
+
+  test('never answers for it while the other table cannot be written', async () => {
+    host.kernel.reject = (batch) => (batch.startsWith('add table bridge') ? undefined : 'Error: No buffer space');
+    await host.setLocal([web, db], [successor]);
+    host.kernel.reject = () => undefined;
+    await host.clock.advance(5000);
+    expect([host.kernel.clusterPort(56_002), host.kernel.bridgePorts()]).toEqual([
+      '172.17.0.2:5432',
+      { '172.17.0.2': 'veth2' },
+    ]);
+    expect(new Set(exposures)).toEqual(new Set([false]));
+  });
+
+  test.each([
+    ['is intact', undefined],
+    ['is empty', ''],
+  ])('never answers for one that cannot be inspected, if the saved state %s', async (_, text) => {
+    if (text !== undefined) await host.files.write('cluster-port-rules.json', text);
+    await restartWithoutEngine();
+    host.uncomparedIds = new Set(['web']);
+    await host.setLocal([web], []);
+    await host.clock.advance(5000);
+    expect(host.kernel.clusterPort(56_001)).toBe('172.17.0.2:80');
+    expect(new Set(exposures)).toEqual(new Set([false]));
+  });
+
+  test('never answers for it after a restart with an outdated saved state', async () => {
+    const outdated = await host.files.read('cluster-port-rules.json');
+    await host.setLocal([web, db], [successor]);
+    host.virtual.stop();
+    await host.files.write('cluster-port-rules.json', outdated!);
+    await restartWithoutEngine();
+    expect(new Set(exposures)).toEqual(new Set([false]));
+  });
+});
+
 describe('container networks', () => {
   const network = (Id: string, more = {}) => ({ Id: Id.repeat(64), Driver: 'bridge', ...more });
   const named = (name: string) => ({ Options: { 'com.docker.network.bridge.name': name } });
