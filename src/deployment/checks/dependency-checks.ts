@@ -1,9 +1,7 @@
 /** Checks that each service can call its dependencies from the hosts that it gets. */
+import { inRange } from '../../lib/index.ts';
 import type { Dependency, Project, Service } from '../input/project.ts';
 import { hostNames, isActive, type Placement, settingsOf, type Site, sitesOf, type Situation } from '../placement.ts';
-
-/** The agent listens on a bridge or on a private address of its host, so a public resolver is not the agent. */
-const privateAddress = /^(?:10\.|127\.|169\.254\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|100\.|f[cd])/;
 
 export function checkDependencies(
   situation: Situation,
@@ -49,8 +47,10 @@ function obstaclesOf(callerSite: Site, dependency: Dependency, calleeSites: read
   const addresses = addressesOf(caller);
   const usesFullNames = addresses.includes('.consul');
 
+  // The agent listens on a bridge or on a private address of its host, so a public resolver is not the agent.
+  const mayUseAgent = inRange([dns].flat()[0] ?? '', 'private');
   // A container in another one's network uses that container's resolver.
-  if (!/^(?:service|container):/.test(networkMode) && !privateAddress.test([dns].flat()[0] ?? '')) {
+  if (!/^(?:service|container):/.test(networkMode) && !mayUseAgent) {
     obstacles.push(`it does not use the agent as its resolver. Add this line to ${caller.name}:\n  dns: 172.17.0.1`);
   }
   if (networkMode === 'host' && !usesFullNames)

@@ -141,6 +141,7 @@ describe('a dependency on another host', () => {
   test.each<[object, object, string]>([
     [{ dns: undefined }, {}, 'dns: 172.17.0.1'],
     [{ dns: ['8.8.8.8'] }, {}, 'dns: 172.17.0.1'],
+    [{ dns: ['100.20.0.53'] }, {}, 'dns: 172.17.0.1'],
     [{}, { labels: {} }, 'SERVICE_CLUSTER_PORTS'],
     [{}, { networks: { back: null } }, 'all networks of db are internal'],
     [{ network_mode: 'host' }, {}, "short names do not work in the host's network"],
