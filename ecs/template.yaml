@@ -335,15 +335,13 @@ Resources:
                   }
 
                   signal_stack() {
-                    local status=SUCCESS
-                    if [ "$1" != 0 ]; then
+                    if [ "$1" = FAILURE ]; then
                       [ ! -e "$setup.failed" ] || return 0
                       touch "$setup.failed"
-                      status=FAILURE
                     fi
                     aws_cli cloudformation signal-resource --stack-name "$PORTOLAN_STACK" --logical-resource-id Instances \
-                      --unique-id "$name" --status "$status" ||
-                      log "CloudFormation did not accept the $status signal, which is expected outside a stack creation or update"
+                      --unique-id "$name" --status "$1" ||
+                      log "CloudFormation did not accept the $1 signal, which is expected outside a stack creation or update"
                   }
 
                   ecs_setting() {
@@ -575,7 +573,7 @@ Resources:
                     address=$(instance_metadata local-ipv4)
                     region=$(instance_metadata placement/region)
                     name=$(instance_metadata instance-id)
-                    [ -z "$PORTOLAN_STACK" ] || trap 'signal_stack $?' EXIT
+                    [ -z "$PORTOLAN_STACK" ] || trap '[ $? = 0 ] || signal_stack FAILURE' EXIT
                     validate_settings
                     validate_update
 
@@ -593,6 +591,7 @@ Resources:
                     if [ -n "$PORTOLAN_STACK" ]; then
                       await 'the ECS agent to register' is_registered
                       [ "$PORTOLAN_RUN" != daemon ] || await 'the daemon task' is_ready
+                      signal_stack SUCCESS
                     fi
                     systemctl disable "$setup_unit"
                   }

@@ -1,5 +1,6 @@
 // Checks the stacks that the CloudFormation template in ecs/ creates. Also checks that the template matches the user
 // data script, IAM policy and task definitions in the same folder.
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -29,6 +30,18 @@ test("the user data fits EC2's 16 KB limit with room for the settings", () => {
   expect(Buffer.byteLength(stack({ Role: 'server' }).launchTemplate.UserData)).toBeLessThan(14_000);
   // The settings that the README puts before the script take about 250 bytes.
   expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(16_384 - 750);
+});
+
+test.each([
+  ['kill -TERM $$', ''],
+  ['exit 1', 'FAILURE'],
+])('a setup that ends with "%s" does not signal success to CloudFormation', (end, expected) => {
+  const functions = text('user-data.sh')
+    .match(/^(?:signal_stack|set_up)\(\) \{$[^]*?^\}$/gm)!
+    .join('\n');
+  const stubs = `imds_request() { :; }; instance_metadata() { :; }; touch() { :; }; aws_cli() { echo "\${!#}"; }`;
+  const script = `${functions}\n${stubs}; validate_settings() { ${end}; }; PORTOLAN_STACK=main setup=/none; set -e; set_up`;
+  expect(spawnSync('bash', ['-c', script], { encoding: 'utf8' }).stdout.trim()).toBe(expected);
 });
 
 test('the template can be deployed without an S3 bucket', () => {
