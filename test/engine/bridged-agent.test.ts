@@ -83,4 +83,17 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     expect(report).toContain('2 members in the cluster, 1 on other hosts');
     expect(report).toMatch(new RegExp(`Role +${role},[^]*\nAdvertise address: ${hostAddress}\n[^]*?-> ${source} `));
   });
+
+  test("doctor dials the typed port of a name that Docker's own DNS resolves", async () => {
+    await startOther('-server -bootstrap-expect=1');
+    await machine.sh(documented);
+    await machine.sh(`docker network create apps
+      docker run -d --name=db --network=apps -p 8081:80 -l SERVICE_NAME=db busybox:1.36 httpd -f
+      docker run -d --name=app --network=apps busybox:1.36 httpd -f`);
+    await pollCommand('the service', async () => (await askOther('health/service/db?passing')).startsWith('[{'));
+    const doctor = (port: number): Promise<string> =>
+      machine.sh(`docker exec portolan portolan doctor db:${port} -from app && echo 'code 0' || echo "code $?"`);
+    expect(await doctor(80)).toMatch(/^Calls to db reach the container db without the agent\.[^]*code 0$/);
+    expect(await doctor(9999)).toMatch(/^Calls to db fail:[^]*:9999 is refused[^]*code 1$/);
+  });
 });

@@ -87,6 +87,7 @@ function judge(changes: Record<string, unknown>) {
 
 const [fails, canFail, works] = ['Calls to web fail:', 'Calls to web can fail:', 'Calls to web reach 1 of 1 instance.'];
 const timedOut = { call: { attempts: attempts('timed out') } };
+const onlyHost = { from: undefined, containerCall: { reason: 'x', isExpected: false }, hostAttempts: [] };
 const elsewhere = { addresses: ['172.18.0.9'], attempts: attempts('connected', '172.18.0.9') };
 
 test.each([
@@ -183,6 +184,16 @@ test.each([
     'a named container that cannot be used',
     { containerCall: { reason: 'x', isExpected: true } },
     [canFail, 'critical caller_not_tested'],
+  ],
+  [
+    'a token that may not read the agent',
+    { ...onlyHost, host: undefined, lookup: undefined },
+    [works, 'warning host_unknown'],
+  ],
+  [
+    'a DNS server that does not respond',
+    { ...onlyHost, lookup: { addresses: [], error: 'no response' } },
+    [works, 'warning lookup_failed'],
   ],
 ])('the verdict for %s', (_, changes, expected) => {
   expect(judge(changes)).toEqual(expected);

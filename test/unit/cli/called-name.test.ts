@@ -13,6 +13,7 @@ test.each([
   ['getaddrinfo ENOTFOUND db.virtual.consul', { service: 'db', kind: 'virtual' }],
   ['lookup db.virtual.consul on 127.0.0.11:53: no such host', { service: 'db', port: undefined }],
   ['connect ECONNREFUSED 198.18.0.7:5432', { host: '198.18.0.7', port: 5432 }],
+  ['mysql -h db.virtual.consul -pp@s3cret', { host: 'db.virtual.consul' }],
   ['api.v2', { service: 'api.v2', tag: '' }],
   ['service', { service: 'service' }],
 ])('the name %s is parsed', (text, expected) => {
@@ -36,6 +37,10 @@ test.each([
   'jdbc:oracle:thin:app/s3cret@//db:5432/shop',
   'app:s3cret@tcp(db:5432)/shop',
   'db:5432,password=a@s3cret,ssl=false',
+  'postgres://s3c/ret@db',
+  'jdbc:mysql://db:5432/shop&password=my@s3cret',
+  'postgres://db/shop?user=app@example.com',
+  'psql postgres://app:s3cret@db -c quit',
   "password='a host=s3cret' host=db port=5432",
   'Server=tcp:db,5432;User Id=app;Password=x://s3cret;',
   'Host=db;Port=5432;Password=s3cret',
@@ -57,6 +62,13 @@ test.each([
   'postgres://app:s3cret',
   'password=s3cret',
   'user=app password=s3cret:1',
+  'password=s3cret,cache:6379',
+  'postgres://app:x@s3cret;z=7@db:5432/shop',
+  'nats://s3cret;x=1@nats:4222',
+  'curl http://web:80 -u app:p@s3cret',
+  'redis-cli -h cache -a p@s3cret',
+  'redis-cli -h cache -a s3cret:123',
+  'mysql -h db -uroot -ps3cret',
   'db:70000',
 ])('the error about %s does not quote it', (text) => {
   expect(() => parse(text)).toThrow(

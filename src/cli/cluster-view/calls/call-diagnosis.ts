@@ -146,12 +146,18 @@ async function instanceFindings(trace: CallTrace, nowMs: number): Promise<readon
 /** Says what could not be examined, if that may hide the cause. */
 function gapFindings(trace: CallTrace): Finding[] {
   const { host, cluster, instances } = trace;
-  if (instances.some(({ isUsed }) => isUsed)) return [];
   const common = { ...aboutName(trace), code: 'host_unknown', severity: 'warning' } as const;
   if (host === undefined) {
     const remedy = `Pass a token such as ${everydayTokens.viewer.file} in CONSUL_HTTP_TOKEN or with -token.`;
-    return [{ ...common, cause: 'The token lacks agent:read, so containers and crashes are hidden.', remedy }];
+    return [
+      {
+        ...common,
+        cause: "The token lacks agent:read, so containers, crashes and the agent's DNS server were not examined.",
+        remedy,
+      },
+    ];
   }
+  if (instances.some(({ isUsed }) => isUsed)) return [];
   const remedy = 'Run "portolan ps" on the host where the service should run.';
   return cluster.reportsGap === '' ? [] : [{ ...common, cause: asSentence(cluster.reportsGap), remedy }];
 }

@@ -18,10 +18,14 @@ export interface Attempt extends Endpoint {
   readonly result: Connection;
 }
 
-export interface ProbeRequest {
-  readonly names: readonly string[];
-  /** The ports to dial at the addresses of each name. */
+export interface DialedName {
+  readonly name: string;
+  /** The ports to dial at the name's addresses. */
   readonly ports: readonly number[];
+}
+
+export interface ProbeRequest {
+  readonly names: readonly DialedName[];
   /** Further destinations, which are dialed without a lookup. */
   readonly targets: readonly Endpoint[];
   /** The IPv4 addresses of the instances' hosts, whose paths are tested with large packets. */
@@ -70,7 +74,7 @@ export async function probeCall(request: ProbeRequest): Promise<ProbeResult> {
   };
 }
 
-async function probeName(name: string, { ports, agentResolver, isRouted }: ProbeRequest): Promise<NameResult> {
+async function probeName({ name, ports }: DialedName, { agentResolver, isRouted }: ProbeRequest): Promise<NameResult> {
   const asked = agentResolver === undefined ? undefined : lookUp(name, { host: agentResolver, dnsPort });
   const found = await lookup(name, { all: true }).catch(() => []);
   const addresses = found.slice(0, addressesMax).map(({ address }) => address);

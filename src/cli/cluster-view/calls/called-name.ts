@@ -8,6 +8,9 @@ import { CliError } from '../../command.ts';
 /** The maximum length of the text, in characters. It bounds the time of the patterns. */
 const textLengthMax = 4096;
 
+/** The option of a command such as `mysql -pSECRET`. Any of its words may be a password. */
+const commandOption = /\s--?\w/;
+
 /** The ports that clients dial if a URL has none. */
 const defaultPorts: ReadonlyMap<string, number> = new Map(
   Object.entries({
@@ -76,7 +79,8 @@ export function dnsNameOf(
 type Destination = Pick<CalledName, 'host' | 'port'>;
 
 function destinationOf(text: string): Destination | undefined {
-  if (!/[:@=;,/"']|\s.*\./.test(text)) return { host: text, port: undefined };
+  const isCommand = commandOption.test(text);
+  if (!isCommand && !/[:@=;,/"']|\s.*\./.test(text)) return { host: text, port: undefined };
   const url = /([a-z][a-z\d+]*):\/{2,3}(.*)/is.exec(text);
   // A quoted value may look like a setting or a URL, so a password in quotes is removed first.
   const settings = text.replaceAll(/(?:password|pwd)\s*=\s*(?:'[^']*'|"[^"]*"|\{[^}]*\})/gi, '');
@@ -85,21 +89,29 @@ function destinationOf(text: string): Destination | undefined {
     const port = /(?:^|[;\s])port\s*=\s*(\d+)/i.exec(settings)?.[1];
     return addressAt(setting[1]!.replace(/,(?=\d)/, ':'), port === undefined ? undefined : Number(port));
   }
-  if (url !== null) return afterCredentials(url[2]!, defaultPorts.get(url[1]!.toLowerCase()));
-  if (text.includes('@') || !/\s/.test(text)) return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''));
-  // This is an error message, such as "dial tcp db:5432: connect: connection refused".
-  const word =
-    /[\w.-]+\.(?:virtual|service)\.[\w.-]+(?::\d+)?/i.exec(text) ?? /\b(?:[a-z][\w.-]*|[\d.]{7,}):\d+/i.exec(text);
+  if (url !== null) return afterCredentials(url[2]!, url[1]!.toLowerCase());
+  if (/^["']?\w*(?:pass|pwd|secret|token)\w*=/i.test(text)) return undefined;
+  if (!/\s/.test(text)) return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''));
+  // This is a command, or an error message such as "dial tcp db:5432: connect: connection refused".
+  const fullName = /[\w.-]+\.(?:virtual|service)\.[\w.-]+(?::\d+)?/i.exec(text);
+  const word = fullName ?? (isCommand || text.includes('@') ? null : /\b(?:[a-z][\w.-]*|[\d.]{7,}):\d+/i.exec(text));
   return word === null || /password|pwd/i.test(text) ? undefined : addressAt(word[0]);
 }
 
-/** Users often do not escape a password, so it extends to the last `@` that is not in a parameter. */
-function afterCredentials(text: string, defaultPort?: number): Destination | undefined {
-  const withoutParameters = text.replace(/[?;,][\w.-]+=.*/s, '');
-  const hasCredentials = /^[^/]*[:@]|^[^/]*\/[^/]*@.*:\d/.test(withoutParameters);
+/**
+ * Users often do not escape a password, so it extends to the last `@` that is not in a parameter.
+ * @returns undefined if a parameter could also be the end of such a password.
+ */
+function afterCredentials(text: string, scheme = ''): Destination | undefined {
+  const withoutParameters = text.replace(/(?:[?;,&][\w.-]+=|\s--?\w).*/s, '');
+  const parameters = text.slice(withoutParameters.length);
+  if (parameters.replaceAll(/[?;,&](?:password|pwd|user|username|email)=[^;,&\s]*/gi, '').includes('@'))
+    return undefined;
+  // Only the path of a web address usually contains `@`.
+  const hasCredentials = !/^(?:http|ws)/.test(scheme) || /^[^/]*[:@]|^[^/]*\/[^/]*@.*:\d/.test(withoutParameters);
   const address = hasCredentials ? withoutParameters.slice(withoutParameters.lastIndexOf('@') + 1) : withoutParameters;
   // Go's MySQL driver writes `tcp(db:3306)`, and Oracle's writes `//db:1521`.
-  return addressAt(address.replace(/^(?:tcp\(|\/\/)/, ''), defaultPort);
+  return addressAt(address.replace(/^(?:tcp\(|\/\/)/, ''), defaultPorts.get(scheme));
 }
 
 /** Reads `HOST` or `HOST:PORT` at the start of the text. Of a list of hosts, it reads the first. */

@@ -84,14 +84,17 @@ export async function accessContainers(
       probe(caller, request) {
         // An interruption waits for the removal of the probe's container.
         const interruption = new AbortController();
-        const stopListening = onSignal(() => interruption.abort(new Error('the command was interrupted')));
+        const stopListening = onSignal(() => interruption.abort());
         return probeInContainer(
           engine,
           caller,
           request,
           AbortSignal.any([interruption.signal, AbortSignal.timeout(timeoutMs)]),
         )
-          .catch((error: unknown) => untested(messageOf(error)))
+          .catch((error: unknown) => {
+            if (interruption.signal.aborted) throw new CliError('The test was interrupted.');
+            return untested(messageOf(error));
+          })
           .finally(stopListening);
       },
     };

@@ -66,7 +66,12 @@ export function pathFindings(trace: CallTrace): readonly Finding[] {
       remedy:
         "Run the command in the agent's container on the caller's host, where it has the agent's image and access to Docker.",
     };
-    return [...(failure ? [{ ...common, ...failure }] : []), ...(call.isExpected ? [untested] : [])];
+    const silence = unansweredLookup(trace);
+    return [
+      ...(failure ? [{ ...common, ...failure }] : []),
+      ...(silence ? [{ ...common, ...silence, severity: 'warning' } as const] : []),
+      ...(call.isExpected ? [untested] : []),
+    ];
   }
   const own = { ...common, ...(call.caller && { node: trace.host?.name ?? '', container: call.caller.name }) };
   const failure = call.addresses.length === 0 ? lookupFailure(trace, call) : connectionFailure(trace, call);
@@ -104,6 +109,16 @@ function hostLookupFailure({ lookup, dnsName, instances }: CallTrace): Explanati
     code: 'lookup_failed',
     cause: `The service has an instance, but this agent's DNS server responds to ${dnsName} with ${lookup.error}.`,
     remedy: "Check that the agent's DNS token may read the service and its nodes, and read the agent's log.",
+  };
+}
+
+/** It is only a warning, because the agent's DNS server may listen on another address than its HTTP API. */
+function unansweredLookup({ lookup, dnsName }: CallTrace): Explanation | undefined {
+  if (lookup?.error !== 'no response') return undefined;
+  return {
+    code: 'lookup_failed',
+    cause: `This agent's DNS server did not respond to the query for ${dnsName}, so the name was not tested.`,
+    remedy: "Check the setting addresses.dns, and that no firewall blocks the agent's DNS port.",
   };
 }
 

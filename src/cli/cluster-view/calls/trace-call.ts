@@ -203,6 +203,11 @@ function dialedPorts({ called, isVirtual }: KnownName, selected: readonly Select
   return isVirtual ? portsOf(used).slice(0, portsMax) : [];
 }
 
+/** A name that Docker or a search domain resolves is dialed at the typed port, whatever the instances have registered. */
+function portsOfTypedName({ port }: CalledName, used: readonly SelectedInstance[]): readonly number[] {
+  return port === undefined || (used.length > 0 && !used.some(isConnectable)) ? [] : [port];
+}
+
 function portsOf(selected: readonly SelectedInstance[]): readonly number[] {
   const ports = selected.map(
     ({ instance: { Service } }) => readServiceMeta(Service.Meta).containerPort || Service.Port,
@@ -232,10 +237,16 @@ async function callFromContainer(
           .map(({ endpoint }) => endpoint);
   const onNodes = used.filter(({ instance, endpoint }) => endpoint.host === instance.Node.Address);
   const hosts = [...new Set(onNodes.map(({ endpoint }) => endpoint.host))].filter((host) => ipFamily(host) === 4);
-  const result = await probe(caller, { names, ports, targets, hosts, agentResolver, isRouted: used.length > 0 });
+  const typedPorts = named === undefined ? [] : portsOfTypedName(called, used);
+  const dialed = names.map((each) => ({
+    name: each,
+    ports: each !== dnsName && ports.length === 0 ? typedPorts : ports,
+  }));
+  const result = await probe(caller, { names: dialed, targets, hosts, agentResolver, isRouted: used.length > 0 });
   if ('reason' in result) return result;
   const call = result.names.find(({ addresses }) => addresses.length > 0) ?? result.names.at(-1)!;
-  const attempts = [...call.attempts, ...result.targets];
+  // The instances' own ports stand in for the call only if it could not be made.
+  const attempts = call.attempts.length > 0 ? call.attempts : result.targets;
   const { resolvers, isResolvConfDenied, hostsWithoutLargePackets } = result;
   return {
     ...call,
