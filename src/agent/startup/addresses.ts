@@ -81,7 +81,7 @@ export async function findAddresses(config: Config, deps: AddressDeps): Promise<
   if (advertise.address === null) throw new Error(advertise.error ?? 'no address to advertise');
   const network =
     advertise.mode === 'host' ? hostNetworkOf(facts, isUnspecified(bind) ? advertise.address : bind) : undefined;
-  if (network !== undefined) await stored.write(network);
+  if (network !== undefined) await stored.write(network, history.network);
   const first = decideHostAddress(facts, hostSettings, preferred && network);
   const hostAddress = new HostAddressWatch({
     first,

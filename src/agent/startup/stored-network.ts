@@ -21,18 +21,23 @@ export class StoredNetwork {
     const { value: network } = await this.#file.read();
     // Gossip reports a snapshot that cannot be read.
     const snapshot = await this.#files?.read('serf/local.snapshot').catch(() => undefined);
-    const { alive } = replaySnapshot(snapshot ?? '', { rejoinAfterLeave: true, clock: this.#clock });
+    const { alive, addresses } = replaySnapshot(snapshot ?? '', { rejoinAfterLeave: true, clock: this.#clock });
     const earlierAgent = { address: splitServerAddress(alive.get(nodeName) ?? '')?.host };
     return {
       network,
       earlierAgent: snapshot === undefined ? undefined : earlierAgent,
-      isAlone: join.start.length + join.retry.length === 0 && [...alive.keys()].every((name) => name === nodeName),
+      isAlone: join.start.length + join.retry.length === 0 && [...addresses.keys()].every((name) => name === nodeName),
     };
   }
 
-  /** A failed write does not stop the agent. The data directory's monitor reports it. */
-  async write(network: HostNetwork): Promise<void> {
-    await this.#file.tryWrite(() => network);
+  /**
+   * A failed write does not stop the agent. The data directory's monitor reports it.
+   * @param previous the stored network. Its other interfaces stay known, because they may only be late at this start.
+   */
+  async write(network: HostNetwork, previous?: HostNetwork): Promise<void> {
+    const known = previous?.name === network.name ? previous.otherInterfaces : [];
+    const otherInterfaces = [...new Set([...known, ...network.otherInterfaces])];
+    await this.#file.tryWrite(() => ({ ...network, otherInterfaces }));
   }
 }
 

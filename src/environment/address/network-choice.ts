@@ -42,7 +42,7 @@ export interface JoinRoute {
 export interface NetworkChoice {
   /** The address that takes precedence over the ordinary choice among the interfaces. */
   readonly preferred?: LocalAddress;
-  /** Set if the agent must wait for the private network that it has used. `name` is undefined if it was not stored. */
+  /** Set if the agent must wait for the network that it has used. `name` is undefined if it was not stored. */
   readonly missing?: { readonly address: string; readonly name?: string };
 }
 
@@ -67,7 +67,8 @@ export function chooseNetwork(
   const family = addressFamily(facts, bindAddr);
   const routed = routedNetworks(facts, family, joinRoutes);
   if (network !== undefined) return keepNetwork(facts, bindAddr, network, history.isAlone, routed.dedicated);
-  if (earlierAgent !== undefined) return keepEarlierAddress(facts, family, earlierAgent.address, history.isAlone);
+  if (earlierAgent !== undefined)
+    return keepEarlierAddress(facts, family, earlierAgent.address, history.isAlone, routed.dedicated);
   const isAmbiguous = externalAddresses(facts, family).filter(({ address }) => isPrivate(address)).length !== 1;
   const joined = routed.dedicated ?? routed.first;
   return isAmbiguous && joined !== undefined ? prefer(joined, joinReason) : {};
@@ -112,14 +113,23 @@ function keepNetwork(
     // The agent has taken a public address at a start when the cluster's network did not exist yet.
     const hasAppeared =
       !isPrivate(used.address) && joined.name !== used.name && !used.otherInterfaces.includes(joined.name);
-    const isOtherNetwork = kept.finding.state === 'found' && used.otherInterfaces.includes(joined.name);
+    // While a tunnel is missing, another network of the host may have a wider route, or resolve the join name.
+    const isOtherNetwork =
+      (kept.finding.state === 'found' || isPrivate(used.address)) && used.otherInterfaces.includes(joined.name);
     if (hasAppeared || (!isUnchanged && !isOtherNetwork)) return prefer(joined, joinReason);
   }
   if (kept.finding.state === 'found') return { preferred: kept };
-  if (!isPrivate(used.address)) return {};
   const next = ordinaryChoice(facts, addressFamily(facts, bindAddr));
-  const mayStart = next === undefined ? isAlone : isPrivate(next.address) && replaces(next, used, isAlone);
-  return mayStart ? {} : { missing: used };
+  return mayReplace(next, used, isAlone) ? {} : { missing: used };
+}
+
+/** Returns whether the agent may start on the network that is left, instead of waiting for the one that it has used. */
+function mayReplace(next: HostNetwork | undefined, used: HostNetwork, isAlone: boolean): boolean {
+  if (isPrivate(used.address)) {
+    return next === undefined ? isAlone : isPrivate(next.address) && replaces(next, used, isAlone);
+  }
+  // A private address would be kept for good, although the public one may only be late.
+  return next === undefined || isAlone || !isPrivate(next.address) || !used.otherInterfaces.includes(next.name);
 }
 
 /**
@@ -138,12 +148,16 @@ function keepEarlierAddress(
   family: 4 | 6,
   address: string | undefined,
   isAlone: boolean,
+  joined: HostNetwork | undefined,
 ): NetworkChoice {
   if (address === undefined) return {};
+  const next = ordinaryChoice(facts, family);
+  // The earlier agent has started before the tunnel, and would itself have returned to it at this restart.
+  if (!isPrivate(address) && joined !== undefined && joined.address === next?.address)
+    return prefer(joined, joinReason);
   const network = hostNetworkOf(facts, address);
   if (network !== undefined) return prefer(network, 'it was already in use');
   if (isHostLocal(facts, address)) return {};
-  const next = ordinaryChoice(facts, family);
   const mayStart = !isPrivate(address) || (next === undefined ? isAlone : isPrivate(next.address));
   return mayStart ? {} : { missing: { address } };
 }

@@ -87,6 +87,14 @@ test.each<[string, string[], string[], string, { isAlone?: true; joinSource?: st
   ['late DHCP beside IPv6', [lan], ['eth0 fd00::5/64 *'], 'waits'],
   ['a backup default route', [lan, 'eth1 10.50.0.5/24'], ['eth1 10.50.0.5/24 *'], 'waits'],
   ['a late tunnel beside a new VPN', [wg0, publicEth0], [publicEth0, tailscale], 'waits'],
+  [
+    'a late tunnel beside a network with a wider route',
+    [wg0, publicEth0, 'eth1 10.0.0.2/32'],
+    [publicEth0, 'eth1 10.0.0.2/32'],
+    'waits',
+    { joinSource: '10.0.0.2' },
+  ],
+  ['a late public address beside a private one', [publicEth0, eth1, tailscale], [eth1], 'waits'],
   ['only the public address of the same interface', ['eth0 10.8.0.5/24 *'], [publicEth0], 'waits'],
 ])('a restart with %s', (_title, before, after, expected, { isAlone = false, joinSource } = {}) => {
   const network = hostNetworkOf(hostWith(...before), /\s([^/]+)/.exec(before[0]!)![1]!);
@@ -101,4 +109,13 @@ test.each([
   ['an agent that ran on loopback', '127.0.0.1', [publicEth0], '203.0.113.5'],
 ])('an upgrade with %s', (_title, earlier, specs, expected) => {
   expect(start(hostWith(...specs), { earlierAgent: { address: earlier }, isAlone: false })).toBe(expected);
+});
+
+test('an upgrade returns to the tunnel if the earlier agent has started without it', () => {
+  const history = { earlierAgent: { address: '203.0.113.5' }, isAlone: false };
+  const facts = hostWith(publicEth0, wg0);
+  expect([start(facts, history, '10.8.0.5'), start(facts, history, '203.0.113.5')]).toEqual([
+    '10.8.0.5',
+    '203.0.113.5',
+  ]);
 });
