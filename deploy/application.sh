@@ -15,7 +15,7 @@ agents=()
 unpulled_hosts=''
 
 # Each container is one line of JSON. Its environment and other labels are omitted, because they can hold secrets.
-container_format='{"name":{{json .Name}},"image":{{json .Config.Image}},"imageId":{{json .Image}}'
+container_format='{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Config.Image}},"imageId":{{json .Image}}'
 container_format+=',"project":{{json (index .Config.Labels "com.docker.compose.project")}}'
 container_format+=',"service":{{json (index .Config.Labels "com.docker.compose.service")}}'
 container_format+=',"oneOff":{{json (index .Config.Labels "com.docker.compose.oneoff")}}'
@@ -426,16 +426,36 @@ await_previous_steps() {
 
 is_deployment() { [[ $(ps -p "$1" -o args= 2>/dev/null) =~ cluster\.sh\ (deploy|rollout) ]]; }
 
+# Prints the absolute paths that COMPOSE_FILE lists if Compose runs in a directory, whose .env file may set that variable.
+# Compose prints its variables only for a valid project, and not before version 2.27. Usage: listed_files DIRECTORY
+listed_files() {
+  local compose_directory=. list=${COMPOSE_FILE:-} path
+  if [ -z "$list" ]; then
+    compose_directory=$1
+    list=$({ compose config --environment || cat "$1/.env" || true; } 2>/dev/null | sed -n 's/^COMPOSE_FILE=//p' | tr -d "\"'\r")
+  fi
+  while read -r path; do
+    case $path in
+      '') ;;
+      /*) echo "$path" ;;
+      *) echo "$(in_compose_directory pwd -P)/$path" ;;
+    esac
+  done <<<"${list//${COMPOSE_PATH_SEPARATOR:-:}/$'\n'}"
+}
+
 # Selects a file as Compose would. A file with a default name gets its override file, and one that COMPOSE_FILE lists
 # gets the others in that list.
 select_file() {
-  local parent path defaults=''
+  local parent place listed='' path defaults=''
   parent=$(dirname "$1")
-  if [ -n "${COMPOSE_FILE:-}" ]; then
+  for place in . "$parent"; do
+    # Compose ignores COMPOSE_FILE beside -f.
+    [[ " ${compose_options[*]-} " =~ \ (-f|--file)\  ]] || listed=$(listed_files "$place")
     while read -r path; do
-      [ ! "$path" -ef "$1" ] || return 0
-    done <<<"${COMPOSE_FILE//${COMPOSE_PATH_SEPARATOR:-:}/$'\n'}"
-  else
+      [ ! "$path" -ef "$1" ] || { compose_directory=$place && return 0; }
+    done <<<"$listed"
+  done
+  if [ -z "$listed" ]; then
     for path in "$parent"/{,docker-}compose.y{a,}ml; do [ ! -e "$path" ] || defaults+=$path; done
   fi
   if [ -n "$has_files" ] || [ ! "$defaults" -ef "$1" ]; then

@@ -1,7 +1,13 @@
 /** Turns the report of deploy/application.sh into its next steps. */
 import { formatList } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
-import { checkAgents, checkJob, checkProjectName, checkUnknownHosts } from './checks/project-checks.ts';
+import {
+  checkAgents,
+  checkDuplicateHosts,
+  checkJob,
+  checkProjectName,
+  checkUnknownHosts,
+} from './checks/project-checks.ts';
 import { checkRelativePaths, checkVolumes } from './checks/volume-checks.ts';
 import { readHosts, readUnknownHosts } from './input/hosts.ts';
 import { readProject } from './input/project.ts';
@@ -56,6 +62,7 @@ function examine(text: string, request: Request): { situation: Situation; placem
     warnings: [],
   };
   const placements = place(situation);
+  checkDuplicateHosts(situation);
   checkProjectName(situation, placements);
   checkUnknownHosts(situation, placements);
   for (const placement of placements) {

@@ -1,6 +1,9 @@
 /** Writes the output of Docker and of the agent that deploy/application.sh reports to the planner. */
+import { randomUUID } from 'node:crypto';
+import { drainReason } from '../../src/lib/index.ts';
 
 export interface SampleContainer {
+  id?: string;
   name: string;
   project?: string;
   /** By default, it is the middle of a name such as `shop-web-1`. */
@@ -15,7 +18,7 @@ export interface SampleContainer {
   /** The sources of its writable mounts by their targets. A source that is not a path is a volume. */
   mounts?: Readonly<Record<string, string>>;
   /** The state of its service. Without it, the container is not registered. */
-  check?: 'passing' | 'critical' | 'drained' | undefined;
+  check?: 'passing' | 'critical' | 'drained' | 'maintenance' | undefined;
   /** Whether Compose would recreate it. */
   isOutdated?: boolean;
 }
@@ -24,6 +27,7 @@ export function inspectedLine(container: SampleContainer): string {
   const { name, project = 'shop', status = 'running', at = 0, mounts = {} } = container;
   const time = new Date(at * 1000).toISOString();
   return JSON.stringify({
+    id: container.id ?? randomUUID(),
     name: `/${name}`,
     image: container.image ?? 'app:1',
     imageId: 'sha256:111111111111aaaa',
@@ -43,13 +47,18 @@ export function inspectedLine(container: SampleContainer): string {
 
 const isRunning = ({ status = 'running' }: SampleContainer): boolean => status === 'running';
 
+function checkOf(check: string): object {
+  const notes = { drained: drainReason(0), maintenance: 'A disk is being replaced' }[check];
+  return notes === undefined ? { id: 'x', status: check } : { id: '_service_maintenance:x', status: 'critical', notes };
+}
+
 export function serviceRows(containers: readonly SampleContainer[]): string {
   const rows = containers
     .filter((each) => isRunning(each) && each.check !== undefined)
     .map(({ name, check }) => ({
       container: name,
       address: '10.0.0.11:56000',
-      checks: [check === 'drained' ? { id: '_service_maintenance:x', status: 'critical' } : { id: 'x', status: check }],
+      checks: [checkOf(check!)],
     }));
   return JSON.stringify(rows);
 }

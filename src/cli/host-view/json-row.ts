@@ -19,11 +19,12 @@ export function toJsonRow(line: HostRow): object {
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,
     ...(container?.warnings && { warnings: container.warnings }),
-    checks: checks.map(({ CheckID, Name, Status, Output }) => ({
+    checks: checks.map(({ CheckID, Name, Status, Output, Notes }) => ({
       id: CheckID,
       name: Name,
       status: Status,
       output: Output,
+      notes: Notes,
     })),
   };
 }

@@ -63,6 +63,23 @@ export function checkUnknownHosts(situation: Situation, placements: readonly Pla
   }
 }
 
+/**
+ * The containers of a host with two names would count as a second copy, and be removed. At least the agent's container
+ * reveals it. A cloned machine has the same IDs, but has started its containers at another time.
+ */
+export function checkDuplicateHosts({ hosts, refusals }: Situation): void {
+  const hostOfRun = new Map<string, string>();
+  for (const { name, containers } of hosts) {
+    const runs = containers
+      .filter(({ status }) => status === 'running')
+      .map(({ id, startedMs }) => `${id} ${startedMs}`);
+    const other = runs.map((run) => hostOfRun.get(run)).find((each) => each !== undefined);
+    if (other !== undefined)
+      refusals.push(`${other} and ${name} are the same host. Delete one of their lines from the file "hosts".`);
+    for (const run of runs) hostOfRun.set(run, name);
+  }
+}
+
 export function checkAgents({ hosts, refusals }: Situation, placements: readonly Placement[]): void {
   const used = new Set(placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host)));
   for (const { name } of hosts.filter((host) => used.has(host) && !host.hasAgent)) {

@@ -55,10 +55,11 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
 
 function changedSource({ service, targets }: Placement): string | undefined {
   for (const { host, containers } of targets) {
+    const imageVolumes = host.images.get(service.image)?.volumes;
     for (const old of containers.flatMap(({ mounts }) => mounts).filter(({ holdsData }) => holdsData)) {
       const next = service.mounts.find(({ target }) => target === old.target);
       // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
-      if (next?.relativePath !== undefined || keepsData(old, next, service.mounts)) continue;
+      if (next?.relativePath !== undefined || keepsData(old, next, service.mounts, imageVolumes)) continue;
       const change =
         next === undefined ? 'would no longer mount it' : `would get ${next.source || 'an empty volume'} instead`;
       return `${service.name} on ${host.name} keeps ${old.target} in ${old.isAnonymous ? 'the anonymous volume ' : ''}${old.source}, and ${change}. Copy the data first, or keep that source.`;
@@ -67,9 +68,19 @@ function changedSource({ service, targets }: Placement): string | undefined {
   return undefined;
 }
 
-/** @param next The new mount at the same path. Compose passes an anonymous volume on if nothing else is mounted there. */
-function keepsData(old: ContainerMount, next: Mount | undefined, all: readonly Mount[]): boolean {
-  if (old.isAnonymous && (next?.source ?? '') === '') return true;
+/**
+ * Compose passes an anonymous volume on only if the service or its new image declares one at the same path.
+ * @param next The new mount at that path.
+ * @param imageVolumes It is undefined until the image has been pulled. The check is repeated then.
+ */
+function keepsData(
+  old: ContainerMount,
+  next: Mount | undefined,
+  all: readonly Mount[],
+  imageVolumes: readonly string[] | undefined,
+): boolean {
+  const isInImage = imageVolumes?.some((path) => path.replace(/\/$/, '') === old.target) ?? true;
+  if (old.isAnonymous && (next === undefined ? isInImage : next.source === '')) return true;
   return (next === undefined ? all : [next]).some(
     ({ source }) => source.replace(/\/$/, '') === old.source.replace(/\/$/, ''),
   );

@@ -1,9 +1,10 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
-import { type EngineMount, isDataMount } from '../../lib/index.ts';
+import { type EngineMount, isDataMount, isDrainReason } from '../../lib/index.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
 
 /** One line of the template in deploy/application.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
+  readonly id: string;
   readonly name: string;
   readonly project: string;
   readonly service: string;
@@ -25,7 +26,8 @@ interface InspectedContainer {
 interface ServiceRow {
   readonly container: string | null;
   readonly address: string | null;
-  readonly checks: readonly { readonly id: string; readonly status: string }[];
+  /** Version 0.3.0 prints no notes. */
+  readonly checks: readonly { readonly id: string; readonly status: string; readonly notes?: string }[];
 }
 
 export interface ContainerMount {
@@ -37,6 +39,7 @@ export interface ContainerMount {
 }
 
 export interface Container {
+  readonly id: string;
   readonly name: string;
   readonly project: string;
   readonly service: string;
@@ -52,8 +55,9 @@ export interface Container {
   readonly startedMs: number;
   readonly mounts: readonly ContainerMount[];
   readonly isRegistered: boolean;
-  /** Whether it is drained or in maintenance mode. */
   readonly isDrained: boolean;
+  /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
+  readonly isInMaintenance: boolean;
   /** Whether it runs, and neither Docker nor the agent reports a failure or a drain. */
   readonly isServing: boolean;
   /** Whether Compose would replace it, or one of the files that Compose has copied into it has changed. */
@@ -127,10 +131,13 @@ function containerOf(
   const name = inspected.name.replace(/^\//, '');
   const rows = allRows.filter(({ container, address }) => container === name && address !== null);
   const checks = rows.flatMap((row) => row.checks);
+  const maintenance = checks.filter(({ id }) => id.startsWith('_service_maintenance:'));
+  const drains = maintenance.filter(({ notes }) => notes === undefined || isDrainReason(notes));
   const isRunning = state.Status === 'running';
   const actions = dryRun.flatMap((words) => (words.includes(name) ? words.slice(words.indexOf(name) + 1) : []));
   const hasChangedFile = withChangedFile.includes(name);
   return {
+    id: inspected.id,
     name,
     project: inspected.project,
     service: inspected.service,
@@ -149,7 +156,8 @@ function containerOf(
       isAnonymous: /^[0-9a-f]{64}$/.test(mount.Name ?? ''),
     })),
     isRegistered: rows.length > 0,
-    isDrained: checks.some(({ id }) => id.startsWith('_service_maintenance:')),
+    isDrained: drains.length > 0,
+    isInMaintenance: maintenance.length > drains.length,
     isServing:
       isRunning &&
       (state.Health?.Status ?? 'healthy') === 'healthy' &&

@@ -29,7 +29,10 @@ function hostsWithUnusedVolume({ service, sites, targets }: Placement): string[]
 function targetSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
   const targets = placements.flatMap((each) => each.targets);
   return [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]): PreparationStep[] => {
-    const byImage = new Map(sites.map(({ service }) => [service.image, sourceOf(project, service)]));
+    const candidates = sites.map(({ service }) => sourceOf(project, service));
+    const byImage = new Map(
+      [...groupBy(candidates, ({ image }) => image)].map(([image, all]) => [image, decidingOf(all)]),
+    );
     const sources = groupBy([...byImage.values()], imageStepOf);
     const imageStep = (kind: ImageStepKind, services: readonly Service[]): PreparationStep => [
       kind,
@@ -58,6 +61,18 @@ function sourceOf(project: Project, service: Service): Service {
   if (service.definition.build !== undefined) return service;
   return (
     [...project.services.values()].find((each) => each.image === service.image && each.definition.build) ?? service
+  );
+}
+
+/** A host has one image for each reference, so one `pull_policy` decides for all services that share it. */
+function decidingOf(services: readonly Service[]): Service {
+  const withPolicy = (accepts: (policy: string | undefined) => boolean): Service | undefined =>
+    services.findLast(({ definition }) => accepts(definition.pull_policy));
+  return (
+    withPolicy((policy) => policy === 'always') ??
+    withPolicy((policy) => policy !== undefined && policy !== 'never') ??
+    withPolicy((policy) => policy === undefined) ??
+    services.at(-1)!
   );
 }
 

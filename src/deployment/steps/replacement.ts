@@ -93,7 +93,9 @@ export function replacementSteps(site: Site, method: Method, isForced: boolean):
   const host = site.host.name;
   const gate = awaitStep(site);
   const recreate: Step[] = [['advise', returnAdvice(site)], isForced ? ['up', '--force-recreate'] : ['up'], gate];
-  if (method === 'recreate') return [...drainSteps(site, containers, 1), ...recreate];
+  // A container that Compose leaves running would stay drained.
+  const replaced = containers.filter(({ isOutdated }) => isForced || isOutdated);
+  if (method === 'recreate') return [...drainSteps(site, replaced, 1), ...recreate];
 
   const previous = previousOf(site);
   const names = namesOf(previous);

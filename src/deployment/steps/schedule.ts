@@ -121,6 +121,12 @@ function converge(situation: Situation, found: Site, earlier: readonly Action[])
   if (containers.some(({ status }) => status !== 'running' && status !== 'restarting')) {
     return result(mayComplete(site) && containers.every(isCompleted) ? 'run again' : 'start', false, ['up'], gate);
   }
+  if (containers.some((each) => each.isInMaintenance)) {
+    situation.warnings.push(
+      `${service.name} is in maintenance mode on ${site.host.name}, so its health is not checked there.`,
+    );
+    return result('unchanged, in maintenance mode', false);
+  }
   if (recovery.steps.length > 0) return result('put back into service', false, gate);
   // A container in a restart loop is running between its crashes.
   const isSteady = (each: Container): boolean => each.isServing && (each.restartCount === 0 || each.isRegistered);

@@ -129,13 +129,20 @@ describe('the script', { timeout }, () => {
     ['rollout compose.yaml -f other.yaml web a', {}, '-f compose.yaml -f other.yaml'],
     ['rollout compose.yaml web', { COMPOSE_FILE: 'compose.yaml:other.yaml' }, ''],
     ['rollout compose.yaml web', { COMPOSE_FILE: 'other.yaml' }, '-f compose.yaml'],
+    ['rollout compose.yaml -f other.yaml web a', { COMPOSE_FILE: 'compose.yaml' }, '-f compose.yaml -f other.yaml'],
+    ['rollout compose.yaml web', { dotenv: 'COMPOSE_FILE=other.yaml' }, '-f compose.yaml'],
+    ['deploy other.yaml', { dotenv: 'COMPOSE_FILE=other.yaml:compose.yaml' }, ''],
     ['deploy --profile=jobs -p shop', {}, '--profile jobs -p shop'],
   ])('%s with %j passes "%s" to Compose', async (command, variables, options) => {
     const files = ['compose.yaml', 'other.yaml'].map((file) => join(workstation.directory, file));
     for (const file of files) writeFileSync(file, '');
-    const { code, calls } = await record(command, variables);
+    const { dotenv, ...inShell } = variables as NodeJS.ProcessEnv;
+    const respond = (call: string) => (call.endsWith('config --environment') ? (dotenv ?? '') : undefined);
+    const { code, calls } = await record(command, inShell, respond);
     for (const file of files) rmSync(file);
-    const passed = calls.flatMap((call) => /compose (.*?) ?(?:config|pull|--dry-run|--progress)/.exec(call)?.[1] ?? []);
+    const passed = calls
+      .filter((call) => respond(call) === undefined)
+      .flatMap((call) => /compose (.*?) ?(?:config|pull|--dry-run|--progress)/.exec(call)?.[1] ?? []);
     expect([code, [...new Set(passed)]]).toEqual([0, [options]]);
   });
 

@@ -66,6 +66,15 @@ describe('writable volumes', () => {
       on('a'),
       /anonymous/,
     ],
+    [
+      'an image whose volume has another path',
+      {
+        running: { a: [{ ...db, mounts: { '/var/lib/postgresql/data': anonymous } }] },
+        imageVolumes: ['/var/lib/postgresql'],
+      },
+      { ...on('a'), volumes: [] },
+      /anonymous volume \w+, and would no longer mount it/,
+    ],
     ["an image's volume on two hosts", { imageVolumes: ['/data'] }, { ...on('a', 'b'), volumes: [] }, /separate/],
   ])('%s needs a confirmation', (_, sample, service, cause) => {
     const services = { db: { ...database, ...service } };
@@ -249,4 +258,11 @@ test.each<[string, (report: string) => string, RegExp]>([
   expect(() => {
     throw new Error(planDeployment(change(reportOf(sample)), requestOf(sample)).refusals.join());
   }).toThrow(message);
+});
+
+test('a host that is listed under two names is refused, and a cloned one is not', () => {
+  const agent = { id: 'same', name: 'portolan', project: 'agent', service: 'portolan' };
+  const refusalWith = (other: object): string =>
+    refusalOf({ services: { web: on('a') }, running: { a: [agent], b: [{ ...agent, ...other }] } });
+  expect([refusalWith({}), refusalWith({ at: 1 })]).toEqual([expect.stringContaining('a and b are the same host'), '']);
 });

@@ -62,6 +62,12 @@ describe('the replacement of a container', () => {
     ]);
   });
 
+  test('a container that Compose does not recreate is not drained', () => {
+    const running = { a: [db, { ...db, name: 'shop-db-2', isOutdated: true }] };
+    const { steps } = plan({ services: { db: { ...database, deploy: { replicas: 2 } } }, running, rollout: 'db' });
+    expect(steps).toEqual(['drain a 1 shop-db-2', 'up', 'await registered 0']);
+  });
+
   test('an unchanged container is replaced only by force, or for a changed file', () => {
     const services = { db: database };
     const sample = { services, running: { a: [db] }, rollout: 'db' };
@@ -202,6 +208,16 @@ describe('a whole application', () => {
     ]);
   });
 
+  test('a drain is ended, whereas maintenance mode stays and delays no other service', () => {
+    const planWith = (check: 'drained' | 'maintenance') =>
+      plan({ services: { web: { ...on('a'), ...called } }, running: { a: [{ ...web, check }] } });
+    expect(planWith('drained').steps).toEqual(['resume a shop-web-1', 'await registered 0']);
+    expect(planWith('maintenance')).toMatchObject({
+      steps: [],
+      warning: expect.stringContaining('maintenance mode on a'),
+    });
+  });
+
   test('a container that uses the network of a replaced one is recreated after it', () => {
     const attached = {
       web: { ...on('a'), ...called },
@@ -221,6 +237,14 @@ describe('the preparation', () => {
     [{ build: {}, pull_policy: 'build' }, 'build a app:2 web'],
   ])('%j starts with %s', (service, step) => {
     expect(prepare({ services: { web: { ...on('a'), ...service } } })[0]).toBe(step);
+  });
+
+  test.each([
+    ['missing', undefined],
+    ['always', 'missing'],
+  ])('for a shared image, the policy %s takes precedence over %s', (first, second) => {
+    const services = { db: { ...on('a'), pull_policy: first }, worker: { ...on('a'), pull_policy: second } };
+    expect(prepare({ services }).filter((each) => each.includes('pull'))).toEqual(['pull a app:2 db']);
   });
 
   test('only the agents of the hosts that take part are asked', () => {
