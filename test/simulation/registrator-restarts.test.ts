@@ -156,6 +156,32 @@ test('a restart of the agent alone withholds nothing, even if an inspection hang
   expect([...counts]).toEqual([3]);
 });
 
+test('a container that Docker has not started again is withheld, even if its inspection fails', async () => {
+  const { host, mail } = await hostWithTwoServices();
+  await host.startAgent();
+  await host.clock.advance(promptMs);
+  host.engine.down();
+  host.engine.silently(() => host.engine.stop(mail.id));
+  host.faults.set(mail.id, 'fails');
+  host.engine.up();
+  await host.clock.advance(reconnectMs + promptMs);
+  expect(host.served).toEqual(['billing', 'fixed']);
+});
+
+test('a service that the agent rejects does not keep the others of its container withheld', async () => {
+  const host = new Restarts(1);
+  const chosen = [{ HostIp: '', HostPort: '' }];
+  const labels = { SERVICE_80_NAME: 'web', SERVICE_81_NAME: 'x'.repeat(5000) };
+  host.engine.run({ name: 'web', published: { '80/tcp': chosen, '81/tcp': chosen }, labels });
+  for (const isReturning of [false, true]) {
+    await host.startAgent();
+    await host.clock.advance(promptMs);
+    expect([...host.healthy.keys()], `isReturning: ${isReturning}`).toEqual(['web']);
+    await host.stopAgent();
+    await host.setMemberStatus('failed');
+  }
+});
+
 test('old ports do not become healthy before the new ones are synced, however slow the servers are', async () => {
   for (let delayMs = 0; delayMs < 12_000; delayMs += 500) {
     const { host, billing, mail } = await hostWithTwoServices();

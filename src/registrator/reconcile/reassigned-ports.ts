@@ -4,7 +4,7 @@ import type { RegisteredService } from '../backend-interface.ts';
 import { hasReusableHostPort } from '../mapping/ports/host-port-reuse.ts';
 import { ownershipOf } from './ownership-metadata.ts';
 
-/** Returns the IDs of the services whose host port is now published only by other containers. */
+/** Returns the IDs of the services whose host port belongs to another container now, or may be given to one. */
 export function servicesOnReassignedPorts(
   services: Iterable<RegisteredService>,
   running: readonly ContainerSummary[],
@@ -15,7 +15,8 @@ export function servicesOnReassignedPorts(
   return [...services].flatMap((service) => {
     const owner = ownershipOf(service);
     if (owner === undefined || !engineIds.has(owner.engine) || !hasReusableHostPort(service)) return [];
-    const isOwnPort = portsOf.get(owner.networkOwner ?? owner.container)?.includes(service.port) === true;
-    return published.has(service.port) && !isOwnPort ? service.id : [];
+    const ownPorts = portsOf.get(owner.networkOwner ?? owner.container);
+    const isReassigned = ownPorts === undefined || (published.has(service.port) && !ownPorts.includes(service.port));
+    return isReassigned ? service.id : [];
   });
 }

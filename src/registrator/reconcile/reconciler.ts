@@ -594,6 +594,10 @@ class Reconciler implements Registrator {
       // tries again.
       if (record.rejection !== error.message) this.#logger.warn('the agent rejected a service of a container', fields);
       record.rejection = error.message;
+      // The rejected service must not keep the container's other services withheld.
+      const run = record.inspect?.State?.StartedAt ?? '';
+      if (this.#services.idsOf(record).every((id) => record.partlyWrittenRuns.get(id) === run))
+        this.#confirmComparison(record);
     } else {
       const delayMs = record.backoff.next();
       this.#logger.warn('failed to update the services of a container; retrying', {
