@@ -88,7 +88,7 @@ export class CatalogList {
     if (this.#position === undefined && !mayAsk()) return undefined;
     try {
       const request = { Datacenter: this.#datacenter, Since: 0, Checksum: 0, ...this.#position };
-      const reply = await this.#reader.read(changeMethods[this.#name], request, signal, index);
+      const reply = await this.#reader.readWhileTokenIsCurrent(changeMethods[this.#name], request, signal, index);
       this.#position = { Since: reply.Index, Checksum: reply.Checksum };
       return reply;
     } catch (error) {

@@ -33,6 +33,8 @@ export interface CatalogReaderOptions {
 
 export class CatalogReader {
   readonly #options: CatalogReaderOptions;
+  /** The token of each pending call of {@link readWhileTokenIsCurrent}. */
+  readonly #tokens = new Map<AbortController, string>();
 
   constructor(options: CatalogReaderOptions) {
     this.#options = options;
@@ -45,6 +47,33 @@ export class CatalogReader {
     const reply = await caller.call(method, { ...request, ...options }, signal);
     signal.throwIfAborted();
     return reply;
+  }
+
+  /** Like {@link read}, for a query that no change ends if its token may not see that change. */
+  async readWhileTokenIsCurrent<M extends Method>(
+    method: M,
+    request: Request<M>,
+    signal: AbortSignal,
+    index: number,
+  ): Promise<CallReply<M>> {
+    signal.throwIfAborted();
+    const pending = new AbortController();
+    const abort = (): void => pending.abort(signal.reason);
+    signal.addEventListener('abort', abort);
+    this.#tokens.set(pending, this.#options.token());
+    try {
+      return await this.read(method, request, pending.signal, index);
+    } finally {
+      signal.removeEventListener('abort', abort);
+      this.#tokens.delete(pending);
+    }
+  }
+
+  /** Fails the pending calls of {@link readWhileTokenIsCurrent} that have an earlier token, so that they are repeated. */
+  checkToken(): void {
+    const current = this.#options.token();
+    for (const [pending, token] of this.#tokens)
+      if (token !== current) pending.abort(new Error('the token has changed'));
   }
 
   /**

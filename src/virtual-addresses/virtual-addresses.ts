@@ -55,6 +55,7 @@ export interface VirtualAddressesOptions extends Omit<PartOptions, 'nft'> {
 export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   readonly #options: VirtualAddressesOptions;
   readonly #stop = new AbortController();
+  readonly #catalog: CatalogReader;
   readonly #kernel: KernelTable;
   readonly #networkRules: NetworkRules;
   readonly #containers: LocalContainers;
@@ -76,6 +77,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     const catalog = new CatalogReader(options);
     const kernel = new KernelTable(options);
     this.#options = options;
+    this.#catalog = catalog;
     this.#kernel = kernel;
     this.#networkRules = new NetworkRules(options, kernel);
     this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
@@ -244,6 +246,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   }
 
   async #check(): Promise<void> {
+    this.#catalog.checkToken();
     await this.#options.networks.settled();
     if (this.#readHost()) for (const name of this.#names.all) name.update();
     this.#followMembers();

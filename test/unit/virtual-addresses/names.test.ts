@@ -43,6 +43,16 @@ describe('addresses', () => {
     expect(await host.lookUp('web')).toContain('no servers');
   });
 
+  test('the list of services is read again when the token changes, although no service has changed', async () => {
+    let token = '';
+    await host.restart({ token: () => token });
+    await host.clock.advance(5000);
+    host.requests.length = 0;
+    token = 'dns-token';
+    await host.clock.advance(3000);
+    expect(host.requests[0]).toMatchObject({ method: 'Internal.ServiceChanges', Token: 'dns-token' });
+  });
+
   test('the catalog is read with the token and the consistency of DNS', async () => {
     await host.register('web', '10.0.0.1');
     await host.lookUp('web');
