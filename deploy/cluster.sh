@@ -219,7 +219,19 @@ workstation_settings() {
 # Prints the settings of a host without the lines that fix its address. Usage: user_settings HOST INSTALLED_SETTINGS
 user_settings() { workstation_settings "$1" || sed "/$address_mark\$/d" <<<"$2"; }
 installed_settings() { in_agent_directory "$1" '[ ! -e .env ] || cat .env' </dev/null; }
-advertised_in() { sed -nE "s/^(export +)?PORTOLAN_ADVERTISE_ADDR=[\"']?([0-9a-fA-F.:]*).*/\2/p" <<<"$1" | tail -n 1; }
+
+# Prints the address that PORTOLAN_ADVERTISE_ADDR or the key advertise_addr has in some settings.
+advertised_in() {
+  sed -nE -e "s/^(export +)?PORTOLAN_ADVERTISE_ADDR=[\"']?([0-9a-fA-F.:]*).*/\2/p" \
+    -e 's/^[^#]*advertise_addr[\\" ]*[=:][\\" ]*([0-9a-fA-F.:]+).*/\1/p' <<<"$1" | tail -n 1
+}
+
+# Prints the address at which the cluster knows a running server. Its name may stand for another one.
+member_address() {
+  local name
+  name=$(node_name "$1" viewer) || return
+  members "$1" viewer | awk -v name="$name" '$1 == name { sub(/:[0-9]+$/, "", $2); print $2 }' | tr -d '[]'
+}
 
 # Prints the lines that make an agent advertise one address and listen on one. Usage: address_lines ADVERTISE BIND
 address_lines() { printf '%s\n' "PORTOLAN_ADVERTISE_ADDR=$1 $address_mark" "PORTOLAN_BIND_ADDR=$2 $address_mark"; }
@@ -227,11 +239,12 @@ address_lines() { printf '%s\n' "PORTOLAN_ADVERTISE_ADDR=$1 $address_mark" "PORT
 # Prints the lines that fix a host's address to the one at which a server reaches it. With the word `named`, the others
 # join the host through its name. Usage: choose_address HOST SERVER [named]
 choose_address() {
-  local host=$1 server=$2 installed address named server_address source
+  local host=$1 server=$2 installed address named server_address='' source
   local remedy="If the network is a VPN, start it. Otherwise, write PORTOLAN_ADVERTISE_ADDR=ADDRESS to $directory/$host.env."
   installed=$(installed_settings "$host") || exit
   address=$(advertised_in "$(user_settings "$host" "$installed")")
-  server_address=$(resolve "$host" "$server")
+  [ -n "${3:-}" ] || server_address=$(member_address "$server" 2>/dev/null) || true
+  [ -n "$server_address" ] || server_address=$(resolve "$host" "$server")
   # A single server whose name is `localhost` detects its address itself.
   [ -n "$address$server_address" ] || return 0
   source=$(source_address "$host" "${server_address:-$address}") || die "$host has no route to $server. $remedy"
@@ -266,17 +279,19 @@ choose_address() {
 
 # Prints a host's new .env. A setting of the user replaces the chosen address. Usage: new_settings HOST [ADDRESS_LINES]
 new_settings() {
-  local installed settings lines=${2:-} address
+  local installed settings lines=${2:-} address overrides='bind_addr|PORTOLAN_BIND_ADDR'
   installed=$(installed_settings "$1") || exit
   settings=$(user_settings "$1" "$installed")
+  address=$(advertised_in "$settings")
   if [ $# = 1 ]; then
     lines=$(sed -n "/$address_mark\$/p" <<<"$installed")
-    address=$(advertised_in "$settings")
     if [ -n "$lines" ] && [ -n "$address" ] && [ "$address" != "$(advertised_in "$lines")" ]; then
       lines=$(choose_address "$1" "$(hosts server | sed -n 1p)") || exit
     fi
   fi
-  ! grep -qE '^[^#]*(advertise_addr|bind_addr|PORTOLAN_BIND_ADDR)' <<<"$settings" || lines=''
+  # Only the agent knows the address of a template.
+  [ -n "$address" ] || overrides+='|advertise_addr'
+  ! grep -qE "^([^#]*[^#[:alnum:]_])?($overrides)([^[:alnum:]_]|\$)" <<<"$settings" || lines=''
   [ -z "$lines" ] || echo "$lines"
   printf '%s\n' "$settings"
 }
@@ -321,7 +336,7 @@ join_host() {
 }
 
 cmd_setup() {
-  local host peer joins=() secret=$directory/secrets/server.secret
+  local address host peer joins=() secret=$directory/secrets/server.secret
   [[ $# =~ ^[135]$ ]] || die 'setup needs 1, 3 or 5 hosts, which become the servers. Add other hosts afterwards.'
   mkdir -p "$directory"
   touch "$inventory"
@@ -331,7 +346,9 @@ cmd_setup() {
     require_agent_directory "$host"
     # A listed server may have an older secret, which `cluster renew` has replaced.
     { [ -e "$secret" ] && is_server "$host"; } || require_secret "$host" "$secret"
-    joins+=("-retry-join=${host#*@}")
+    # An agent listens only on the address that its settings name.
+    address=$(advertised_in "$(workstation_settings "$host" || true)")
+    joins+=("-retry-join=${address:-${host#*@}}")
   done
   if [ ! -e "$secret" ]; then
     build_image "$1"

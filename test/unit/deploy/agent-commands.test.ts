@@ -77,6 +77,36 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       expect(addressesOf(host)).toEqual(expected);
     });
 
+    test('is on the network of a server that is named by its public address', async () => {
+      fake.addCluster({ '203.0.113.11': 'server' });
+      fake.write('members', `node-203.0.113.11 ${a}:8301 alive server\n`);
+      fake.addHost('203.0.113.14', withTunnel);
+      await succeeds('add 203.0.113.14');
+      expect(addressesOf('203.0.113.14')).toEqual([d, d]);
+    });
+
+    test('is also the join address if the settings of a first server name it', async () => {
+      fake.addHost('203.0.113.14', withTunnel);
+      fake.write('cluster/203.0.113.14.env', `PORTOLAN_ADVERTISE_ADDR=${d}`);
+      await succeeds('setup 203.0.113.14');
+      expect(addressesOf('203.0.113.14')).toEqual([d, d]);
+      expect(fake.calls(/cluster init/)).toEqual([expect.stringContaining(`-retry-join=${d} `)]);
+    });
+
+    test.each([
+      ['advertise_addr_wan = "10.1.0.14"', [d, d]],
+      ['advertise_addr = "10.1.0.14"', ['10.1.0.14', '10.1.0.14']],
+      ['{"advertise_addr": "10.1.0.14"}', ['10.1.0.14', '10.1.0.14']],
+      ['advertise_addr = "{{ GetPrivateIP }}"', [undefined, undefined]],
+    ])('with the setting %s is %j', async (setting, expected) => {
+      fake.addCluster({ [a]: 'server' });
+      fake.addHost(d, { addresses: [d, '10.1.0.14'] });
+      await succeeds(`add ${d}`);
+      fake.write(`cluster/${d}.env`, `PORTOLAN_LOCAL_CONFIG='${setting}'`);
+      await succeeds(`upgrade ${d}`);
+      expect(addressesOf(d)).toEqual(expected);
+    });
+
     test('is not the public one while the tunnel is down', async () => {
       fake.addCluster({ [a]: 'server' });
       fake.addHost('alias', { addresses: ['203.0.113.14'] });
