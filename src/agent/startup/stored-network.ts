@@ -21,12 +21,12 @@ export class StoredNetwork {
     const { value: network } = await this.#file.read();
     // Gossip reports a snapshot that cannot be read.
     const snapshot = await this.#files?.read('serf/local.snapshot').catch(() => undefined);
-    const { alive, addresses } = replaySnapshot(snapshot ?? '', { rejoinAfterLeave: true, clock: this.#clock });
+    const { alive } = replaySnapshot(snapshot ?? '', { rejoinAfterLeave: true, clock: this.#clock });
     const earlierAgent = { address: splitServerAddress(alive.get(nodeName) ?? '')?.host };
     return {
       network,
       earlierAgent: snapshot === undefined ? undefined : earlierAgent,
-      isAlone: join.start.length + join.retry.length === 0 && [...addresses.keys()].every((name) => name === nodeName),
+      isAlone: join.start.length + join.retry.length === 0 && [...alive.keys()].every((name) => name === nodeName),
     };
   }
 

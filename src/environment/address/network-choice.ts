@@ -29,7 +29,7 @@ export interface NetworkHistory {
   readonly network?: HostNetwork | undefined;
   /** Set if an agent that stored no network has used the data directory. Its address is not always known. */
   readonly earlierAgent?: { readonly address: string | undefined } | undefined;
-  /** Whether the agent has neither join addresses nor members that it knew before. */
+  /** Whether the agent has neither join addresses nor members that were alive when it stopped. */
   readonly isAlone: boolean;
 }
 
