@@ -24,6 +24,7 @@ test.each([
   'db:5432',
   'db:5432/shop',
   'dns:///db:5432',
+  'TOKEN_SERVICE_ADDR=db:5432',
   'postgres://db/shop',
   'postgres://app:s3cret@db:5432/shop?ssl=1',
   'postgres://app:p@s3cret@db:5432',

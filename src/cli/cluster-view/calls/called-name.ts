@@ -90,7 +90,7 @@ function destinationOf(text: string): Destination | undefined {
     return addressAt(setting[1]!.replace(/,(?=\d)/, ':'), port === undefined ? undefined : Number(port));
   }
   if (url !== null) return afterCredentials(url[2]!, url[1]!.toLowerCase());
-  if (/^["']?\w*(?:pass|pwd|secret|token)\w*=/i.test(text)) return undefined;
+  if (/^["']?\w*(?:pass|passwd|password|pwd|secret|token)=/i.test(text)) return undefined;
   if (!/\s/.test(text)) return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''));
   // This is a command, or an error message such as "dial tcp db:5432: connect: connection refused".
   const fullName = /[\w.-]+\.(?:virtual|service)\.[\w.-]+(?::\d+)?/i.exec(text);
