@@ -429,10 +429,12 @@ is_deployment() { [[ $(ps -p "$1" -o args= 2>/dev/null) =~ cluster\.sh\ (deploy|
 # Prints the absolute paths that COMPOSE_FILE lists if Compose runs in a directory, whose .env file may set that variable.
 # Compose prints its variables only for a valid project, and not before version 2.27. Usage: listed_files DIRECTORY
 listed_files() {
-  local compose_directory=. list=${COMPOSE_FILE:-} path
+  local compose_directory=. list=${COMPOSE_FILE:-} separator=${COMPOSE_PATH_SEPARATOR:-} variables path
   if [ -z "$list" ]; then
     compose_directory=$1
-    list=$({ compose config --environment || cat "$1/.env" || true; } 2>/dev/null | sed -n 's/^COMPOSE_FILE=//p' | tr -d "\"'\r")
+    variables=$({ compose config --environment || cat "$1/.env" || true; } 2>/dev/null | tr -d "\"'\r")
+    list=$(sed -n 's/^COMPOSE_FILE=//p' <<<"$variables")
+    separator=${separator:-$(sed -n 's/^COMPOSE_PATH_SEPARATOR=//p' <<<"$variables")}
   fi
   while read -r path; do
     case $path in
@@ -440,7 +442,7 @@ listed_files() {
       /*) echo "$path" ;;
       *) echo "$(in_compose_directory pwd -P)/$path" ;;
     esac
-  done <<<"${list//${COMPOSE_PATH_SEPARATOR:-:}/$'\n'}"
+  done <<<"${list//${separator:-:}/$'\n'}"
 }
 
 # Selects a file as Compose would. A file with a default name gets its override file, and one that COMPOSE_FILE lists

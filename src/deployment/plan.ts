@@ -61,8 +61,10 @@ function examine(text: string, request: Request): { situation: Situation; placem
     refusals: [],
     warnings: [],
   };
-  const placements = place(situation);
   checkDuplicateHosts(situation);
+  // Every other check would take the second name for another host.
+  if (situation.refusals.length > 0) return { situation, placements: [] };
+  const placements = place(situation);
   checkProjectName(situation, placements);
   checkUnknownHosts(situation, placements);
   for (const placement of placements) {

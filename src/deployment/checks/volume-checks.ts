@@ -55,7 +55,9 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
 
 function changedSource({ service, targets }: Placement): string | undefined {
   for (const { host, containers } of targets) {
-    const imageVolumes = host.images.get(service.image)?.volumes;
+    // A volume of another container is checked with that container's service.
+    const imageVolumes =
+      service.definition.volumes_from === undefined ? host.images.get(service.image)?.volumes : undefined;
     for (const old of containers.flatMap(({ mounts }) => mounts).filter(({ holdsData }) => holdsData)) {
       const next = service.mounts.find(({ target }) => target === old.target);
       // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
@@ -71,7 +73,7 @@ function changedSource({ service, targets }: Placement): string | undefined {
 /**
  * Compose passes an anonymous volume on only if the service or its new image declares one at the same path.
  * @param next The new mount at that path.
- * @param imageVolumes It is undefined until the image has been pulled. The check is repeated then.
+ * @param imageVolumes It is undefined if they are unknown, as before the pull. The check is repeated after it.
  */
 function keepsData(
   old: ContainerMount,

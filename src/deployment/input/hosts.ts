@@ -63,6 +63,8 @@ export interface Container {
   /** Whether Compose would replace it, or one of the files that Compose has copied into it has changed. */
   readonly isOutdated: boolean;
   readonly hasChangedFile: boolean;
+  /** Whether Compose would remove it, because the service has too many replicas. */
+  readonly isSurplus: boolean;
 }
 
 interface Image {
@@ -165,6 +167,7 @@ function containerOf(
     // Compose names every running container, so one that it omits is not known to be up to date.
     isOutdated: hasChangedFile || actions.includes('Recreate') || (isRunning && actions.length === 0),
     hasChangedFile,
+    isSurplus: actions.includes('Removing'),
   };
 }
 

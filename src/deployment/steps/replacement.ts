@@ -94,7 +94,7 @@ export function replacementSteps(site: Site, method: Method, isForced: boolean):
   const gate = awaitStep(site);
   const recreate: Step[] = [['advise', returnAdvice(site)], isForced ? ['up', '--force-recreate'] : ['up'], gate];
   // A container that Compose leaves running would stay drained.
-  const replaced = containers.filter(({ isOutdated }) => isForced || isOutdated);
+  const replaced = containers.filter(({ isOutdated, isSurplus }) => isForced || isOutdated || isSurplus);
   if (method === 'recreate') return [...drainSteps(site, replaced, 1), ...recreate];
 
   const previous = previousOf(site);

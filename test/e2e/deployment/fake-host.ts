@@ -62,7 +62,7 @@ export class FakeHost {
       case 'inspect':
         return named
           .map((each) =>
-            args[1]!.startsWith('{"name"')
+            args[1]!.startsWith('{"')
               ? inspectedLine(each)
               : `/${each.name} is ${each.status}${each.status === 'running' ? '' : ' with code 1'}, 0 restarts`,
           )

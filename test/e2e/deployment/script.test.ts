@@ -132,6 +132,7 @@ describe('the script', { timeout }, () => {
     ['rollout compose.yaml -f other.yaml web a', { COMPOSE_FILE: 'compose.yaml' }, '-f compose.yaml -f other.yaml'],
     ['rollout compose.yaml web', { dotenv: 'COMPOSE_FILE=other.yaml' }, '-f compose.yaml'],
     ['deploy other.yaml', { dotenv: 'COMPOSE_FILE=other.yaml:compose.yaml' }, ''],
+    ['deploy compose.yaml', { dotenv: 'COMPOSE_PATH_SEPARATOR=;\nCOMPOSE_FILE=compose.yaml;other.yaml' }, ''],
     ['deploy --profile=jobs -p shop', {}, '--profile jobs -p shop'],
   ])('%s with %j passes "%s" to Compose', async (command, variables, options) => {
     const files = ['compose.yaml', 'other.yaml'].map((file) => join(workstation.directory, file));

@@ -68,6 +68,25 @@ describe('the replacement of a container', () => {
     expect(steps).toEqual(['drain a 1 shop-db-2', 'up', 'await registered 0']);
   });
 
+  test('only the replica that Compose removes is drained', () => {
+    const sections = { 'dry-run a': ' Container shop-db-2 Stopping\n Container shop-db-2 Removing' };
+    const running = { a: [db, { ...db, name: 'shop-db-2' }] };
+    const { steps } = plan({ services: { db: database }, running, rollout: 'db', sections });
+    expect(steps).toEqual(['drain a 1 shop-db-2', 'up', 'await registered 0']);
+  });
+
+  test("the anonymous volume of another service's image is no obstacle", () => {
+    const services = { app: {}, web: { volumes_from: ['app'] } };
+    const mounts = { '/var/www': anonymous };
+    const running = {
+      a: [
+        { name: 'shop-app-1', mounts },
+        { name: 'shop-web-1', mounts },
+      ],
+    };
+    expect(plan({ services, running, rollout: 'web' })).toMatchObject({ refusal: '', actions: ['web a unchanged'] });
+  });
+
   test('an unchanged container is replaced only by force, or for a changed file', () => {
     const services = { db: database };
     const sample = { services, running: { a: [db] }, rollout: 'db' };
