@@ -18,7 +18,7 @@ export interface Attempt extends Endpoint {
   readonly result: Connection;
 }
 
-export interface DialedName {
+interface DialedName {
   readonly name: string;
   /** The ports to dial at the name's addresses. */
   readonly ports: readonly number[];
