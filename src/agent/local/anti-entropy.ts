@@ -208,7 +208,7 @@ export class AntiEntropy {
   }
 
   /**
-   * Prevents new syncs from starting, for example during a reload. `resume` runs the pending work. Pauses can be
+   * Prevents syncs from starting to write, for example during a reload. `resume` runs the pending work. Pauses can be
    * nested.
    */
   pause(): void {
@@ -291,6 +291,11 @@ export class AntiEntropy {
       }
       try {
         if (full) await this.#compareWithServers();
+        // The join that has started this sync may since have revealed that another agent has this node's name.
+        if (full && this.#paused > 0) {
+          this.#fullDue = true;
+          break;
+        }
         await this.#sendChanges();
         this.#failures = 0;
         this.#areServersDown = false;

@@ -218,6 +218,20 @@ describe('anti-entropy', () => {
     expect(servers.calls).toEqual(['Catalog.Register']);
   });
 
+  test('a pause that begins while the catalog is read prevents all writes until it ends', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web-1');
+    servers.beforeResponse = () => sleep(clock, 10);
+    antiEntropy.start();
+    await clock.advance(5);
+    antiEntropy.pause();
+    await clock.advance(1000);
+    expect(servers.calls).toEqual(['Catalog.NodeServiceList', 'Health.NodeChecks']);
+    antiEntropy.resume();
+    await clock.advance(1000);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+  });
+
   test('a registration for which the leader lacks memory is retried within seconds, and blocks no other change', async () => {
     const { clock, servers, state, antiEntropy, addService, problems } = setUp();
     addService('web-1');
