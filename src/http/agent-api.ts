@@ -3,7 +3,7 @@
  * HTTP server never imports the agent. Reads are local and do not wait for the network.
  */
 import type { RegistratorConfig } from '../config/index.ts';
-import type { ContainerLogs, LogLevel } from '../interfaces/index.ts';
+import type { ContainerLogs, LogLevel, ResponseMemory } from '../interfaces/index.ts';
 import type { Indexed } from '../lib/index.ts';
 import type {
   AgentProblem,
@@ -232,8 +232,8 @@ export interface AgentApi {
   reload(): Promise<readonly string[]>;
   /** Streams log lines (text or JSON, without line feed) at `level` and above until the returned function is called. */
   monitor(options: { readonly level: LogLevel; readonly json: boolean }, onLine: (line: string) => void): () => void;
-  /** Returns whether a response of this size may be built in memory. Others are streamed. If omitted, all may. */
-  readonly mayBuffer?: (bytes: number) => boolean;
+  /** If it is omitted, all responses are built in memory. */
+  readonly responseMemory?: ResponseMemory;
 }
 
 /** A request the agent refused, with the HTTP status and text that Consul gives. */

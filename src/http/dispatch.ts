@@ -55,7 +55,7 @@ export class Dispatcher {
     /** The agent's default token, for requests that carry none. */
     readonly defaultToken: () => string;
     readonly nodeName: string;
-    readonly mayBuffer: RequestContext['mayBuffer'];
+    readonly memory: RequestContext['memory'];
   }) {
     this.#options = deps.options;
     this.#clock = deps.clock;
@@ -67,7 +67,7 @@ export class Dispatcher {
       clock: deps.clock,
       onDisconnect: deps.connections.onDisconnect,
       defaultToken: deps.defaultToken,
-      mayBuffer: deps.mayBuffer,
+      memory: deps.memory,
       unfinishedBodies: new SharedMemoryBudget(() => unfinishedBytesMax(deps.options())),
     };
     this.#nodeName = deps.nodeName;

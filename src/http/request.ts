@@ -1,7 +1,7 @@
 /** The request object that handlers receive, with its decoded path and query. The body is read lazily. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../interfaces/index.ts';
+import type { Clock, ResponseMemory } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, type SharedMemoryBudget } from '../lib/index.ts';
 import type { QueryString } from './query-string.ts';
 import type { BodyLimit } from './transport/body-limits.ts';
@@ -37,7 +37,7 @@ export interface RequestContext {
   /** Returns the body size limit of the request's route. */
   readonly bodyLimit: () => BodyLimit;
   readonly unfinishedBodies: SharedMemoryBudget;
-  readonly mayBuffer: ((bytes: number) => boolean) | undefined;
+  readonly memory: ResponseMemory | undefined;
 }
 
 export class ApiRequest {
@@ -83,9 +83,8 @@ export class ApiRequest {
     return this.#context.clock;
   }
 
-  /** Returns whether the agent has the memory for a response of this size. */
-  get mayBuffer(): RequestContext['mayBuffer'] {
-    return this.#context.mayBuffer;
+  get memory(): RequestContext['memory'] {
+    return this.#context.memory;
   }
 
   /** The part of the path after the endpoint's prefix as text, such as a service name, a node name or an ID. */

@@ -92,7 +92,7 @@ class FastifyHttpServer implements HttpServer {
       fastPath,
       defaultToken: () => agent.acl?.defaultToken() ?? '',
       nodeName: agent.nodeName,
-      mayBuffer: agent.mayBuffer,
+      memory: agent.responseMemory,
     });
     const onParseError = (error: HttpParseError, socket: Duplex): void =>
       respondToParseError(error, socket, {

@@ -6,7 +6,7 @@ export { EngineError } from './docker-engine.ts';
 export type { FileStore } from './file-store.ts';
 export type { HttpClient } from './http-client.ts';
 export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.ts';
-export type { DataKind, MemoryGuard, MemoryUsage, ProcessMemory } from './memory.ts';
+export type { DataKind, MemoryGuard, MemoryUsage, ProcessMemory, ResponseMemory } from './memory.ts';
 export type { MetricLabels, Metrics } from './metrics.ts';
 export { type ProblemCode, problemKindOf, problemKinds } from './problem-kinds.ts';
 export {

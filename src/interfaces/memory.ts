@@ -21,6 +21,17 @@ export interface ProcessMemory {
   collectGarbage(): Promise<void>;
 }
 
+/** Keeps large responses from using the memory that a server needs for its data. */
+export interface ResponseMemory {
+  /** Returns whether a response of this size may be built in memory. Otherwise it must be streamed. */
+  mayBuffer(bytes: number): boolean;
+  /**
+   * Returns a promise while the live data is being measured. A streamed response must wait for it, because the garbage
+   * that arises during a collection counts as live data.
+   */
+  measurement(): Promise<void> | undefined;
+}
+
 /** `discovery` is what lookups and failover depend on. It may exceed the budget, so that keys cannot displace it. */
 export type DataKind = 'discovery' | 'other';
 

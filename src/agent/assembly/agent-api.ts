@@ -23,7 +23,7 @@ export function assembleAgentApi(
   return {
     ...members,
     nodeName: config.nodeName,
-    mayBuffer: (bytes) => context.memory.mayBuffer(bytes),
+    responseMemory: context.memory,
     datacenter: config.datacenter,
     isServer: config.server.enabled,
     events,

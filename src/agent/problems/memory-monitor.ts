@@ -17,6 +17,7 @@ import type {
   Metrics,
   ProblemReporter,
   ProcessMemory,
+  ResponseMemory,
 } from '../../interfaces/index.ts';
 import { discardCaches } from '../../lib/index.ts';
 
@@ -56,7 +57,7 @@ interface MemoryMonitorOptions {
   readonly problems: ProblemReporter;
 }
 
-export class MemoryMonitor implements MemoryGuard {
+export class MemoryMonitor implements MemoryGuard, ResponseMemory {
   readonly #options: MemoryMonitorOptions;
   /** The last reading, which includes garbage. */
   #current: Load;
@@ -122,11 +123,14 @@ export class MemoryMonitor implements MemoryGuard {
     this.#changes++;
   }
 
-  /** Returns whether a response of this size may be built in memory. Otherwise it must be streamed. */
   mayBuffer(bytes: number): boolean {
     this.poll();
     const { budgetBytes, usedBytes } = this.#current;
     return bytes <= (budgetBytes * responsesShare - usedBytes) * oneResponseShare;
+  }
+
+  measurement(): Promise<void> | undefined {
+    return this.#measuring;
   }
 
   async monitorRestore(snapshotBytes: number): Promise<(loadedBytes: number) => Promise<string | undefined>> {

@@ -82,7 +82,7 @@ async function readSummary(api: EndpointContext, request: ApiRequest): Promise<H
   const lists = known?.Containers === Containers ? known : { Services, Nodes, Containers };
   listsByServices.set(Services, lists);
   const build = (): JsonBody | Promise<JsonBody> =>
-    listsBody(lists, { pretty, clock: api.clock, mayBuffer: request.mayBuffer });
+    listsBody(lists, { pretty, clock: api.clock, memory: request.memory });
   return jsonBody(pretty ? build() : bodies.bodyOf(lists, build), metaHeaders(reply, null));
 }
 

@@ -3,7 +3,7 @@
  * once would block gossip, checks and DNS for seconds. Small bodies are built synchronously. A body for
  * which the agent lacks the memory is streamed instead.
  */
-import type { Clock } from '../../interfaces/index.ts';
+import type { Clock, ResponseMemory } from '../../interfaces/index.ts';
 import { pacer, runSliced } from '../../lib/index.ts';
 import { ClientDisconnectedError } from '../request.ts';
 import { Body, type JsonBody, type JsonLayout, singleWriteBytesMax } from '../response.ts';
@@ -20,8 +20,8 @@ export interface BodyContext extends JsonLayout {
   readonly clock: Clock;
   /** Whether the client has disconnected. */
   readonly abandoned?: boolean;
-  /** Returns whether the agent has the memory for a body of this size. By default it has. */
-  readonly mayBuffer?: ((bytes: number) => boolean) | undefined;
+  /** If it is omitted, a body of any size is built in memory. */
+  readonly memory?: ResponseMemory | undefined;
 }
 
 /** Encodes a value, possibly more than once. The value must not change until the response has been sent. */
@@ -48,7 +48,7 @@ function* whileConnected(context: BodyContext, chunks: Iterable<string>): Genera
 }
 
 function bufferOrStream(
-  { clock, pretty, mayBuffer }: BodyContext,
+  { clock, pretty, memory }: BodyContext,
   encode: Encode,
   chunks: Iterable<string>,
 ): JsonBody | Promise<JsonBody> {
@@ -62,22 +62,26 @@ function bufferOrStream(
       }
       slices.push(Buffer.from(text, 'utf8'));
       bytes += slices.at(-1)!.length;
-      if (bytes > singleWriteBytesMax && mayBuffer?.(bytes) === false) return { open };
+      if (bytes > singleWriteBytesMax && memory?.mayBuffer(bytes) === false) return { open };
     }
     return new Body(slices.length === 1 ? slices[0]! : slices);
   }
   const open = (): AsyncIterable<string> => {
     const layout = { pretty, skipsCache: true };
-    return stream(withFinalNewline(encode(layout), layout), clock);
+    return stream(withFinalNewline(encode(layout), layout), clock, memory);
   };
   return runSliced(clock, steps());
 }
 
-async function* stream(chunks: Iterable<string>, clock: Clock): AsyncGenerator<string, void> {
+async function* stream(
+  chunks: Iterable<string>,
+  clock: Clock,
+  memory: ResponseMemory | undefined,
+): AsyncGenerator<string, void> {
   const pause = pacer(clock);
   for (const text of slicesOf(chunks)) {
     if (text !== undefined) yield text;
-    const paused = pause();
+    const paused = memory?.measurement() ?? pause();
     if (paused !== undefined) await paused;
   }
 }

@@ -91,6 +91,14 @@ test('a response may be buffered only if it leaves room below the budget', async
   expect(monitor.mayBuffer(mb)).toBe(false);
 });
 
+test('responses are told to wait only during a measurement', async () => {
+  expect(monitor.measurement()).toBeUndefined();
+  memory.garbage = 200;
+  monitor.poll();
+  await monitor.measurement();
+  expect([memory.collections, monitor.measurement()]).toEqual([1, undefined]);
+});
+
 test('below the warning threshold, no collection is requested', async () => {
   memory.garbage = 120;
   expect(await write()).toBeUndefined();

@@ -132,7 +132,8 @@ test.each([false, true])('a body for which memory is short is streamed and not c
   let encoded = 0;
   const encoder = new ListEncoder<object>((record) => (encoded++, record));
   const clock = new BusyClock();
-  const body = await encoder.body(records, { pretty, clock, mayBuffer: (bytes) => bytes < 1e6 });
+  const memory = { mayBuffer: (bytes: number) => bytes < 1e6, measurement: () => undefined };
+  const body = await encoder.body(records, { pretty, clock, memory });
   expect(encoded).toBeLessThan(600);
   for (let reader = 0; reader < 2; reader++) {
     encoded = 0;
@@ -140,4 +141,21 @@ test.each([false, true])('a body for which memory is short is streamed and not c
     expect(encoded).toBe(records.length);
   }
   expect(await encoder.body(records, { pretty, clock })).toBeInstanceOf(Body);
+});
+
+test('a streamed body is not encoded while the live data is being measured', async () => {
+  const records = Array.from({ length: 2_000 }, (_, at) => ({ at, text: 'é'.repeat(1000) }));
+  let encoded = 0;
+  const encoder = new ListEncoder<object>((record) => (encoded++, record));
+  let endMeasurement!: () => void;
+  let measurement: Promise<void> | undefined = new Promise((resolve) => (endMeasurement = resolve));
+  const memory = { mayBuffer: () => false, measurement: () => measurement };
+  const body = await encoder.body(records, { pretty: false, clock: new BusyClock(), memory });
+  encoded = 0;
+  const received = text((body as StreamedBody).open());
+  for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
+  expect(encoded).toBe(1);
+  measurement = undefined;
+  endMeasurement();
+  expect(await received).toBe(encodeGoJson(records));
 });
