@@ -11,11 +11,14 @@ import { parseRoutes, type Route } from './routes.ts';
 /** The routes are read again if they are older than this, in ms. A container takes longer to start on a new network. */
 const routesAgeMsMax = 100;
 /** The timeout for listing an engine's networks, in ms. A DNS query may be waiting for it. */
-const listTimeoutMs = 1000;
+const listTimeoutMs = 2000;
 /** The pause before the engines are asked again after a failure, in ms. */
 const listRetryMs = 10_000;
-/** The pause before a new interface is looked for a second time, in ms. Docker creates a bridge before it lists it. */
-const secondLookMs = 200;
+/**
+ * The pauses between the listings that follow a new interface, in ms. Docker creates a bridge before it lists its
+ * network, and a busy daemon can take seconds in between.
+ */
+const relistPausesMs: readonly number[] = [200, 500, 1000, 5000];
 
 /** The bridges of the default networks, which are never internal. */
 export const defaultBridges: readonly string[] = ['docker0', 'podman0'];
@@ -50,6 +53,8 @@ export class ContainerNetworks {
   #ownAddresses: readonly InterfaceAddress[] | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
   #listAtMs = Number.POSITIVE_INFINITY;
+  #remainingPausesMs: readonly number[] = [];
+  /** The listing for which queries wait. */
   #listing: Promise<void> | undefined;
   #isAnswered = false;
 
@@ -124,19 +129,26 @@ export class ContainerNetworks {
     }
     if (this.#routes.some((route) => route.isDirect && !known.has(routeKey(route)))) {
       this.#isAnswered = false;
-      const listing = this.#listNetworks(secondLookMs).finally(() => {
-        if (this.#listing === listing) this.#listing = undefined;
-      });
-      this.#listing = listing;
+      this.#remainingPausesMs = relistPausesMs;
+      this.#makeQueriesWait(this.#listNetworks());
     } else if (this.#readAtMs >= this.#listAtMs) {
-      // No query waits for a later attempt, so that a daemon that hangs does not delay queries again and again.
-      void this.#listNetworks(Number.POSITIVE_INFINITY);
+      const listing = this.#listNetworks();
+      // No query waits after a failure, so that a daemon that hangs does not delay queries again and again.
+      if (this.#isAnswered) this.#makeQueriesWait(listing);
     }
   }
 
-  /** @param nextMs the pause before the next listing, if this one succeeds. */
-  async #listNetworks(nextMs: number): Promise<void> {
+  #makeQueriesWait(work: Promise<void>): void {
+    const listing = work.finally(() => {
+      if (this.#listing === listing) this.#listing = undefined;
+    });
+    this.#listing = listing;
+  }
+
+  async #listNetworks(): Promise<void> {
     const { clock, engines } = this.#options;
+    const [nextMs = Number.POSITIVE_INFINITY, ...laterMs] = this.#remainingPausesMs;
+    this.#remainingPausesMs = laterMs;
     this.#listAtMs = Number.POSITIVE_INFINITY;
     const list = async (engine: DockerEngine): Promise<void> => {
       const request = async (signal: AbortSignal): Promise<readonly NetworkInspect[]> =>

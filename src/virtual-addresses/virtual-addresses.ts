@@ -29,8 +29,10 @@ const failedCallsIntervalMs = { reported: checkIntervalMs, usual: 10_000, unused
 const countIntervalMs = { busy: 60_000, idle: 3_600_000 } as const;
 /** How long the kernel hides the closed DNS port of a stopped agent, in seconds. A second resolver waits meanwhile. */
 const restartSeconds = 15;
-/** How long a DNS query or the agent's stop waits for the table, in ms. */
-const tableWaitMs = 1000;
+/** How long a DNS query waits for the table, in ms. Docker's resolver gives up after four seconds. */
+const queryWaitMs = 1500;
+/** How long the agent's stop waits for the table, in ms. Docker kills a container after ten seconds. */
+const stopWaitMs = 3000;
 
 type PartOptions = CatalogReaderOptions &
   DeadHostsOptions &
@@ -83,7 +85,10 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
     // Several hosts of another datacenter may share one WAN address, so connections to it are never reset.
     this.#deadHosts = {
-      local: new DeadHosts(options, kernel, signal, (name) => name.update()),
+      local: new DeadHosts<WatchedName>(options, kernel, signal, (name) => {
+        this.#members.markDead((address) => this.#deadHosts.local.isDead(address));
+        name.update();
+      }),
       remote: new DeadHosts(options, undefined, signal, (name) => name.update()),
     };
     this.#members = new MemberAddresses(options, signal);
@@ -95,6 +100,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       signal,
       facts: () => this.#host!.facts,
       realNetworks: () => this.#networkRules.realNetworks,
+      containersSettled: () => this.#containers.settled(),
       isLocalAddress: (address) => this.#ownAddresses.has(address) || options.networks.bridgeOf(address) !== undefined,
       onNodes: (name, failed, alive) => {
         const isLocal = name.entry.name.datacenter === options.datacenter;
@@ -157,19 +163,19 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     return this.#names.addressOf(name);
   }
 
-  /** Returns a promise if the client is the first container of a new network, which the table must learn first. */
+  /** Returns a promise if the client is on a new network, which the table must learn first. */
   prepareFor(client: string): Promise<void> | undefined {
     const bridge = this.#options.networks.bridgeOf(client);
-    if (!this.#isStarted || bridge?.isInternal !== false || this.#networkRules.allows(bridge.name)) return undefined;
-    this.#networkRules.update();
-    return waitAtMost(this.#options.clock, tableWaitMs, this.#kernel.flushed());
+    if (!this.#isStarted || bridge?.isInternal !== false) return undefined;
+    const batch = this.#networkRules.admit(bridge.name);
+    return batch && waitAtMost(this.#options.clock, queryWaitMs, batch);
   }
 
   /** Makes the resolvers of containers wait for the next agent, instead of failing at its closed port. */
   async holdLookups(gateway: string): Promise<void> {
     if (!this.#isStarted) return;
     this.#kernel.setExpiring('restarting', [gateway], restartSeconds);
-    await waitAtMost(this.#options.clock, tableWaitMs, this.#kernel.flushed());
+    await waitAtMost(this.#options.clock, stopWaitMs, this.#kernel.flushed());
   }
 
   async status(): Promise<readonly VirtualAddress[]> {

@@ -51,6 +51,11 @@ export class MemberAddresses {
     return this.#aliveAddresses.has(address) && this.#alive.get(node.toLowerCase())?.Addr !== address;
   }
 
+  /** Records the failed members whose hosts other probes have found dead, which can happen a round earlier. */
+  markDead(isDead: (address: string) => boolean): void {
+    for (const failed of this.#failed.values()) if (isDead(failed.member.Addr)) failed.silentRounds = silentRoundsMin;
+  }
+
   /** Reads the members, and starts a round of probes. @returns whether the members have changed. */
   update(): boolean {
     const members = this.#options.members();

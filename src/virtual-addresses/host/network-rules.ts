@@ -29,6 +29,8 @@ export class NetworkRules {
   readonly #kernel: KernelTable;
   /** The bridges whose containers may connect. They stay allowed while the engine does not respond. */
   #interfaces: readonly string[] = [];
+  /** The batches that are still to add a bridge to the table. */
+  readonly #batches = new Map<string, Promise<void>>();
 
   constructor(options: NetworkRulesOptions, kernel: KernelTable) {
     this.#options = options;
@@ -40,8 +42,10 @@ export class NetworkRules {
     return this.#overlappingRoutes().map(({ destination }) => destination);
   }
 
-  allows(bridge: string): boolean {
-    return this.#interfaces.includes(bridge);
+  /** Allows a new bridge. @returns a promise until the write of the table that contains it has succeeded or failed. */
+  admit(bridge: string): Promise<void> | undefined {
+    if (!this.#interfaces.includes(bridge)) this.update();
+    return this.#batches.get(bridge);
   }
 
   inherit(interfaces: readonly string[]): void {
@@ -57,6 +61,7 @@ export class NetworkRules {
       bridges.some((each) => each.name === name && each.isInternal === true);
     const kept = isAnswered ? [] : this.#interfaces.filter((name) => exists(name) && !isInternal(name));
     const external = bridges.filter((bridge) => bridge.isInternal === false).map(({ name }) => name);
+    const before = this.#interfaces;
     this.#interfaces = [...new Set([...external, ...kept])].filter(isInterfaceName);
     this.#kernel.set('the container networks', () => interfaceElements(this.#interfaces));
     this.#kernel.setLayout({
@@ -64,6 +69,12 @@ export class NetworkRules {
       realNetworks: outermost(this.realNetworks),
       allowedNetworks: outermost(allowedNetworks),
     });
+    for (const name of this.#interfaces.filter((each) => !before.includes(each))) {
+      this.#batches.set(
+        name,
+        this.#kernel.flushed().then(() => void this.#batches.delete(name)),
+      );
+    }
 
     const overlapping = this.#overlappingRoutes().map(
       ({ destination, device }) => `${cidrText(destination)} on ${device}`,
@@ -76,7 +87,9 @@ export class NetworkRules {
         remedy: 'Set virtual_addresses.range to a network that this host does not use, and restart the agent.',
       },
     );
-    const unknown = bridges.filter(({ name, isInternal }) => isInternal === undefined && !this.allows(name));
+    const unknown = bridges.filter(
+      ({ name, isInternal }) => isInternal === undefined && !this.#interfaces.includes(name),
+    );
     reportLimit(
       problems,
       'networks',

@@ -18,7 +18,7 @@ import { OwnServices, type OwnServicesOptions } from './own-services.ts';
 import { Counts } from './service-names.ts';
 import { domainNameOf, type NameContext, WatchedName } from './watched-name.ts';
 
-/** How long a lookup waits for the disk or the catalog if it can succeed without them, in ms. */
+/** How long a lookup waits for the disk, the catalog or local containers if it can succeed without them, in ms. */
 const lookupWaitMs = 1000;
 /** A name without instances becomes idle after this long without use, in ms. Its only container may be restarting. */
 const idleAfterMs = 30_000;
@@ -37,6 +37,8 @@ export interface NameTableParts extends Pick<NameContext, 'kernel' | 'facts' | '
   readonly catalog: CatalogReader;
   readonly signal: AbortSignal;
   readonly realNetworks: () => readonly Cidr[];
+  /** Resolves when the host is prepared for the local containers that are known so far. */
+  readonly containersSettled: () => Promise<void>;
 }
 
 export class NameTable {
@@ -227,7 +229,9 @@ export class NameTable {
   }
 
   #prepare(watched: WatchedName, needed: Promise<void>): Promise<void> {
-    const prepared = waitAtMost(this.#options.clock, lookupWaitMs, needed).then(() => this.#context.kernel.flushed());
+    // A local container without a cluster port is registered before it can be a target.
+    const known = needed.then(() => this.#parts.containersSettled());
+    const prepared = waitAtMost(this.#options.clock, lookupWaitMs, known).then(() => this.#context.kernel.flushed());
     this.#prepared.set(watched, prepared);
     return prepared;
   }

@@ -97,6 +97,21 @@ describe('the last resort', () => {
     });
   });
 
+  // The probes of instances and of members have different periods, and the delays cover their phases.
+  test.each(Array.from({ length: 20 }, (_, at) => at * 500))(
+    'a host that is dead for one name is dead for a later one (%i ms)',
+    async (delayMs) => {
+      for (const name of ['db', 'cache']) await host.register(name, '10.0.0.1', { ...failed, ...fixedPort });
+      await host.lookUp('db');
+      await host.clock.advance(delayMs);
+      host.responding.clear();
+      while (host.kernel.keys('dead').length === 0) await host.clock.advance(50);
+      host.responding.add('10.0.0.1');
+      await host.clock.advance(6000);
+      expect([await host.targets('db'), await host.targets('cache')]).toEqual([[], []]);
+    },
+  );
+
   test("a fixed port of a host that was dead stays unused after a restart of the caller's agent", async () => {
     await host.register('db', '10.0.0.1', { ...failed, ...fixedPort });
     await host.lookUp('db');

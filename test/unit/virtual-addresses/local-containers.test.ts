@@ -1,5 +1,6 @@
 // Tests how the table reaches this host's own containers, and who may use their cluster ports.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { sleep } from '../../../src/interfaces/index.ts';
 import { parseCidr } from '../../../src/lib/index.ts';
 import { containerMeta, ownAddress, SimulatedHost } from './simulated-host.ts';
 
@@ -28,6 +29,22 @@ describe('local instances', () => {
     expect(host.kernel.targets(address)).toEqual({ '172.17.0.2:80': 1 });
     expect(host.kernel.keys('local_targets')).toEqual([host.kernel.numberOf('172.17.0.2:80')]);
     expect(host.kernel.keys('name_owners')).toEqual([`${address} . aa:00:00:00:00:01`]);
+  });
+
+  test('the first lookup waits until a container that is already registered can be a target', async () => {
+    const run = host.kernel.run.bind(host.kernel);
+    host.kernel.run = async (argv, options) => {
+      if (argv.join(' ').includes('iptables')) await sleep(host.clock, 20);
+      return await run(argv, options);
+    };
+    const registration = host.setLocal([{ ...web, Meta: containerMeta('a', 80) }], [{ serviceId: 'web' }]);
+    await Promise.resolve();
+    const targets = host.virtual
+      .addressOf({ datacenter: 'dc1', service: 'web', tag: '' })
+      .then((address) => host.kernel.targets(address));
+    await registration;
+    await host.clock.advance(1100);
+    expect(await targets).toEqual({ '172.17.0.2:80': 1 });
   });
 
   test("the local state replaces the catalog's entries for this node, also while no server responds", async () => {
@@ -345,6 +362,31 @@ describe('container networks', () => {
       ['"br-shop"', '"docker0"'],
       undefined,
     ]);
+  });
+
+  test('a query also waits if another one has found the new network and the table is still being written', async () => {
+    host.networks = [network('a')];
+    host.routes.push(['br-aaaaaaaaaaaa', '10.1.0.0/24']);
+    await host.clock.advance(150);
+    await host.containerNetworks.isLocal('10.1.0.2');
+    void host.virtual.prepareFor('10.1.0.2');
+    const second = host.virtual.prepareFor('10.1.0.3');
+    expect(second).toBeInstanceOf(Promise);
+    await second;
+    expect(host.kernel.keys('containers')).toContain('"br-aaaaaaaaaaaa"');
+  });
+
+  test.each([1, 2, 3])('the first query waits for a network that %i listings have lacked', async (misses) => {
+    host.routes.push(['br-aaaaaaaaaaaa', '10.1.0.0/24']);
+    for (const pauseMs of [150, 250, 550].slice(0, misses)) {
+      await host.clock.advance(pauseMs);
+      await host.containerNetworks.settled();
+    }
+    host.networks = [network('a')];
+    await host.clock.advance([250, 550, 1050][misses - 1]!);
+    expect(await host.containerNetworks.isLocal('10.1.0.2')).toBe(true);
+    await host.virtual.prepareFor('10.1.0.2');
+    expect(host.kernel.keys('containers')).toContain('"br-aaaaaaaaaaaa"');
   });
 
   test('a bridge stays allowed after a restart while the engine does not respond', async () => {
