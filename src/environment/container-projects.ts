@@ -24,7 +24,7 @@ const containerLabels = ['com.docker.compose.oneoff', 'com.docker.compose.contai
 /** The timeout for identifying a container, in ms. Docker's resolver waits four seconds for the response. */
 const timeoutMs = 3500;
 /** The pauses before the list is read again, in ms. Docker lists a container only shortly after its program has started. */
-const listPausesMs = [10, 20, 40, 80, 160, 320, 640];
+const listPausesMs = [10, 20, 40, 80, 160, 320, 640, 640, 640];
 /** How long an address that belongs to no container is remembered, in ms. */
 const unknownLifetimeMs = 5000;
 const addressesMax = 4096;

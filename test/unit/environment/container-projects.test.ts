@@ -102,11 +102,21 @@ test("nothing is cached if the host's interfaces cannot be read", async () => {
   expect(await projects.projectOf(address)).toBe('blog');
 });
 
-test('an address of no container has no project, which is remembered for 5 s', async () => {
+test('a container that a busy engine lists two seconds late has its project', async () => {
   const engine = engineWith([]);
   const { clock, projects } = setUp(engine);
   const project = projects.projectOf(address);
   await clock.advance(2000);
+  engine.listed = engine.containers = [container('late', 'shop')];
+  await clock.advance(1000);
+  expect(await project).toBe('shop');
+});
+
+test('an address of no container has no project, which is remembered for 5 s', async () => {
+  const engine = engineWith([]);
+  const { clock, projects } = setUp(engine);
+  const project = projects.projectOf(address);
+  await clock.advance(3000);
   expect(await project).toBeUndefined();
   engine.listed = engine.containers = [container('late', 'shop')];
   expect(await projects.projectOf(address)).toBeUndefined();
