@@ -8,7 +8,7 @@ import type { AgentContext } from './context.ts';
 
 export function assembleRestoredContainers(
   { config, clock, logger, files, probes }: AgentContext,
-  { membership }: ClusterComponents,
+  { membership, role }: ClusterComponents,
   { state, sync }: { readonly state: LocalState; readonly sync: AntiEntropy },
 ): RestoredContainers {
   const currentRun = async (endpoint: string): Promise<EngineRun> => {
@@ -17,6 +17,8 @@ export function assembleRestoredContainers(
     const socket = socketPath === undefined ? undefined : await stat(socketPath).catch(() => undefined);
     return { endpoint, ...(bootId && { bootId }), ...(socket && { socketCreatedMs: socket.mtimeMs }) };
   };
+  const countVoters = async (): Promise<number> =>
+    (await role.caller.call('Status.Peers', { Datacenter: config.datacenter })).length;
   return new RestoredContainers({
     state,
     sync,
@@ -24,7 +26,7 @@ export function assembleRestoredContainers(
     clock,
     logger,
     nodeName: config.nodeName,
-    isServer: config.server.enabled,
+    countVoters: config.server.enabled ? countVoters : undefined,
     currentRun,
     setRestoring: (isRestoring) => membership.setRestoring(isRestoring),
   });

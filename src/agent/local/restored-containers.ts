@@ -23,8 +23,11 @@ import { hasReusableHostPort, ownershipOf, type RegistratorDeps } from '../../re
 import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.ts';
 import type { LocalState } from './local-state.ts';
 
-/** How long a returning server waits for its first sync before it serves lookups, in ms. A sole server needs far less. */
-const firstSyncWaitMs = 2_000;
+/**
+ * How long a returning server waits for its first sync before it serves lookups, in ms. A sole server depends on no
+ * other, so it can wait out a slow boot.
+ */
+const firstSyncWaitMs = { withPeers: 2_000, sole: 30_000 } as const;
 const checkOutput =
   'The host or Docker has restarted or was unreachable, and the agent has not yet compared this service with its container.';
 
@@ -51,7 +54,8 @@ interface RestoredContainersDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly nodeName: string;
-  readonly isServer: boolean;
+  /** Returns the number of voters in this server's Raft configuration. It is undefined on a client. */
+  readonly countVoters: (() => Promise<number>) | undefined;
   readonly currentRun: (endpoint: string) => Promise<EngineRun>;
   /** Adds or removes the gossip tag. */
   readonly setRestoring: (isRestoring: boolean) => void;
@@ -103,9 +107,10 @@ export class RestoredContainers implements SyncObserver {
 
   /** Resolves when lookups may start. The catalog of a sole server has the old ports as healthy until the first sync. */
   async readyForLookups(): Promise<void> {
-    const { isServer, clock, sync } = this.#deps;
-    if (!isServer || !this.#isRestoring || this.#restarted.size === 0) return;
-    await waitAtMost(clock, firstSyncWaitMs, sync.syncChanges());
+    const { countVoters, clock, sync } = this.#deps;
+    if (countVoters === undefined || !this.#isRestoring || this.#restarted.size === 0) return;
+    const waitMs = firstSyncWaitMs[(await countVoters()) === 1 ? 'sole' : 'withPeers'];
+    await waitAtMost(clock, waitMs, sync.syncChanges());
   }
 
   onCatalogRead({ node, services, checks }: CatalogEntries): void {

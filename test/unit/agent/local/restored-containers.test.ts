@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { RestoredContainers } from '../../../../src/agent/local/restored-containers.ts';
+import { silentLogger } from '../../../helpers/logger.ts';
+import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+test.each([
+  { voters: 1, waitMs: 30_000 },
+  { voters: 3, waitMs: 2_000 },
+])('after a reboot, one of $voters servers waits $waitMs ms for its first sync', async ({ voters, waitMs }) => {
+  const [clock, files] = [new VirtualClock(), new MemoryFiles()];
+  const runs = { engine: { endpoint: 'unix:///docker.sock', bootId: 'before' } };
+  await files.write('compared-engines.json', JSON.stringify(runs));
+  const restored = new RestoredContainers({
+    ...{ clock, files, logger: silentLogger, nodeName: 'here', state: undefined as never },
+    sync: { syncChanges: () => new Promise<never>(() => undefined) },
+    countVoters: async () => voters,
+    currentRun: async (endpoint) => ({ endpoint, bootId: 'after' }),
+    setRestoring: () => undefined,
+  });
+  await restored.prepare();
+  let isReady = false;
+  void restored.readyForLookups().then(() => (isReady = true));
+  await clock.advance(waitMs - 1);
+  expect(isReady).toBe(false);
+  await clock.advance(2);
+  expect(isReady).toBe(true);
+});
