@@ -3,6 +3,7 @@ import { randomUUID, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { AgentClient } from '../../api-client/index.ts';
 import { type ClusterSecret, encodeClusterSecret } from '../../config/index.ts';
+import { messageOf } from '../../lib/index.ts';
 import {
   type ACLPolicy,
   type ACLToken,
@@ -28,6 +29,9 @@ import { serverCertificateDays, startInstructions } from './cluster-init.ts';
 import type { KeyringPool } from './keyring.ts';
 
 type Headers = Readonly<Record<string, string>>;
+
+/** The number of key queries that are sent until all members respond. Gossip occasionally misses a healthy member. */
+const keyQueryAttemptsMax = 3;
 
 const invite = command({
   name: 'cluster invite',
@@ -204,12 +208,22 @@ function saveSecret(directory: string, file: string, secret: ClusterSecret): voi
  * secrets that `cluster init` created.
  */
 async function readGossipKey(agent: AgentClient, datacenter: string, headers: Headers): Promise<string> {
-  const query = { 'local-only': 'true' };
-  const pools = await agent.json<readonly KeyringPool[]>('GET', '/v1/operator/keyring', { headers, query });
+  const pools = await listKeys(agent, headers);
   const pool = pools.find(({ WAN, Datacenter }) => !WAN && Datacenter === datacenter);
   const [mostUsed] = Object.entries(pool?.PrimaryKeys ?? pool?.Keys ?? {}).sort(([, a], [, b]) => b - a);
   if (mostUsed === undefined) throw new Error(`the agent is not an encrypted member of datacenter ${datacenter}`);
   return mostUsed[0];
+}
+
+async function listKeys(agent: AgentClient, headers: Headers): Promise<readonly KeyringPool[]> {
+  const query = { 'local-only': 'true' };
+  for (let queries = 1; ; queries++) {
+    try {
+      return await agent.json('GET', '/v1/operator/keyring', { headers, query });
+    } catch (error) {
+      if (queries === keyQueryAttemptsMax || !messageOf(error).includes('nodes reported success')) throw error;
+    }
+  }
 }
 
 export const clusterSecrets = [invite, revoke, renew];

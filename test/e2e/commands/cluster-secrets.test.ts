@@ -1,5 +1,6 @@
 // Tests the `cluster` commands and the agent's handling of secrets without a running cluster.
-import { spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   mkdirSync,
@@ -10,9 +11,12 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
 
@@ -80,6 +84,22 @@ test.each([
 test('a renewal works while the cluster is down', () => {
   expect(portolan('cluster renew secrets')).toMatchObject({ status: 0, stderr: expect.stringContaining('gossip key') });
   expect(read('secrets/server-2.secret')).not.toBe(read('secrets/server.secret'));
+});
+
+test('a renewal asks again if the query for the gossip key has missed a member', async () => {
+  const pool = { WAN: false, Datacenter: 'dc1', Keys: { [Buffer.alloc(32, 1).toString('base64')]: 6 } };
+  let queries = 0;
+  const agent = createServer((_, response) => {
+    if (++queries === 1) response.writeHead(500).end('5/6 nodes reported success');
+    else response.end(JSON.stringify([pool]));
+  });
+  onTestFinished(() => void agent.close());
+  await once(agent.listen(0, '127.0.0.1'), 'listening');
+  expect(portolan('cluster init rotated').status).toBe(0);
+  const env = { PORTOLAN_HTTP_ADDR: `127.0.0.1:${(agent.address() as AddressInfo).port}` };
+  const renew = [bundle, 'cluster', 'renew', 'rotated'];
+  const { stderr } = await promisify(execFile)(process.execPath, renew, { cwd: directory, env });
+  expect([queries, stderr]).toEqual([2, expect.not.stringContaining('gossip key')]);
 });
 
 test.each([
