@@ -9,7 +9,7 @@ import { containerOf } from './container-service-lookup.ts';
 /** The pause between two attempts, in ms. */
 const pollMs = 250;
 /** The minimum time that an attempt gets, in ms, so that a short timeout still yields the reason. */
-const attemptMsMin = 2_000;
+const attemptMsMin = 5_000;
 
 export interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
