@@ -387,11 +387,13 @@ step_compare_variable() {
 # Runs the steps in their own process group, and with their output in a file. Neither Ctrl-C nor a closed terminal or
 # pipe can therefore end a Docker command halfway. A signal only makes the steps stop at the next safe point.
 run_protected() {
-  local log worker status=0
+  local log worker status=0 is_signalled=''
   log=$(mktemp)
   # shellcheck disable=SC2094
   exec 3<"$log" 4>>"$log"
   rm "$log"
+  # A signal that arrives before the worker's ID is known must not end this process and leave the worker running.
+  trap 'is_signalled=1' HUP INT TERM
   set -m
   (
     set +m
@@ -405,6 +407,7 @@ run_protected() {
   set +m
   trap '' PIPE
   trap 'kill "$worker" 2>/dev/null || true; say "stopping at the next safe point" || true' HUP INT TERM
+  [ -z "$is_signalled" ] || kill "$worker" 2>/dev/null || true
   { echo "$worker" >"$directory/deployment.pid"; } 2>/dev/null || true
   while kill -0 "$worker" 2>/dev/null; do
     cat <&3 >&2 || true
