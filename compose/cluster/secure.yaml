@@ -3,6 +3,7 @@
 #   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
 #   echo COMPOSE_FILE=compose.yaml:secure.yaml >> .env
 #   docker compose up -d --build --wait
+#   docker compose exec client portolan wait shop
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   export CONSUL_HTTP_TOKEN="$(docker compose run --rm -T init cat /secrets/admin.token)"
 #   docker compose exec -e CONSUL_HTTP_TOKEN client portolan operator raft list-peers

@@ -3,6 +3,7 @@
 #
 #   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
 #   docker compose up -d --build --wait
+#   docker compose exec client portolan wait shop
 #   docker compose exec server-1 consul members
 #   docker compose exec server-1 consul catalog services
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'

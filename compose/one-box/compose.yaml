@@ -2,6 +2,7 @@
 #
 #   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
 #   docker compose up -d --build --wait
+#   docker compose exec portolan portolan wait shop
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   docker compose exec stock wget -q -O - http://shop.service.consul:8080/
 #

@@ -64,6 +64,7 @@ describe.each([
       // Run the commands from the Compose file's header comment with no delay between them, as a user who pastes them
       // would.
       await compose('up', '-d', '--build', '--wait');
+      await inside('client', 'portolan', 'wait', 'shop');
       firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
       if (isSecure) token = (await compose('run', '--rm', '-T', 'init', 'cat', '/secrets/admin.token')).trim();
     }, limitMs);
@@ -119,7 +120,7 @@ describe.each([
       inside('stock', 'wget', '-q', '-O', '-', `http://client:8500/v1/health/service/${service}?passing`);
     const one = (output: string): boolean => output.startsWith('[{') && (JSON.parse(output) as unknown[]).length === 1;
 
-    test('the shop service resolves as soon as the cluster is up', () => {
+    test('the shop service resolves as soon as "wait" has returned', () => {
       expect(firstResponse).toBe('the shop is open');
     });
 

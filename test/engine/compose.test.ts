@@ -32,6 +32,7 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     // Run the commands from the Compose file's header comment with no delay between them, as a user who pastes them
     // would.
     await compose('up', '-d', '--build', '--wait');
+    await inside('portolan', 'portolan', 'wait', 'shop');
     firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
   });
 
@@ -62,7 +63,7 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     return /Name:.*\nAddress: ([\d.]+)/.exec(output)?.[1] ?? '';
   }
 
-  test('the shop service resolves as soon as the stack is up', () => {
+  test('the shop service resolves as soon as "wait" has returned', () => {
     expect(firstResponse).toBe('the shop is open');
   });
 
