@@ -98,6 +98,8 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.getByText('{"banner": "theirs"}').waitFor();
     expect(await page.getByRole('button', { name: 'Save', exact: true }).isDisabled()).toBe(true);
     await page.getByRole('button', { name: 'Overwrite' }).click();
+    // The note disappears when the request starts, so only the announcement shows that the key is written.
+    await page.getByRole('status').getByText('Saved').waitFor({ state: 'attached' });
     await page.getByText('This key was modified').waitFor({ state: 'detached' });
     expect(await api('GET', '/v1/kv/config/web/flags.json?raw')).toEqual({ banner: 'mine' });
     // All 64 bits of the flags are preserved.

@@ -685,7 +685,6 @@ describe('TLS', () => {
         },
         tls: createTlsServer({ identity }),
         verifyIncoming: true,
-        handshakeTimeoutMs: 2_000,
       });
       const listener = await network.listen({ address: '127.0.0.1', port: 0 }, (stream) => acceptor.accept(stream));
       // A real ClientHello to mutate.

@@ -121,6 +121,13 @@ function fillDisk({ disks }: Scenario, victim: Member, leader: Member): () => Pr
     } finally {
       disks.get(victim)!.free();
     }
+    if (victim.kind === 'consul') return;
+    // The server retries its write once per second, and logs another disk error only after it has recovered.
+    await waitUntil(
+      () => `${victim.name} to write its log again\n${victim.logTail}`,
+      async () => !(await victim.request('GET', '/v1/agent/problems')).text.includes('cannot write its Raft log'),
+      recoveryLimitMs,
+    );
   };
 }
 

@@ -61,7 +61,9 @@ describeWith('a server that does not receive updates', needs, ({ prerequisites }
   let secondary: Member;
 
   beforeAll(async () => {
-    cluster = createCluster(prerequisites.consul, { acl, primary_datacenter: 'dc1' });
+    // On a busy machine, a write or a restore can outlast the usual tests' lease of 500 ms.
+    const performance = { raft_multiplier: 5 };
+    cluster = createCluster(prerequisites.consul, { acl, primary_datacenter: 'dc1', performance });
     servers = addServers(cluster, 3);
     disks = servers.map(({ dataDir }) => cluster.network.mountDisk(dataDir, 64));
     client = cluster.add({ name: 'c1', kind: 'portolan', server: false });

@@ -138,8 +138,8 @@ describe.skipIf(!hasLoopbackRange).concurrent('routine events on the servers', {
   test('a grown cluster keeps a dead voter, and the remedy of doctor removes it', async (context) => {
     const { expect } = context;
     const cluster = await create(1, context);
-    const first = await cluster.add('server', 's1');
-    const [second, third] = (await addServers(cluster, ['s2', 's3'], { bootstrap_expect: 0 })) as [
+    const first = await cluster.add('server', 's1', patientRaft);
+    const [second, third] = (await addServers(cluster, ['s2', 's3'], { ...patientRaft, bootstrap_expect: 0 })) as [
       ClusterAgent,
       ClusterAgent,
     ];

@@ -72,12 +72,13 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
   async function expectDiagnosisAndRepair(cause: Cause): Promise<void> {
     const { call, repairedCall = call, from = 'caller' } = cause;
     const advice = await untilNamed(cause);
-    const [works, cluster] = await Promise.all([
+    const [works] = await Promise.all([
       callWorks(from, call),
-      cause.isClusterWide && cli(['doctor', '-cluster', '-format=json']),
+      // A host report that was built during a short run of a container does not show its restart loop.
+      cause.isClusterWide &&
+        untilSays(['doctor', '-cluster', '-format=json'], 1, new RegExp(`"code": "${cause.code}"`)),
     ]);
     expect(works).toBe(false);
-    if (cluster) expect(cluster).toEqual({ code: 1, output: expect.stringContaining(`"code": "${cause.code}"`) });
 
     await cause.repair?.(scene, ...advice);
     await deployment.until(`a call to ${repairedCall}`, () => callWorks(from, repairedCall));

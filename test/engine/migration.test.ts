@@ -144,8 +144,9 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
   };
 
   const waitForAgent = (): Promise<unknown> =>
-    waitUntil('the agent', () =>
-      requestJson(engine.hostAddress, 'GET', '/v1/agent/self').then(
+    // The registrator exits if its first request for the leader fails, which it does until the agent has joined.
+    waitUntil('the agent to reach the server', () =>
+      requestJson(engine.hostAddress, 'GET', '/v1/status/leader').then(
         () => true,
         () => false,
       ),

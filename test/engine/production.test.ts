@@ -143,6 +143,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('a broken inline config of the proxy ends with the previous proxy on its fixed port', async () => {
     const rollout = `sed 's/listen 80/nonsense/' ${shop} >~/broken.yaml; deploy/cluster.sh rollout ~/broken.yaml proxy`;
     await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);
+    await deployment.portolan(deployment.hosts[0], 'viewer', 'wait', 'shop-proxy');
     expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.29');
   });
 

@@ -13,7 +13,8 @@ const settings = {
   encrypt: 'cg8StVXbQJ0gPvMd9o7yrg==',
   disable_remote_exec: false,
   // With the timing of dev mode, the server would declare a client failed after a pause of less than one second.
-  gossip_lan: { probe_interval: '1s', probe_timeout: '500ms', suspicion_mult: 8 },
+  // A keyring query times out after 16 gossip intervals.
+  gossip_lan: { gossip_interval: '300ms', probe_interval: '1s', probe_timeout: '500ms', suspicion_mult: 8 },
 };
 /** Serf's member states, as the API numbers them. */
 const status = { alive: 1, leaving: 2, left: 3, failed: 4 } as const;

@@ -178,7 +178,7 @@ export class RecordedAgent extends AgentLauncher {
   #asRecorded(text: string): string {
     let result = text;
     for (const [name, port] of Object.entries(recordedPorts)) {
-      result = result.replaceAll(String(this.#ports[name]), String(port));
+      result = result.replaceAll(new RegExp(`\\b${this.#ports[name]}\\b`, 'g'), String(port));
     }
     return maskVariableParts(result.replaceAll('portolan', 'consul'));
   }

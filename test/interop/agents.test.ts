@@ -30,7 +30,7 @@ const newKey = 'xO1d9dHBzeMVcPGgZVQvsd4a9HpnbFYdiVuR1Sn5Zx0=';
 /** These timings detect failures faster than the defaults, but still tolerate a slow machine. */
 const timing = {
   gossip_lan: { gossip_interval: '100ms', probe_interval: '500ms', probe_timeout: '400ms' },
-  gossip_wan: { gossip_interval: '100ms', probe_interval: '1s', probe_timeout: '800ms' },
+  gossip_wan: { gossip_interval: '200ms', probe_interval: '1s', probe_timeout: '800ms' },
 };
 
 interface Outcome {
@@ -809,11 +809,13 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
 
     beforeAll(async () => {
       pool = new Pool(consul, {
+        // A keyring query times out after 16 gossip intervals.
+        gossip_lan: { ...timing.gossip_lan, gossip_interval: '200ms' },
         encrypt: oldKey,
         server: true,
         bootstrap_expect: 2,
         retry_interval_wan: '1s',
-        performance: { raft_multiplier: 1, leave_drain_time: '1s' },
+        performance: { raft_multiplier: 3, leave_drain_time: '1s' },
       });
       const start = (datacenter: 'dc1' | 'dc2', more: Settings): readonly [RealMember, RealMember] => {
         const addresses = place(datacenter, 0);

@@ -298,7 +298,7 @@ const registrations: readonly { readonly path: string; readonly body?: unknown }
 const equalLimitMs = 75_000;
 
 describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
-  const cluster = new RealCluster(consul, ports, { disable_coordinates: true });
+  const cluster = new RealCluster(consul, ports, { disable_coordinates: true, performance: { raft_multiplier: 3 } });
   const realId = identityOf('real', '127.0.0.114', '10000000-0000-4000-8000-000000000001');
   const ourId = identityOf('ours', '127.0.0.115', '10000000-0000-4000-8000-000000000002');
   let routing: TestRouter;

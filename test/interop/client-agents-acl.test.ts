@@ -67,6 +67,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         },
         serverConfig: {
           bootstrap_expect: serverCount,
+          // Slower Raft timing avoids elections on a busy machine.
+          performance: { raft_multiplier: 3 },
           acl: aclSettings(true),
           ...tls('server'),
         },

@@ -74,7 +74,7 @@ test('closing the terminal ends top with the usual exit code for SIGHUP', async 
     child!.kill('SIGKILL');
     const code = await waitUntil(
       'the exit code',
-      () => existsSync(exitCodeFile) && readFileSync(exitCodeFile, 'utf8').trim(),
+      () => existsSync(exitCodeFile) && (readFileSync(exitCodeFile, 'utf8').trim() || undefined),
     );
     expect(code).toBe('code 129');
   } finally {

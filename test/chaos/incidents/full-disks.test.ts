@@ -42,6 +42,9 @@ incidentTest(
     for (const server of servers) await untilWritten(server, '/v1/kv/after', large);
     await incident.expectRecovery();
     expect(servers.filter(({ running }) => running)).toHaveLength(3);
-    expect(await leader.get('/v1/kv/?keys&consistent')).toEqual(expect.arrayContaining(acknowledged));
+    const keys = await incident.until('a leader to serve a consistent read', () =>
+      leader.get<string[]>('/v1/kv/?keys&consistent').catch(() => undefined),
+    );
+    expect(keys).toEqual(expect.arrayContaining(acknowledged));
   },
 );

@@ -22,7 +22,7 @@ async function launch(secretFile: string, config: object = {}): Promise<TestAgen
     mode: 'client',
     args: [`-cluster-secret-file=${secretFile}`],
     config: {
-      performance: { raft_multiplier: 2 },
+      performance: { raft_multiplier: 5 },
       retry_interval: '1s',
       ...(agents.length > 0 && { retry_join: [`127.0.0.1:${first.ports.serf_lan}`] }),
       ...config,

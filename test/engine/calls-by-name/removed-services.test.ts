@@ -77,6 +77,14 @@ class Lab {
     return addresses.map(({ service }) => service);
   }
 
+  /** Waits until the catalog has told the client that none of its names has an instance. */
+  async untilEmpty(): Promise<void> {
+    await waitUntil('names without instances', async () => {
+      const { addresses } = await this.client.api<VirtualAddressesView>('agent/virtual-addresses');
+      return addresses.every(({ instances }) => instances?.length === 0);
+    });
+  }
+
   /** Waits until the client watches this many services. */
   async untilWatched(services: number): Promise<void> {
     const isReached = async (): Promise<boolean> => {
@@ -124,13 +132,14 @@ describeWith('names that have come and gone', { namespaces, consul: realConsul()
           await client.end(first === names / 4 ? 'SIGTERM' : 'SIGKILL');
           await client.start();
         }
+        // The batch may need the room of earlier names, so the client must know that they have no instances.
+        if (2 * batchSize > namesMax) await lab.untilEmpty();
         const batch = Array.from({ length: batchSize }, (_, at) => `preview${first + at}-web`);
         for (const address of await Promise.all(batch.map((name) => lab.deploy(name)))) addresses.add(address);
         await Promise.all(batch.map((name) => lab.remove(name)));
-        // The next batch may need the room of this one, so the client must have seen the removal.
-        if (2 * batchSize > namesMax) await sleep(1000);
       }
       expect(addresses).not.toContain(kept);
+      if (2 * batchSize > namesMax) await lab.untilEmpty();
       expect(await lab.isAnswered(await lab.deploy('new'))).toBe(true);
       await lab.untilWatched(1);
 

@@ -18,6 +18,8 @@ const timerScenarios: Readonly<Record<string, (steps: readonly Step[]) => Step[]
   // The requests that must arrive between two runs of the check are omitted.
   'agent-check-thresholds.json': (steps) =>
     steps.filter(({ sleep, about }) => sleep === undefined && about?.startsWith('not enough runs yet') !== true),
+  // The node must be deregistered before the query times out.
+  'blocking-lists.json': (steps) => JSON.parse(JSON.stringify(steps).replace('&wait=1s"', '&wait=4s"')) as Step[],
   // The lock delay outlasts the scenario, so the sleep and the acquisition that follows it are omitted.
   'session-lock-delay.json': (steps) => withSetting(steps, 'LockDelay', '60s').toSpliced(sleepIndex(steps), 2),
   // The session is destroyed after its renewal instead of expiring, which has the same effects.

@@ -176,13 +176,13 @@ describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
     expect(made.status).toBe(200);
     const addressOf = async (name: string): Promise<string> =>
       (await caller.dns(name, 'A')).map((answer) => (answer.type === 'A' ? answer.data : answer.type)).join();
-    expect(await addressOf('web.query.consul')).toBe(first.address);
     for (const [at, member] of elsewhere.entries()) {
       expect(await addressOf(`web.service.${Datacenters[at]}.consul`)).toBe(member.address);
       expect(await caller.get(`/v1/health/service/web?dc=${Datacenters[at]}`)).toMatchObject([
         { Node: { Address: member.address } },
       ]);
     }
+    expect(await addressOf('web.query.consul')).toBe(first.address);
     federation.cut(first);
     for (const endMs = Date.now() + partitionMs; Date.now() < endMs;) {
       expect(await addressOf('web.query.consul')).toBe(second.address);

@@ -33,6 +33,8 @@ for (const name of ['http', 'server', 'serf_lan', 'serf_wan']) ports[name] = awa
 const server = write('server.json', {
   ...without(['node_name', 'node_id', 'node_meta', 'services', 'checks', 'watches', 'bootstrap_expect']),
   node_name: 'pair-server',
+  // With the timing of dev mode, the server would declare the client failed after a pause of less than one second.
+  gossip_lan: { probe_interval: '1s', probe_timeout: '500ms', suspicion_mult: 8 },
   ports: { ...ports, dns: -1, grpc: -1 },
 });
 const client = write('client.json', {
