@@ -14,11 +14,13 @@ const routesAgeMsMax = 100;
 const listTimeoutMs = 2000;
 /** The pause before the engines are asked again after a failure, in ms. */
 const listRetryMs = 10_000;
+/** The minimum pause between two listings that look for the same bridge, in ms. A container takes longer to start. */
+const relistPauseMsMin = 200;
 /**
  * The pauses between the listings that follow a new interface, in ms. Docker creates a bridge before it lists its
  * network, and a busy daemon can take seconds in between.
  */
-const relistPausesMs: readonly number[] = [200, 500, 1000, 5000];
+const relistPausesMs: readonly number[] = [relistPauseMsMin, 500, 1000, 5000];
 
 /** The bridges of the default networks, which are never internal. */
 export const defaultBridges: readonly string[] = ['docker0', 'podman0'];
@@ -52,6 +54,7 @@ export class ContainerNetworks {
   #bridges: readonly ContainerBridge[] | undefined;
   #ownAddresses: readonly InterfaceAddress[] | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
+  #listedAtMs = Number.NEGATIVE_INFINITY;
   #listAtMs = Number.POSITIVE_INFINITY;
   #remainingPausesMs: readonly number[] = [];
   /** The listing for which queries wait. */
@@ -115,8 +118,12 @@ export class ContainerNetworks {
       // Docker's masquerading gives the host's own packets to a bridge the address of another interface.
       return (this.#ownAddresses ??= this.#options.interfaces()).some((own) => own.address === address);
     };
-    const isKnown = this.bridgeOf(address)?.isInternal !== undefined;
-    return isKnown || this.#listing === undefined ? decide() : this.#listing.then(decide);
+    const bridge = this.bridgeOf(address);
+    if (bridge?.isInternal !== undefined) return decide();
+    // A container on the bridge shows that Docker has finished its network.
+    const mayList = this.#isAnswered && this.#options.clock.monotonicMs() - this.#listedAtMs >= relistPauseMsMin;
+    if (bridge !== undefined && this.#listing === undefined && mayList) this.#makeQueriesWait(this.#listNetworks());
+    return this.#listing === undefined ? decide() : this.#listing.then(decide);
   }
 
   #readRoutes(): void {
@@ -162,7 +169,8 @@ export class ContainerNetworks {
     };
     const results = await Promise.allSettled(engines.map(list));
     this.#isAnswered = results.every(({ status }) => status === 'fulfilled');
-    this.#listAtMs = Math.min(this.#listAtMs, clock.monotonicMs() + (this.#isAnswered ? nextMs : listRetryMs));
+    this.#listedAtMs = clock.monotonicMs();
+    this.#listAtMs = Math.min(this.#listAtMs, this.#listedAtMs + (this.#isAnswered ? nextMs : listRetryMs));
   }
 
   #findBridges(routes: readonly Route[]): readonly ContainerBridge[] {

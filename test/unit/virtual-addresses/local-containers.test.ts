@@ -376,14 +376,14 @@ describe('container networks', () => {
     expect(host.kernel.keys('containers')).toContain('"br-aaaaaaaaaaaa"');
   });
 
-  test.each([1, 2, 3])('the first query waits for a network that %i listings have lacked', async (misses) => {
+  test.each([1, 2, 4, 5])('the first query waits for a network that %i listings have lacked', async (misses) => {
     host.routes.push(['br-aaaaaaaaaaaa', '10.1.0.0/24']);
-    for (const pauseMs of [150, 250, 550].slice(0, misses)) {
+    for (const pauseMs of [150, 250, 550, 1050, 5050].slice(0, misses)) {
       await host.clock.advance(pauseMs);
       await host.containerNetworks.settled();
     }
     host.networks = [network('a')];
-    await host.clock.advance([250, 550, 1050][misses - 1]!);
+    await host.clock.advance(250);
     expect(await host.containerNetworks.isLocal('10.1.0.2')).toBe(true);
     await host.virtual.prepareFor('10.1.0.2');
     expect(host.kernel.keys('containers')).toContain('"br-aaaaaaaaaaaa"');
