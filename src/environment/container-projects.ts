@@ -25,6 +25,8 @@ const containerLabels = ['com.docker.compose.oneoff', 'com.docker.compose.contai
 const timeoutMs = 3500;
 /** The pauses before the list is read again, in ms. Docker lists a container only shortly after its program has started. */
 const listPausesMs = [10, 20, 40, 80, 160, 320, 640, 640, 640];
+/** No list is read later than this, in ms, so that an address of no container does not reach the timeout. */
+const lastListMs = 2600;
 /** How long an address that belongs to no container is remembered, in ms. */
 const unknownLifetimeMs = 5000;
 const addressesMax = 4096;
@@ -103,11 +105,12 @@ export class ContainerProjects {
       return 'host';
     }
     return await withProbeTimeout(clock, timeoutMs, new AbortController().signal, async (signal) => {
+      const endMs = clock.monotonicMs() + lastListMs;
       const last = this.#lastOwners.get(address);
       let owner =
         (last && (await confirm(last.engine, last.id, address, signal))) ?? (await this.#search(address, signal));
       for (const pauseMs of listPausesMs) {
-        if (owner !== undefined) break;
+        if (owner !== undefined || clock.monotonicMs() + pauseMs > endMs) break;
         await sleep(clock, pauseMs, signal);
         owner = await this.#search(address, signal);
       }

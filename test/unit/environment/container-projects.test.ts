@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { ContainerProjects } from '../../../src/environment/index.ts';
-import { type DockerEngine, EngineError } from '../../../src/interfaces/index.ts';
+import { type DockerEngine, EngineError, sleep } from '../../../src/interfaces/index.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
@@ -110,6 +110,15 @@ test('a container that a busy engine lists two seconds late has its project', as
   engine.listed = engine.containers = [container('late', 'shop')];
   await clock.advance(1000);
   expect(await project).toBe('shop');
+});
+
+test('an address of no container is no error if the engine lists slowly', async () => {
+  const engine = engineWith([]);
+  const { clock, projects } = setUp(engine);
+  engine.listContainers.mockImplementation(() => sleep(clock, 400).then(() => []));
+  const project = projects.projectOf(address);
+  await clock.advance(4000);
+  expect(await project).toBeUndefined();
 });
 
 test('an address of no container has no project, which is remembered for 5 s', async () => {
