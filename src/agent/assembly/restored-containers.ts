@@ -17,7 +17,7 @@ export function assembleRestoredContainers(
     const socket = socketPath === undefined ? undefined : await stat(socketPath).catch(() => undefined);
     return { endpoint, ...(bootId && { bootId }), ...(socket && { socketCreatedMs: socket.mtimeMs }) };
   };
-  const countVoters = async (): Promise<number> =>
+  const countServers = async (): Promise<number> =>
     (await role.caller.call('Status.Peers', { Datacenter: config.datacenter })).length;
   return new RestoredContainers({
     state,
@@ -26,7 +26,7 @@ export function assembleRestoredContainers(
     clock,
     logger,
     nodeName: config.nodeName,
-    countVoters: config.server.enabled ? countVoters : undefined,
+    countServers: config.server.enabled ? countServers : undefined,
     currentRun,
     setRestoring: (isRestoring) => membership.setRestoring(isRestoring),
   });

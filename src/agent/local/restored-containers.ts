@@ -24,10 +24,10 @@ import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.t
 import type { LocalState } from './local-state.ts';
 
 /**
- * How long a returning server waits for its first sync before it serves lookups, in ms. A sole server depends on no
- * other, so it can wait out a slow boot.
+ * How long a returning server waits for its first attempt to sync before it serves lookups, in ms. A sole server depends
+ * on no other, so it waits almost as long as the lookups of containers are held.
  */
-const firstSyncWaitMs = { withPeers: 2_000, sole: 30_000 } as const;
+const firstSyncWaitMs = { withPeers: 2_000, sole: 12_000 } as const;
 const checkOutput =
   'The host or Docker has restarted or was unreachable, and the agent has not yet compared this service with its container.';
 
@@ -54,8 +54,8 @@ interface RestoredContainersDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly nodeName: string;
-  /** Returns the number of voters in this server's Raft configuration. It is undefined on a client. */
-  readonly countVoters: (() => Promise<number>) | undefined;
+  /** Returns the number of servers in this server's Raft configuration. It is undefined on a client. */
+  readonly countServers: (() => Promise<number>) | undefined;
   readonly currentRun: (endpoint: string) => Promise<EngineRun>;
   /** Adds or removes the gossip tag. */
   readonly setRestoring: (isRestoring: boolean) => void;
@@ -107,9 +107,9 @@ export class RestoredContainers implements SyncObserver {
 
   /** Resolves when lookups may start. The catalog of a sole server has the old ports as healthy until the first sync. */
   async readyForLookups(): Promise<void> {
-    const { countVoters, clock, sync } = this.#deps;
-    if (countVoters === undefined || !this.#isRestoring || this.#restarted.size === 0) return;
-    const waitMs = firstSyncWaitMs[(await countVoters()) === 1 ? 'sole' : 'withPeers'];
+    const { countServers, clock, sync } = this.#deps;
+    if (countServers === undefined || !this.#isRestoring || this.#restarted.size === 0) return;
+    const waitMs = firstSyncWaitMs[(await countServers()) === 1 ? 'sole' : 'withPeers'];
     await waitAtMost(clock, waitMs, sync.syncChanges());
   }
 

@@ -116,7 +116,7 @@ export class RestartingHost {
     });
     let isRestoring = false;
     const restored = new RestoredContainers({
-      ...{ ...common, state, sync, files, nodeName: node.Node, countVoters: undefined },
+      ...{ ...common, state, sync, files, nodeName: node.Node, countServers: undefined },
       currentRun: async (endpoint) => ({ endpoint, socketCreatedMs: this.socketCreatedMs }),
       setRestoring: (value) => {
         isRestoring = value;

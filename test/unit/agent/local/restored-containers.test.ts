@@ -5,16 +5,16 @@ import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 test.each([
-  { voters: 1, waitMs: 30_000 },
-  { voters: 3, waitMs: 2_000 },
-])('after a reboot, one of $voters servers waits $waitMs ms for its first sync', async ({ voters, waitMs }) => {
+  { servers: 1, waitMs: 12_000 },
+  { servers: 3, waitMs: 2_000 },
+])('after a reboot, one of $servers servers waits $waitMs ms for its first sync', async ({ servers, waitMs }) => {
   const [clock, files] = [new VirtualClock(), new MemoryFiles()];
   const runs = { engine: { endpoint: 'unix:///docker.sock', bootId: 'before' } };
   await files.write('compared-engines.json', JSON.stringify(runs));
   const restored = new RestoredContainers({
     ...{ clock, files, logger: silentLogger, nodeName: 'here', state: undefined as never },
     sync: { syncChanges: () => new Promise<never>(() => undefined) },
-    countVoters: async () => voters,
+    countServers: async () => servers,
     currentRun: async (endpoint) => ({ endpoint, bootId: 'after' }),
     setRestoring: () => undefined,
   });
