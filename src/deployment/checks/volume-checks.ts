@@ -1,7 +1,7 @@
 /** Checks that each container gets the files and the data that the user expects. */
 import { formatList } from '../../views/index.ts';
-import type { ContainerMount } from '../input/hosts.ts';
-import type { Mount } from '../input/project.ts';
+import type { ContainerMount, Host } from '../input/hosts.ts';
+import type { Mount, Service } from '../input/project.ts';
 import {
   declaresSeparateVolumes,
   hostNames,
@@ -55,10 +55,8 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
 
 function changedSource({ service, targets }: Placement): string | undefined {
   for (const { host, containers } of targets) {
-    // A volume of another container is checked with that container's service.
-    const imageVolumes =
-      service.definition.volumes_from === undefined ? host.images.get(service.image)?.volumes : undefined;
     for (const old of containers.flatMap(({ mounts }) => mounts).filter(({ holdsData }) => holdsData)) {
+      const imageVolumes = mayBeBorrowed(old, service, host) ? undefined : host.images.get(service.image)?.volumes;
       const next = service.mounts.find(({ target }) => target === old.target);
       // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
       if (next?.relativePath !== undefined || keepsData(old, next, service.mounts, imageVolumes)) continue;
@@ -68,6 +66,17 @@ function changedSource({ service, targets }: Placement): string | undefined {
     }
   }
   return undefined;
+}
+
+/** Returns whether `volumes_from` may provide a mount. It is then checked with the service that owns it. */
+function mayBeBorrowed({ source }: ContainerMount, { project, definition }: Service, { containers }: Host): boolean {
+  return (definition.volumes_from ?? []).some((entry) => {
+    const [owner] = entry.split(':');
+    // The mounts of a container outside Compose are unknown.
+    if (owner === 'container') return true;
+    const owners = containers.filter((each) => each.project === project && each.service === owner);
+    return owners.length === 0 || owners.some(({ mounts }) => mounts.some((mount) => mount.source === source));
+  });
 }
 
 /**

@@ -83,6 +83,14 @@ describe('writable volumes', () => {
     expect(refusalOf({ ...sample, services, confirm: ['db'] })).toBe('');
   });
 
+  test("volumes_from does not hide the loss of a service's own anonymous volume", () => {
+    const services = { app: {}, db: { ...database, volumes: [], volumes_from: ['app:ro'] } };
+    const running = { a: [{ name: 'shop-app-1' }, { ...db, mounts: { '/data': anonymous } }] };
+    expect(refusalOf({ services, running, rollout: 'db' })).toMatch(
+      /anonymous volume \w+, and would no longer mount it/,
+    );
+  });
+
   test('the empty volume that Compose creates on other hosts is measured, and does not count', () => {
     const sample = {
       services: { db: { ...database, ...on('b') } },
