@@ -53,6 +53,9 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     return all.filter(({ code }) => code.startsWith('virtual_addresses'));
   };
   const nft = (commands: string): Promise<string> => host.sh(`printf '%s\\n' "$1" | nft -f -`, commands);
+  const rules = (): Promise<string> => host.sh('iptables -S DOCKER-USER');
+  const deleteLabelRule = (): Promise<string> =>
+    host.sh('iptables -D DOCKER-USER -m conntrack --ctstate DNAT -m connlabel --label 126 -j ACCEPT');
   const wget = (address: string): string =>
     `busybox timeout 5 busybox wget -Y off -qO- http://${address}/ 2>&1 || echo failed`;
   /** The switch is the other host. It calls the cluster port, as the table of a member would. */
@@ -164,7 +167,6 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
 
   test('a rollback to 0.3.0 and the upgrade from it lose no packet', async () => {
     const program = join((await earlierRelease('0.3.0')).directory, 'dist/portolan.js');
-    const rules = (): Promise<string> => host.sh('iptables -S DOCKER-USER');
     const rollBack = async (): Promise<void> => {
       await stopAgent();
       await startAgent({ program });
@@ -173,7 +175,7 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     expect(await callsDuring(rollBack)).toEqual({ results: [answer], dropped: 0 });
 
     // A host that has only ever run 0.3.0 has only its rule.
-    await host.sh('iptables -D DOCKER-USER -m conntrack --ctstate DNAT -m connlabel --label 126 -j ACCEPT');
+    await deleteLabelRule();
     const upgrade = async (): Promise<void> => {
       await stopAgent();
       await startAgent();
@@ -193,6 +195,9 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
   });
 
   test('after "nft flush ruleset", calls work, and the restart of Docker that the agent advises ends the problem', async () => {
+    // An agent that has never seen Docker's rules must also read the legacy table. The repair shows that it has seen them.
+    await deleteLabelRule();
+    await expect.poll(rules, patiently).toContain('connlabel');
     await nft('flush ruleset');
     await expect.poll(problems, patiently).toMatchObject(restartAdvice);
     expect([await calls(), await host.sh('cat /proc/net/ip_tables_names')]).toEqual([answered, '']);
