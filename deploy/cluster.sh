@@ -16,6 +16,7 @@ Usage: cluster.sh COMMAND [ARGUMENT...]
   uninstall HOST                  Remove a host's agent, data, secret and rules without leaving the cluster
   deploy [FILE]                   Deploy a Compose application to the hosts that its services list in x-hosts
   rollout FILE SERVICE [HOST...]  Deploy one service to the named hosts, or to those on which it runs
+  remove [FILE]                   Remove a Compose application's containers and networks from all hosts, and keep its volumes
   backup FILE                     Save a snapshot of the cluster's data. A failure leaves the file as it was
   rotate deploy|viewer            Replace a token, and revoke the previous one
   cli [-host=HOST] ARGUMENT...    Run a portolan command, by default on the first server that responds
@@ -26,6 +27,8 @@ deploy and rollout take Compose's options -f, -p, --profile, --env-file and --pr
   --force-recreate           Also replace the containers that have not changed
   --confirm-volumes=SERVICE  Let a service with a writable volume get another host or another volume
   --ignore-unlisted          Ignore the members of the cluster that the list of hosts lacks
+  --remove-orphans           Remove the services that are no longer in the file
+  --skip-host=HOST           Leave out a host that does not respond
 
 HOST is an SSH destination, such as 10.0.0.11 or admin@10.0.0.11. Environment variables:
 
@@ -541,7 +544,7 @@ cmd_rotate() {
 
 case ${1:-}:$# in
   setup:* | uninstall:2) ;;
-  add:[23] | upgrade:* | retire:2 | deploy:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
+  add:[23] | upgrade:* | retire:2 | deploy:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
     [ -s "$inventory" ] || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
     ;;
   -h:1 | --help:1 | help:1) usage && exit ;;
