@@ -17,6 +17,7 @@ import {
   leaderOutOfMemory,
   type NamedCaller,
   type Node,
+  nodeMaintenanceCheckId,
   type NodeService,
   serfHealthCheckId,
   type Unindexed,
@@ -557,7 +558,13 @@ export class AntiEntropy {
     const token = this.tokenOf(local);
     // The check is sent without its service. Sending the service would overwrite tags that another client has changed
     // in the catalog, which `EnableTagOverride` allows.
-    const rejection = await this.#attempt(() => this.#register({ Checks: [check] }, token));
+    const register = (each: string): Promise<CallError | undefined> =>
+      this.#attempt(() => this.#register({ Checks: [check] }, each));
+    let rejection = await register(token);
+    // Maintenance mode of the node must outlast the token that has enabled it, or the node would return to service.
+    if (id === nodeMaintenanceCheckId && isAclDenial(rejection) && this.#agentToken() !== token) {
+      if ((await register(this.#agentToken())) === undefined) rejection = undefined;
+    }
     if (rejection?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
       state.markServiceDirty(check.ServiceID);
       await this.#syncService(check.ServiceID);

@@ -748,6 +748,20 @@ describe('anti-entropy', () => {
     expect([state.removedServices.size, state.removedChecks.size]).toEqual([0, 0]);
   });
 
+  test("the node's maintenance mode outlasts its token, and other checks do not", async () => {
+    const acl = { user: () => 'user', files: () => 'files', agent: () => 'agent', accessorOf: async () => '' };
+    const { clock, servers, state, antiEntropy, problems } = setUp(0, { acl });
+    servers.reject = (_, { Token }) => (Token === 'expired' ? 'ACL not found' : undefined);
+    for (const id of ['_node_maintenance', 'disk']) {
+      const { check } = checkRegistration('n1', undefined, { id, ttlMs: 1 });
+      state.setCheck({ check, definition: undefined, token: 'expired', origin: 'api' });
+    }
+    antiEntropy.start();
+    await clock.advance(1);
+    expect([...servers.checks.keys()]).toEqual(['_node_maintenance']);
+    expect(problems.current).toMatchObject([{ code: 'registration_blocked', subject: 'check disk' }]);
+  });
+
   test('nothing is registered while another node has the same name', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     servers.reject = (method) =>
