@@ -12,7 +12,8 @@ Usage: cluster.sh COMMAND [ARGUMENT...]
   setup HOST...                   Create a cluster with 1, 3 or 5 servers
   add HOST [SECRET]               Add a host. SECRET is host (default), server or an invitation's name
   upgrade [HOST...]               Replace the agents one at a time, and apply changed settings
-  retire HOST                     Take a host out of the cluster, and uninstall its agent
+  retire [--confirm-data] HOST    Take a host out of the cluster, and uninstall its agent. A host that still holds an
+                                  application's data needs the option
   uninstall HOST                  Remove a host's agent, data, secret and rules without leaving the cluster
   deploy [FILE]                   Deploy a Compose application to the hosts that its services list in x-hosts
   rollout FILE SERVICE [HOST...]  Deploy one service to the named hosts, or to those on which it runs
@@ -41,15 +42,11 @@ END
 
 repository=$(cd "$(dirname "$0")/.." && pwd)
 directory=${PORTOLAN_CLUSTER_DIR:-$HOME/cluster}
-# Each line has a host and the name of its secret.
-inventory=$directory/hosts
 # The build does not use the tag `portolan`, because the workstation may be a host whose agent runs that image.
 image=${PORTOLAN_IMAGE:-portolan:next}
 timeout_s=${PORTOLAN_TIMEOUT:-120}
 drain_wait_s=${PORTOLAN_DRAIN_WAIT:-10}
 built_architecture=''
-# This comment marks the lines of a host's .env that fix its address.
-address_mark='# chosen by cluster.sh'
 
 say() { echo "==> $*" >&2; }
 die() {
@@ -57,16 +54,17 @@ die() {
   exit 1
 }
 
+# shellcheck source=deploy/cluster-directory.sh
+source "$repository/deploy/cluster-directory.sh"
+# shellcheck source=deploy/addresses.sh
+source "$repository/deploy/addresses.sh"
+# shellcheck source=deploy/application.sh
+source "$repository/deploy/application.sh"
+# shellcheck source=deploy/cli.sh
+source "$repository/deploy/cli.sh"
+
 # Usage: on HOST DOCKER_ARGUMENT...
 on() { docker -H "ssh://$1" "${@:2}"; }
-
-# Usage: hosts [SECRET]
-hosts() { awk -v secret="${1:-}" 'NF && (secret == "" || $2 == secret) { print $1 }' "$inventory"; }
-secret_of() { awk -v host="$1" '$1 == host { print $2; found = 1 } END { exit !found }' "$inventory"; }
-forget() { awk -v host="$1" '$1 != host' "$inventory" >"$inventory.new" && mv "$inventory.new" "$inventory"; }
-remember() { secret_of "$1" >/dev/null || echo "$1 $2" >>"$inventory"; }
-is_server() { [ "$(secret_of "$1")" = server ]; }
-require_member() { secret_of "$1" >/dev/null || die "$1 is not listed in $inventory"; }
 
 require_docker() {
   [[ $1 =~ ^([[:alnum:]_][[:alnum:]_.-]*@)?[[:alnum:]][[:alnum:]_.-]*$ ]] || die "'$1' is not of the form [USER@]HOST"
@@ -76,11 +74,11 @@ require_docker() {
 # Runs a shell script on a host, with arguments that need no quoting. Usage: shell_on HOST SCRIPT [ARGUMENT...]
 shell_on() { ssh -n "$1" "PATH=\$PATH:/usr/sbin:/sbin; set -- ${*:3}; $2"; }
 
-# Usage: agent HOST TOKEN_NAME PORTOLAN_ARGUMENT...
+# Usage: agent_with_token HOST TOKEN PORTOLAN_ARGUMENT...
 # The token is passed in the environment, because every user of a machine can read command lines.
-agent() {
-  CONSUL_HTTP_TOKEN=$(cat "$directory/secrets/$2.token") on "$1" exec -e CONSUL_HTTP_TOKEN portolan portolan "${@:3}"
-}
+agent_with_token() { CONSUL_HTTP_TOKEN=$2 on "$1" exec -e CONSUL_HTTP_TOKEN portolan portolan "${@:3}"; }
+# Usage: agent HOST TOKEN_NAME PORTOLAN_ARGUMENT...
+agent() { agent_with_token "$1" "$(read_token "$2")" "${@:3}"; }
 is_running() { on "$1" exec portolan portolan health >/dev/null 2>&1; }
 has_agent() { on "$1" exec portolan true >/dev/null 2>&1; }
 has_leader() { on "$1" exec portolan portolan health -leader >/dev/null 2>&1; }
@@ -98,7 +96,7 @@ first_server() {
 
 # Usage: node_name HOST TOKEN_NAME
 node_name() {
-  CONSUL_HTTP_TOKEN=$(cat "$directory/secrets/$2.token") on "$1" exec -e CONSUL_HTTP_TOKEN portolan node -e '
+  CONSUL_HTTP_TOKEN=$(read_token "$2") on "$1" exec -e CONSUL_HTTP_TOKEN portolan node -e '
     fetch("http://127.0.0.1:8500/v1/agent/self", { headers: { "X-Consul-Token": process.env.CONSUL_HTTP_TOKEN } })
       .then((response) => response.json()).then((self) => console.log(self.Config.NodeName))'
 }
@@ -106,11 +104,14 @@ node_name() {
 # Prints the name, address, status and type of each member that a server knows. Usage: members SERVER TOKEN_NAME
 members() { agent "$1" "$2" members | awk 'NR > 1 { print $1, $2, $3, $4 }'; }
 
-# Prints the names of the alive members that the list of hosts lacks. Usage: unlisted_members TOKEN_NAME [SERVER]
+# Prints the names of the alive members that the list of hosts lacks. A third argument counts as a host that it lacks.
+# Usage: unlisted_members TOKEN_NAME [SERVER [EXCEPT_HOST]]
 unlisted_members() {
   local server host names=' '
   server=${2:-$(first_server)} || exit
-  for host in $(hosts); do names+="$(node_name "$host" "$1" 2>/dev/null || true) "; done
+  for host in $(hosts); do
+    [ "$host" = "${3:-}" ] || names+="$(node_name "$host" "$1" 2>/dev/null || true) "
+  done
   members "$server" "$1" | awk -v names="$names" '$3 == "alive" && !index(names, " " $1 " ") { print $1 }'
 }
 
@@ -173,130 +174,11 @@ require_agent_directory() { require_docker "$1" && in_agent_directory "$1" : </d
 # Fails if a host has an agent whose secret differs from a file, which need not exist. Usage: require_secret HOST FILE
 require_secret() {
   local installed
-  installed=$(in_agent_directory "$1" '[ ! -e cluster.secret ] || cksum <cluster.secret' </dev/null)
+  installed=$(in_agent_directory "$1" '[ ! -e cluster.secret ] || LC_ALL=C tr -cd "!-~" <cluster.secret | cksum' </dev/null)
   [ -n "$installed" ] || return 0
   [ -e "$2" ] || die "$1 already has an agent, but $2 is missing. Restore that directory, or set PORTOLAN_CLUSTER_DIR."
-  [ "$installed" = "$(cksum <"$2")" ] ||
+  [ "$installed" = "$(visible_characters <"$2" | cksum)" ] ||
     die "$1 has an agent with another secret than $2. If it is a member, add it to $inventory. Otherwise, uninstall it."
-}
-
-is_private() {
-  [[ $1 =~ ^(10\.|192\.168\.|172\.(1[6-9]|2[0-9]|3[01])\.|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7])\.|f[cd]) ]]
-}
-
-# The scripts of the next functions are expanded on the host.
-# shellcheck disable=SC2016
-{
-  # Prints the address that a host's name has on another host, or else the one at which the workstation has logged in.
-  # A host's own name often stands for a loopback address, which is omitted. Usage: resolve ON_HOST HOST
-  resolve() {
-    local usable='!/^(127\.|::1)/ && !seen++ { print $1 }' address
-    address=$(shell_on "$1" 'getent ahostsv4 "$1" || getent ahosts "$1" || echo "$1" | grep -xE "[0-9.]+"' "${2#*@}" |
-      awk "$usable") || true
-    if [ -n "$address" ]; then echo "$address"; else shell_on "$2" 'echo "$SSH_CONNECTION"' | cut -d' ' -f3 | awk "$usable"; fi
-  }
-
-  is_own_address() { [[ $(shell_on "$1" 'ip route get "$1" 2>/dev/null' "$2") == local* ]]; }
-
-  # Prints the address from which a host sends to another address. Usage: source_address HOST ADDRESS
-  source_address() { shell_on "$1" 'ip route get "$1"' "$2" | sed -n 's/.* src \([^ ]*\).*/\1/p'; }
-
-  # Succeeds if one host finds the SSH server of another at an address. Usage: reaches FROM_HOST HOST ADDRESS
-  reaches() {
-    local keys='ssh-keyscan -T 3 -p "$1" "$2" 2>/dev/null | grep -v "^#" | cut -d" " -f2- | sort' port own
-    port=$(shell_on "$2" 'echo "${SSH_CONNECTION##* }"')
-    own=$(shell_on "$2" "$keys" "$port" "$(source_address "$2" "$3")")
-    [ -n "$own" ] && [ "$own" = "$(shell_on "$1" "$keys" "$port" "$3")" ]
-  }
-}
-
-# Prints the settings of a host from the workstation's files. It fails if there is no such file.
-workstation_settings() {
-  local path status=1
-  for path in "$directory/agent.env" "$directory/$1.env"; do
-    [ ! -e "$path" ] || { cat "$path" && echo && status=0; }
-  done
-  return $status
-}
-
-# Prints the settings of a host without the lines that fix its address. Usage: user_settings HOST INSTALLED_SETTINGS
-user_settings() { workstation_settings "$1" || sed "/$address_mark\$/d" <<<"$2"; }
-installed_settings() { in_agent_directory "$1" '[ ! -e .env ] || cat .env' </dev/null; }
-
-# Prints the address that PORTOLAN_ADVERTISE_ADDR or the key advertise_addr has in some settings.
-advertised_in() {
-  sed -nE -e "s/^(export +)?PORTOLAN_ADVERTISE_ADDR=[\"']?([0-9a-fA-F.:]*).*/\2/p" \
-    -e 's/^[^#]*advertise_addr[\\" ]*[=:][\\" ]*([0-9a-fA-F.:]+).*/\1/p' <<<"$1" | tail -n 1
-}
-
-# Prints the address at which the cluster knows a running server. Its name may stand for another one.
-member_address() {
-  local name
-  name=$(node_name "$1" viewer) || return
-  members "$1" viewer | awk -v name="$name" '$1 == name { sub(/:[0-9]+$/, "", $2); print $2 }' | tr -d '[]'
-}
-
-# Prints the lines that make an agent advertise one address and listen on one. Usage: address_lines ADVERTISE BIND
-address_lines() { printf '%s\n' "PORTOLAN_ADVERTISE_ADDR=$1 $address_mark" "PORTOLAN_BIND_ADDR=$2 $address_mark"; }
-
-# Prints the lines that fix a host's address to the one at which a server reaches it. With the word `named`, the others
-# join the host through its name. Usage: choose_address HOST SERVER [named]
-choose_address() {
-  local host=$1 server=$2 installed address named server_address='' source
-  local remedy="If the network is a VPN, start it. Otherwise, write PORTOLAN_ADVERTISE_ADDR=ADDRESS to $directory/$host.env."
-  installed=$(installed_settings "$host") || exit
-  address=$(advertised_in "$(user_settings "$host" "$installed")")
-  [ -n "${3:-}" ] || server_address=$(member_address "$server" 2>/dev/null) || true
-  [ -n "$server_address" ] || server_address=$(resolve "$host" "$server")
-  # A single server whose name is `localhost` detects its address itself.
-  [ -n "$address$server_address" ] || return 0
-  source=$(source_address "$host" "${server_address:-$address}") || die "$host has no route to $server. $remedy"
-
-  if [ -z "$address" ]; then
-    address=$source
-    named=$(resolve "$server" "$host")
-    if [ -z "$named" ] || [ "$named" = "$source" ]; then
-      :
-    elif [ -n "${3:-}" ] && is_own_address "$host" "$named"; then
-      address=$named
-    elif ! reaches "$server" "$host" "$source"; then
-      # The host is behind NAT, or a firewall blocks SSH between the hosts.
-      if ! is_private "$server_address" || { is_private "$named" && reaches "$server" "$host" "$named"; }; then
-        address=$named
-      elif [ -n "${3:-}" ]; then
-        die "$host does not have the address $named, and $server does not reach it there. $remedy"
-      fi
-    fi
-    if is_private "$server_address" && ! is_private "$address"; then
-      die "$host would reach $server_address from its public address $address. $remedy"
-    fi
-  fi
-
-  say "$host: the other hosts reach it at $address"
-  is_private "$address" || say "$host: that address is public, and calls are not encrypted. See docs/guides/private-network.md."
-  # Behind NAT, the agent listens on the address to which the router forwards. A private address that is only missing
-  # must not make it listen on a public one.
-  if is_own_address "$host" "$address" || ! is_private "$source"; then source=$address; fi
-  address_lines "$address" "$source"
-}
-
-# Prints a host's new .env. A setting of the user replaces the chosen address. Usage: new_settings HOST [ADDRESS_LINES]
-new_settings() {
-  local installed settings lines=${2:-} address overrides='bind_addr|PORTOLAN_BIND_ADDR'
-  installed=$(installed_settings "$1") || exit
-  settings=$(user_settings "$1" "$installed")
-  address=$(advertised_in "$settings")
-  if [ $# = 1 ]; then
-    lines=$(sed -n "/$address_mark\$/p" <<<"$installed")
-    if [ -n "$lines" ] && [ -n "$address" ] && [ "$address" != "$(advertised_in "$lines")" ]; then
-      lines=$(choose_address "$1" "$(hosts server | sed -n 1p)") || exit
-    fi
-  fi
-  # Only the agent knows the address of a template.
-  [ -n "$address" ] || overrides+='|advertise_addr'
-  ! grep -qE "^([^#]*[^#[:alnum:]_])?($overrides)([^[:alnum:]_]|\$)" <<<"$settings" || lines=''
-  [ -z "$lines" ] || echo "$lines"
-  printf '%s\n' "$settings"
 }
 
 # Copies standard input to the folder of a host's next agent. Usage: stage HOST FILE_NAME
@@ -313,13 +195,14 @@ stage_agent() {
     docker save "$image" | on "$host" load --quiet >/dev/null
     on "$host" tag "$image" portolan:next
   fi
-  stage "$host" cluster.secret <"$directory/secrets/$2.secret"
+  plain_text <"$directory/secrets/$2.secret" | stage "$host" cluster.secret
   stage "$host" compose.yaml <"$repository/compose/host/compose.yaml"
   stage "$host" .env <<<"$3"
   stage "$host" replace-agent.sh <"$repository/deploy/replace-agent.sh"
 }
 
-# Starts the staged agent. The host completes that even if the connection ends. Usage: replace_agent HOST [SECONDS]
+# Starts the staged agent. The host completes that even if the connection ends. With SECONDS, it returns to the running
+# agent unless the new one finds a leader within that time. Usage: replace_agent HOST [SECONDS]
 replace_agent() {
   say "$1: starting the agent"
   in_agent_directory "$1" "setsid flock . sh next/replace-agent.sh ${2:-} >replace.log 2>&1 &
@@ -327,12 +210,24 @@ replace_agent() {
     die "the new agent on $1 did not start. Correct the cause above, and run this command again."
 }
 
+# Gives the only host of a cluster a fixed address, at which a second one can join it. Its agent keeps its version.
+fix_address() {
+  local installed lines
+  installed=$(installed_settings "$1")
+  follows_network "$installed" || return 0
+  lines=$(choose_address "$1" "$1" named)
+  in_agent_directory "$1" 'rm -rf next' </dev/null
+  printf '%s\n' "$lines" "$(without_chosen_lines "$installed")" | stage "$1" .env
+  stage "$1" replace-agent.sh <"$repository/deploy/replace-agent.sh"
+  replace_agent "$1" "$timeout_s"
+}
+
 # An agent that already works is left alone, so that the command can be repeated.
 # Usage: join_host HOST SECRET SERVER [named]
 join_host() {
   local lines settings
   ! has_leader "$1" || return 0
-  lines=$(choose_address "$1" "${@:3}")
+  if [ "$1" = "$3" ]; then lines=$(single_server_lines "$1"); else lines=$(choose_address "$1" "${@:3}"); fi
   settings=$(new_settings "$1" "$lines")
   stage_agent "$1" "$2" "$settings"
   replace_agent "$1"
@@ -344,7 +239,7 @@ cmd_setup() {
   mkdir -p "$directory"
   touch "$inventory"
   for host; do
-    [ ! -s "$inventory" ] || is_server "$host" ||
+    ! has_hosts || is_server "$host" ||
       die "$directory belongs to a cluster with other servers. Use 'add', or set PORTOLAN_CLUSTER_DIR to a new directory."
     require_agent_directory "$host"
     # A listed server may have an older secret, which `cluster renew` has replaced.
@@ -371,13 +266,14 @@ cmd_setup() {
 cmd_add() {
   local host=$1 secret=${2:-host} listed server
   listed=$(secret_of "$host") || true
-  [ -e "$directory/secrets/$secret.secret" ] || die "$directory/secrets/$secret.secret does not exist"
+  require_secret_file "$secret"
   [ "${listed:-$secret}" = "$secret" ] || die "$host is listed with the secret $listed. Name that secret, or retire it first."
   # The secret of a single server would make the new server create a separate cluster.
   [ "$secret" != server ] || [ "$(hosts server | wc -l)" -gt 1 ] || die 'a cluster with one server cannot get another'
   require_agent_directory "$host"
   [ -n "$listed" ] || require_secret "$host" "$directory/secrets/$secret.secret"
   server=$(first_server "$host")
+  fix_address "$server"
   join_host "$host" "$secret" "$server"
   remember "$host" "$secret"
   await_doctor "$host"
@@ -396,19 +292,56 @@ require_other_servers() {
   [ -z "$failed" ] || die "the server $failed has failed. Repair it first, or run: cluster.sh cli force-leave -prune NODE"
 }
 
+# Usage: upgrade_agent HOST [SECONDS]
+upgrade_agent() {
+  local settings
+  settings=$(new_settings "$1")
+  stage_agent "$1" "$(secret_of "$1")" "$settings"
+  replace_agent "$@"
+}
+
+has_crashed() { [ "$(on "$1" inspect --format '{{.RestartCount}}' portolan)" -gt 0 ]; }
+has_leader_or_crashed() { has_leader "$1" || has_crashed "$1"; }
+
+# Replaces agents that have no leader. All of them start first, because a server may need the others for an election.
+repair_agents() {
+  local host
+  for host; do upgrade_agent "$host"; done
+  for host; do
+    say "$host: waiting for a leader"
+    if ! { await has_leader_or_crashed "$host" && has_leader "$host"; }; then
+      on "$host" logs --tail=20 portolan >&2 || true
+      die "the new agent on $host found no leader. Its log is above. It stays installed, because the previous one had no leader either."
+    fi
+  done
+}
+
 cmd_upgrade() {
-  local host settings targets=$* broken='' working='' unlisted
+  local host secret targets=$* broken_servers='' broken_clients='' working='' unlisted
   for host; do require_member "$host"; done
   for host in ${targets:-$(hosts)}; do
+    secret=$(secret_of "$host")
+    [ -n "$secret" ] || die "$inventory does not name the secret of $host. Write 'server' or 'host' after it."
+    require_secret_file "$secret"
     require_agent_directory "$host"
-    if has_leader "$host"; then working+=" $host"; else broken+=" $host"; fi
+    if has_leader "$host"; then
+      working+=" $host"
+    elif is_server "$host"; then
+      broken_servers+=" $host"
+    else
+      broken_clients+=" $host"
+    fi
   done
   # Broken agents come first, because a working server is not restarted while another one is down.
-  for host in $broken $working; do
+  # shellcheck disable=SC2086
+  {
+    repair_agents $broken_servers
+    repair_agents $broken_clients
+  }
+  for host in $broken_servers $broken_clients; do await_doctor "$host"; done
+  for host in $working; do
     require_other_servers "$host"
-    settings=$(new_settings "$host")
-    stage_agent "$host" "$(secret_of "$host")" "$settings"
-    replace_agent "$host" "$timeout_s"
+    upgrade_agent "$host" "$timeout_s"
     await_doctor "$host"
   done
   if [ $# = 0 ]; then
@@ -449,14 +382,57 @@ retire_client() {
   agent "$server" admin force-leave "$node"
 }
 
+# Succeeds only if a volume is known to be empty. The agent's image reads it, because the user need not be root.
+# Usage: is_empty_volume HOST VOLUME
+is_empty_volume() {
+  local files
+  files=$(on "$1" run --rm --pull=never --network=none --user=0 --security-opt=label=disable --label=SERVICE_IGNORE=true \
+    "--mount=type=volume,source=$2,target=/volume,readonly,volume-nocopy" --entrypoint=ls portolan -A /volume 2>/dev/null) &&
+    [ -z "$files" ]
+}
+
+# Describes the data of Compose applications on a host, with one line for each mount or volume.
+application_data() {
+  local label=com.docker.compose.project containers mounts='' volumes project volume
+  # These bind mounts only give access to the host. src/lib/data-mounts.ts has the same list.
+  local host_interface='^/(dev|proc|sys|run|var/run)(/|$)|^/etc/(localtime|timezone)$|[.]sock$'
+  local format='{{range .Mounts}}{{if .RW}}{{index $.Config.Labels "'$label'"}} {{$.Name}} {{.Type}} {{or .Name .Source}}
+{{end}}{{end}}'
+  containers=$(on "$1" ps --quiet --all "--filter=label=$label") || exit
+  # shellcheck disable=SC2086
+  [ -z "$containers" ] || mounts=$(on "$1" inspect --format "$format" $containers) || exit
+  volumes=$(on "$1" volume ls "--filter=label=$label" --format "{{.Label \"$label\"}} {{.Name}}") || exit
+  awk -v host_interface="$host_interface" '$1 != "portolan" {
+    source = substr($0, length($1 $2 $3) + 4)
+    if ($3 == "volume") print "  the volume " source " of the container " substr($2, 2)
+    if ($3 == "bind" && source !~ host_interface) print "  the path " source " of the container " substr($2, 2)
+  }' <<<"$mounts"
+  # Compose creates all volumes of a project on each of its hosts, so an empty one that no container writes is no data.
+  while read -r project volume; do
+    [[ -n $volume && $project != portolan && $mounts$'\n' != *" volume $volume"$'\n'* ]] || continue
+    is_empty_volume "$1" "$volume" </dev/null || echo "  the volume $volume of the project $project"
+  done <<<"$volumes"
+}
+
 cmd_retire() {
-  local host=$1
+  local argument host='' is_confirmed='' data
+  for argument; do
+    if [ "$argument" = --confirm-data ]; then is_confirmed=1; else host+=${host:+ }$argument; fi
+  done
+  [[ -n $host && $host != *' '* ]] || die 'retire needs one host, and its only option is --confirm-data'
   require_member "$host"
   if is_server "$host" && [ "$(hosts server | wc -l)" -le 3 ]; then
     die "$host is a server. Add its replacement first: cluster.sh add NEW_HOST server"
   fi
   require_agent_directory "$host"
   require_other_servers "$host"
+  if [ -z "$is_confirmed" ]; then
+    data=$(application_data "$host")
+    [ -z "$data" ] || die "$host still holds the data of applications:
+$data
+A deployment does not see the data of a retired host, and would start these services empty on another one. Move or delete
+the data first, or leave it on the host with: cluster.sh retire --confirm-data $host"
+  fi
   if ! is_running "$host"; then
     say "$host: the agent is not running. If it is listed as failed, run: cluster.sh cli force-leave -prune NODE"
   elif is_server "$host"; then
@@ -464,11 +440,20 @@ cmd_retire() {
   else
     retire_client "$host"
   fi
-  cmd_uninstall "$host"
+  remove_agent "$host"
 }
 
+# This command only warns about data, because it also removes a whole cluster.
 cmd_uninstall() {
+  local data
   require_docker "$1"
+  data=$(application_data "$1")
+  [ -z "$data" ] || say "$1: warning: this data of applications stays on the host, where no deployment will see it:
+$data"
+  remove_agent "$1"
+}
+
+remove_agent() {
   say "$1: removing the agent, its data, its secret and its rules"
   # shellcheck disable=SC2016
   in_agent_directory "$1" 'if [ -e cluster.secret ]; then
@@ -484,39 +469,6 @@ cmd_uninstall() {
   [ -z "$(container_directory "$1")" ] || die "the container portolan still exists on $1, but its files are missing"
   [ ! -e "$inventory" ] || forget "$1"
   say "$1 is no longer part of the cluster. Its other containers are still running."
-}
-
-# shellcheck source=deploy/application.sh
-source "$repository/deploy/application.sh"
-
-# The cluster commands need both the API and the secrets. They run here through a tunnel, so the CA's key stays here.
-cli_with_secrets() (
-  tunnel=$(mktemp -d)
-  trap 'ssh -q -S "$tunnel/control" -O exit "$1" || true; rm -r "$tunnel"' EXIT
-  ssh -fNM -S "$tunnel/control" -o ExitOnForwardFailure=yes -L "$tunnel/http:127.0.0.1:8500" "$1"
-  local_cli -v "$tunnel:/tunnel" -e CONSUL_HTTP_ADDR=unix:///tunnel/http -e CONSUL_HTTP_TOKEN "$image" "${@:2}"
-)
-
-cmd_cli() {
-  local host token=admin terminal=-i
-  if [[ $1 == -host=* ]]; then host=${1#-host=} && shift; else host=$(first_server); fi
-  require_member "$host"
-  # Root on a host can read the token, so a client agent never receives admin.token.
-  if ! is_server "$host"; then
-    token=deploy
-    if [ -n "${CONSUL_HTTP_TOKEN:-}" ] && grep -qsxF -f - "$directory/secrets/admin.token" <<<"$CONSUL_HTTP_TOKEN"; then
-      die "$host is not a server, so it must not receive admin.token. Unset CONSUL_HTTP_TOKEN, or omit -host."
-    fi
-  fi
-  CONSUL_HTTP_TOKEN=${CONSUL_HTTP_TOKEN:-$(cat "$directory/secrets/$token.token")}
-  export CONSUL_HTTP_TOKEN
-  if [ "${1:-}" = cluster ]; then
-    build_image "$host"
-    cli_with_secrets "$host" "$@"
-  else
-    [ ! -t 0 ] || [ ! -t 1 ] || terminal=-it
-    on "$host" exec "$terminal" -e CONSUL_HTTP_TOKEN portolan portolan "$@"
-  fi
 }
 
 cmd_backup() {
@@ -543,9 +495,10 @@ cmd_rotate() {
 }
 
 case ${1:-}:$# in
-  setup:* | uninstall:2) ;;
-  add:[23] | upgrade:* | retire:2 | deploy:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
-    [ -s "$inventory" ] || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
+  setup:* | uninstall:2) require_valid_inventory ;;
+  add:[23] | upgrade:* | retire:[23] | deploy:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
+    require_valid_inventory
+    has_hosts || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
     ;;
   -h:1 | --help:1 | help:1) usage && exit ;;
   *) usage >&2 && exit 1 ;;

@@ -4,7 +4,8 @@
 # session, so that a lost connection cannot leave the host without an agent.
 #
 # Usage: replace-agent.sh [SECONDS]
-# With SECONDS, the previous agent runs again unless the new one finds a leader within that time.
+# With SECONDS, the running agent is saved, and runs again unless the new one finds a leader within that time. cluster.sh
+# passes them only for a working agent. If the folder has only the file .env, the agent keeps its image and its secret.
 set -eu
 
 fail() {
@@ -26,19 +27,22 @@ await_leader() {
 # takes the tag portolan:installed.
 use_image() { docker tag "$1" portolan && docker tag "$1" portolan:installed; }
 
-# Only a working agent is saved, so that a repeated upgrade does not return to a broken one.
-if has_leader; then
+new_image=portolan:installed
+[ ! -e next/compose.yaml ] || new_image=portolan:next
+
+if [ $# = 1 ]; then
   docker tag "$(docker inspect --format '{{.Image}}' portolan)" portolan:previous || {
     echo 'The image of the running agent no longer exists, so a failed upgrade can restore only its settings.'
-    docker tag portolan:next portolan:previous
+    docker tag "$new_image" portolan:previous
   }
   touch .env
   tar -cf previous.tar compose.yaml cluster.secret .env
 fi
 
-mv next/cluster.secret next/compose.yaml next/.env .
+[ ! -e next/compose.yaml ] || mv next/cluster.secret next/compose.yaml .
+mv next/.env .
 rm -r next
-use_image portolan:next
+use_image "$new_image"
 if [ $# = 0 ]; then
   start
   exit
@@ -46,7 +50,6 @@ fi
 if start && await_leader "$1"; then exit; fi
 
 docker logs --tail=20 portolan || true
-[ -e previous.tar ] || fail 'The new agent found no leader, and there is no previous agent to return to.'
 tar -xf previous.tar
 use_image portolan:previous
 start

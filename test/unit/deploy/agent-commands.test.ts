@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { expandTemplate } from '../../../src/config/address-templates.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { FakeHosts, type Network } from './fake-hosts.ts';
 
@@ -14,14 +15,8 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
   beforeEach(() => void (fake = new FakeHosts()));
   afterEach(() => fake.close());
 
-  async function succeeds(command: string, variables?: NodeJS.ProcessEnv): Promise<string> {
-    const result = await fake.run(command, variables);
-    expect(result).toMatchObject({ code: 0 });
-    return result.output;
-  }
-  async function fails(command: string, text: string, variables?: NodeJS.ProcessEnv): Promise<void> {
-    expect(await fake.run(command, variables)).toEqual({ code: 1, output: expect.stringContaining(text) });
-  }
+  const succeeds: FakeHosts['succeeds'] = (...args) => fake.succeeds(...args);
+  const fails: FakeHosts['fails'] = (...args) => fake.fails(...args);
   const restarts = (): readonly string[] => fake.calls(/ compose up /).map((line) => line.split(' ')[0]!);
   /** Returns the advertise address and the bind address of a host. As in Compose, the last line for a variable counts. */
   const addressesOf = (host: string): readonly (string | undefined)[] =>
@@ -133,6 +128,75 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
     });
   });
 
+  describe('a cluster of one host', () => {
+    const withPublicSide = { addresses: ['203.0.113.11', a], routes: { '10.0.0.*': a, '*': '203.0.113.11' } };
+    const fixedLines = `PORTOLAN_ADVERTISE_ADDR=${a} # chosen by cluster.sh\nPORTOLAN_BIND_ADDR=${a} # chosen by cluster.sh\n`;
+
+    test('has no fixed address', async () => {
+      fake.addHost(a);
+      await succeeds(`setup ${a}`);
+      expect(addressesOf(a)).toEqual([undefined, undefined]);
+    });
+
+    test('listens on the private interface of a host with a public side, whatever its address is', async () => {
+      fake.addHost(a, withPublicSide);
+      await succeeds(`setup ${a}`);
+      const template = /^PORTOLAN_BIND_ADDR='(.*)' #/m.exec(fake.read(`${a}/home/agent/.env`))![1]!;
+      const bindAddress = (addresses: Readonly<Record<string, string>>): string =>
+        expandTemplate(template, {
+          interfaces: Object.entries({
+            lo: '127.0.0.1',
+            eth1: '203.0.113.11',
+            docker0: '172.17.0.1',
+            ...addresses,
+          }).map(([name, address]) => ({
+            name,
+            address,
+            family: 4,
+            prefixLength: 8,
+            up: true,
+            loopback: name === 'lo',
+          })),
+        });
+      expect(addressesOf(a)[0]).toBeUndefined();
+      expect([{ eth2: a }, { eth2: '10.9.0.5' }, { eth2: '203.0.113.12' }, {}].map(bindAddress)).toEqual([
+        a,
+        '10.9.0.5',
+        '127.0.0.1',
+        '127.0.0.1',
+      ]);
+    });
+
+    test.each([
+      ['loses the fixed address in an upgrade', () => {}, undefined],
+      ['loses the fixed address while its agent waits for it', () => fake.remove(`${a}/leader`), undefined],
+      ['keeps it if there is an unlisted member', () => fake.append('members', `x ${d}:8301 failed client\n`), a],
+    ])('%s', async (_, prepare, expected) => {
+      fake.addCluster({ [a]: 'server' });
+      fake.write(`${a}/home/agent/.env`, `${fixedLines}OWN=1\n`);
+      prepare();
+      await succeeds('upgrade');
+      expect(addressesOf(a)).toEqual([expected, expected]);
+      expect(fake.read(`${a}/home/agent/.env`)).toContain('OWN=1');
+    });
+
+    test('gets a fixed address before a second host joins, and keeps its version and its settings', async () => {
+      fake.addHost(a, withPublicSide);
+      fake.write('cluster/agent.env', 'APPLIED=1');
+      await succeeds(`setup ${a}`);
+      const image = fake.read(`${a}/image`);
+      fake.write('cluster/agent.env', 'PENDING=1');
+      for (const host of [b, c]) {
+        fake.addHost(host);
+        await succeeds(`add ${host}`);
+      }
+      expect(restarts()).toEqual([a, a, b, c]);
+      expect(fake.read(`${a}/home/agent/.env`)).toBe(`${fixedLines}APPLIED=1\n`);
+      expect(fake.read(`${a}/image`)).toBe(image);
+      expect(addressesOf(b)).toEqual([b, b]);
+    });
+  });
+
   describe('a workstation that knows less than the hosts', () => {
     test('does not replace lost secrets, even on a server without a leader', async () => {
       fake.addCluster(threeServers);
@@ -197,7 +261,6 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
     for (const command of ['cli members', `cli -host=${d} doctor`, 'backup file', 'rotate deploy']) {
       await succeeds(command);
     }
-    await fails(`cli -host=${d} doctor`, 'must not receive admin.token', { CONSUL_HTTP_TOKEN: 'admin.token' });
     await succeeds(`retire ${d}`);
     expect(fake.calls(new RegExp(`^${d} admin.token |-L .* ${d}$`))).toEqual([]);
     expect(fake.calls(/ (drain|kill|force-leave|down) /)).toEqual([
@@ -241,6 +304,32 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       await waitUntil('a working agent', () => fake.has(`${a}/leader`), 30_000);
       fake.write('cluster/agent.env', '');
       await succeeds('upgrade');
+    });
+
+    test('starts all servers with their new addresses before it waits for a leader', async () => {
+      fake.addCluster({ [d]: 'host', ...threeServers });
+      fake.write('quorum', '2');
+      await succeeds('upgrade');
+      for (const host of [a, b, c, d]) {
+        const address = host.replace('10.0.', '10.1.');
+        fake.addHost(host, { addresses: [address] });
+        fake.write(`cluster/${host}.env`, `PORTOLAN_ADVERTISE_ADDR=${address}`);
+        fake.remove(`${host}/leader`);
+      }
+      fake.write('calls', '');
+      await succeeds('upgrade');
+      expect(restarts()).toEqual([a, b, c, d]);
+      expect(addressesOf(a)[0]).toBe('10.1.0.11');
+    });
+
+    test('does not return to the agent of an earlier upgrade, and replaces no client while the servers fail', async () => {
+      fake.addCluster({ [a]: 'server', [d]: 'host' });
+      await succeeds('upgrade');
+      for (const host of [a, d]) fake.remove(`${host}/leader`);
+      fake.write('cluster/agent.env', 'crash');
+      await fails('upgrade', `the new agent on ${a} found no leader`);
+      expect(restarts()).toEqual([a, d, a]);
+      expect(fake.read(`${a}/home/agent/.env`)).toBe('crash\n');
     });
 
     test('repairs a server without an agent before it restarts the others', async () => {

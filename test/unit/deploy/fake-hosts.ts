@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { expect } from 'vitest';
 
 const script = join(import.meta.dirname, '../../../deploy/cluster.sh');
 
@@ -96,6 +97,20 @@ export class FakeHosts {
     for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk) => (output += chunk));
     const [code] = await once(child, 'close');
     return { code, output };
+  }
+
+  /** Runs a command that must succeed. @returns its output. */
+  async succeeds(command: string, variables?: NodeJS.ProcessEnv): Promise<string> {
+    const result = await this.run(command, variables);
+    expect(result).toMatchObject({ code: 0 });
+    return result.output;
+  }
+
+  /** Runs a command that must fail with a text. @returns its output. */
+  async fails(command: string, text: string, variables?: NodeJS.ProcessEnv): Promise<string> {
+    const result = await this.run(command, variables);
+    expect(result).toEqual({ code: 1, output: expect.stringContaining(text) });
+    return result.output;
   }
 
   close(): void {
