@@ -131,7 +131,8 @@ const tableText = (range: string): string => `table ${table} {
   map second_attempts { typeof ip saddr . tcp sport . tcp sequence : meta priority; flags dynamic, timeout; timeout 30s; size 65535; } # if retries
   set answered { typeof meta priority; flags dynamic, timeout; timeout 1s200ms; size 65535; }
   set avoided { typeof meta priority; flags dynamic, timeout; timeout 10s; size 65535; }
-  ct timeout one_second { protocol tcp; l3proto ip; policy = { syn_sent: 1 }; } # if retries
+  # An attempt is in the state syn_recv if "verify_container" has dropped its SYN-ACK.
+  ct timeout one_second { protocol tcp; l3proto ip; policy = { syn_sent: 1, syn_recv: 1 }; } # if retries
 
   # Sends the connection to the target in the priority. Without a target, the connection reaches the chain "refuse".
   chain translate {

@@ -29,6 +29,17 @@ describe.skipIf(namespacesSkipReason() !== undefined)('failover in the kernel', 
       expect(respondersOf(await call(from, address, 100))).toEqual(targets.slice(1).sort());
     });
 
+    // The table drops the SYN-ACK of a restarted local container in the same way, after conntrack has seen it.
+    test('loses no connection to a replica whose SYN-ACK is dropped on this host', async () => {
+      const { address, targets } = await lab.service(`restarted-${from}`, 3);
+      await lab.addRules(
+        lab.host,
+        'filter hook prerouting priority -160',
+        `ip saddr ${targets[0]!.split(':')[0]} drop`,
+      );
+      expect(respondersOf(await call(from, address, 100))).toEqual(targets.slice(1).sort());
+    });
+
     test('loses no connection while two of three replicas are dead', async () => {
       const { address, targets } = await lab.service(`two-dead-${from}`, 3);
       await lab.fail(targets.slice(1), 'drop');
