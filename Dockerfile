@@ -19,8 +19,8 @@ RUN chmod -R u=rwX,go=rX LICENSE dist docker && chmod 0755 docker/*.sh
 FROM ${NODE_IMAGE} AS agent
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
 # reap the orphaned processes of script checks. Virtual addresses need nft, iptables for their rule in Docker's chain
-# DOCKER-USER, and iproute2 for `bridge`. The base image's package managers are removed because they are unused and increase
-# the attack surface.
+# DOCKER-USER, and iproute2 for `ip` and `bridge`. The base image's package managers are removed because they are unused and
+# increase the attack surface.
 RUN set -e; \
     { command -v tini && command -v nft && command -v iptables && command -v bridge; } >/dev/null || { \
       apt-get update; \

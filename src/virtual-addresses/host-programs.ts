@@ -1,4 +1,4 @@
-/** Runs the programs with which the agent configures the kernel: nft, iptables and bridge. */
+/** Runs the programs with which the agent configures the kernel: nft, iptables, ip and bridge. */
 import type { ProcessRunner } from '../interfaces/index.ts';
 
 /** The timeout of a program, in ms. Loading the largest table takes a few seconds on a busy host. */
@@ -43,8 +43,8 @@ export class HostPrograms {
   }
 
   /** Returns only the program's standard output, in the middle of which a warning could otherwise appear. */
-  read(argv: readonly string[]): Promise<string> {
-    return this.#run(argv, shell('exec "$@" 2>/dev/null'));
+  read(argv: readonly string[], input?: string): Promise<string> {
+    return this.#run(argv, shell('exec "$@" 2>/dev/null'), input);
   }
 
   async #run(argv: readonly string[], wrapper: readonly string[], input?: string): Promise<string> {

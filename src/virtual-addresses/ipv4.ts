@@ -1,6 +1,9 @@
 /** Validates the addresses and ports that are written to the table. */
 import { type Cidr, cidrContains, formatIp, parseIp, portMax } from '../lib/index.ts';
 
+/** A route with a shorter prefix replaces the default route, as those of a VPN do. It names no real network. */
+export const networkPrefixMin = 8;
+
 /** Returns the canonical form of an IPv4 address, or undefined for any other text. */
 export function ipv4Of(text: string): string | undefined {
   const ip = parseIp(text);

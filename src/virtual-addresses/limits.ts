@@ -11,6 +11,9 @@ type Subject =
   | 'docker-filter'
   | 'docker-rules'
   | 'bridge-ports'
+  | 'routing'
+  | 'missing-route'
+  | 'protected-networks'
   | `datacenter ${string}`;
 
 export function reportLimit(

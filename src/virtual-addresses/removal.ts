@@ -1,6 +1,7 @@
 /** Removes everything that calls by name have put into the kernel. */
 import { removeAcceptRules } from './host/accept-rule.ts';
 import type { HostPrograms } from './host-programs.ts';
+import { Ip } from './routing/ip.ts';
 import { deleteCommands } from './table/commands.ts';
 import { bridgeTable, table } from './table/ruleset.ts';
 
@@ -22,5 +23,6 @@ export async function removeRules(programs: HostPrograms): Promise<void> {
   await remove(table);
   // A kernel that rejects the family has no such table.
   await remove(bridgeTable).catch(() => undefined);
+  await new Ip(programs).remove();
   await removeAcceptRules(programs);
 }

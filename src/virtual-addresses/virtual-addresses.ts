@@ -1,6 +1,6 @@
 /**
- * Connects the parts of calls by name: the names, this host's networks and containers, and the kernel's table. The table
- * stays in place when the agent stops, so connections do not depend on its process.
+ * Connects the parts of calls by name: the names, this host's networks and containers, and the kernel's table and routing
+ * rules. These stay in place when the agent stops, so connections do not depend on its process.
  */
 import { setMaxListeners } from 'node:events';
 import type { ShortNames, VirtualName, VirtualZone } from '../dns/index.ts';
@@ -18,6 +18,7 @@ import { NetworkRules, type NetworkRulesOptions } from './host/network-rules.ts'
 import { NameTable, type NameTableOptions } from './names/name-table.ts';
 import type { HostFacts } from './names/targets.ts';
 import { domainNameOf, type WatchedName } from './names/watched-name.ts';
+import { RoutingPolicy, type RoutingPolicyOptions } from './routing/routing-policy.ts';
 import { KernelTable, type KernelTableOptions } from './table/kernel-table.ts';
 import { Nft } from './table/nft.ts';
 
@@ -40,7 +41,8 @@ type PartOptions = CatalogReaderOptions &
   LocalContainersOptions &
   MemberAddressesOptions &
   NameTableOptions &
-  NetworkRulesOptions;
+  NetworkRulesOptions &
+  RoutingPolicyOptions;
 
 export interface VirtualAddressesOptions extends Omit<PartOptions, 'nft'> {
   /** `virtual_addresses.last_resort`. */
@@ -60,6 +62,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   readonly #catalog: CatalogReader;
   readonly #kernel: KernelTable;
   readonly #networkRules: NetworkRules;
+  readonly #routing: RoutingPolicy;
   readonly #containers: LocalContainers;
   readonly #names: NameTable;
   readonly #deadHosts: Readonly<Record<'local' | 'remote', DeadHosts<WatchedName>>>;
@@ -82,6 +85,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#catalog = catalog;
     this.#kernel = kernel;
     this.#networkRules = new NetworkRules(options, kernel);
+    this.#routing = new RoutingPolicy(options, kernel);
     this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
     // Several hosts of another datacenter may share one WAN address, so connections to it are never reset.
     this.#deadHosts = {
@@ -151,6 +155,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#networkRules.update();
     this.#isStarted = true;
     await this.#kernel.flushed();
+    await this.#routing.update(true);
     void this.#checkUntilStopped();
   }
 
@@ -263,6 +268,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     const isUsed = this.#names.size > 0 || this.#containers.hasPorts;
     if (isUsed || this.#kernel.needsRepair) await this.#kernel.repair();
     await this.#containers.update();
+    await this.#routing.update(isUsed);
     if (!this.#kernel.needsRepair) await this.#observeCalls();
   }
 

@@ -3,13 +3,11 @@ import type { ContainerNetworks } from '../../environment/index.ts';
 import type { ProblemReporter } from '../../interfaces/index.ts';
 import { type Cidr, cidrContains } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
-import { cidrText, outermost } from '../ipv4.ts';
+import { cidrText, networkPrefixMin, outermost } from '../ipv4.ts';
 import { reportLimit } from '../limits.ts';
 import { interfaceElements } from '../table/elements.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 
-/** A route with a shorter prefix replaces the default route, as those of a VPN do. It names no real network. */
-const networkPrefixMin = 8;
 /** An engine that is starting needs up to this long to respond, in ms. */
 const unknownNetworkGraceMs = 30_000;
 /** Docker turns forwarding on within this time after it has created its bridge, in ms. */

@@ -149,6 +149,11 @@ export class KernelTable {
     return this.#connections;
   }
 
+  /** The addresses of the targets and members. The list is the same object until one is added or removed. */
+  get addresses(): readonly string[] {
+    return this.#content.addresses;
+  }
+
   /** Returns the address and port of a target, unless it has been removed. */
   targetOf(number: number): string | undefined {
     return this.#content.targetOf(number);

@@ -276,6 +276,8 @@ const tableText = (range: string): string => `table ${table} {
     type filter hook forward priority -10
     ip daddr ${range} ip daddr != @real_networks iifname @containers goto record_and_refuse
     ip daddr ${range} ip daddr != @real_networks goto refuse
+    # A response would take the default route if the caller's network has been removed.
+    ct direction reply oifname != @containers ct original ip daddr @names drop
     ct label 126 oifname @containers meta l4proto @marked meta mark set meta mark | ${acceptMark} # if containers
   }
   # Refuses the untranslated packets of the host's programs. A packet that conntrack rejects has no direction.

@@ -11,6 +11,7 @@ export interface Changes {
 }
 
 const idOf = ({ set, key }: Element): string => `${set} ${key}`;
+const namesHost = ({ set }: Element): boolean => set === 'numbers' || set === 'members';
 
 export class TableContent {
   readonly #owned = new Map<string, readonly Element[]>();
@@ -20,6 +21,7 @@ export class TableContent {
   /** A number is never used again, so that the kernel's memory of a former target cannot apply to another one. */
   readonly #numbers = new Map<string, number>();
   #lastNumber = 0;
+  #addresses: readonly string[] | undefined;
 
   readonly numberOf: NumberOf = (key) => {
     if (!this.#numbers.has(key)) this.#numbers.set(key, ++this.#lastNumber);
@@ -28,6 +30,13 @@ export class TableContent {
 
   get owners(): readonly string[] {
     return [...this.#owned.keys()];
+  }
+
+  /** The addresses of the targets and members. The list is the same object until one is added or removed. */
+  get addresses(): readonly string[] {
+    return (this.#addresses ??= [...this.#wanted.values()]
+      .filter(({ element }) => namesHost(element))
+      .map(({ element }) => element.key.split(' ')[0]!));
   }
 
   elementsOf(owner: string): readonly Element[] {
@@ -73,6 +82,7 @@ export class TableContent {
     const id = idOf(element);
     const known = this.#wanted.get(id);
     if (!this.#outdated.has(id)) this.#outdated.set(id, known?.element);
+    if (known === undefined && namesHost(element)) this.#addresses = undefined;
     this.#wanted.set(id, { element, uses: (known?.uses ?? 0) + 1 });
   }
 
@@ -82,6 +92,7 @@ export class TableContent {
     if (--known.uses > 0) return;
     if (!this.#outdated.has(id)) this.#outdated.set(id, known.element);
     this.#wanted.delete(id);
+    if (namesHost(element)) this.#addresses = undefined;
     if (element.set === 'numbers') this.#numbers.delete(element.key);
   }
 }

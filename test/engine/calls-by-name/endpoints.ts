@@ -18,6 +18,7 @@ export interface Calls {
 const servers = new Map<string, Server>();
 /** What each server has received. */
 const received: string[] = [];
+const accepted = new Set<Socket>();
 let open: Socket | undefined;
 
 /** Resolves with what the server says, or with the code of the error. */
@@ -35,6 +36,7 @@ export const commands = {
       const [host, port] = target.split(':');
       const server = createServer((socket) => {
         socket.on('error', () => undefined).write(target);
+        accepted.add(socket.on('close', () => accepted.delete(socket)));
         socket.on('data', (data) => void received.push(String(data)));
       });
       await new Promise<void>((resolve) => server.listen({ host, port: Number(port), backlog: 4096 }, resolve));
@@ -44,6 +46,11 @@ export const commands = {
 
   close(targets: readonly string[]): void {
     for (const target of targets) servers.get(target)!.close();
+  },
+
+  /** Sends data on the connections that the servers have accepted. */
+  broadcast(): void {
+    for (const socket of accepted) socket.write('event');
   },
 
   received: (): readonly string[] => received,

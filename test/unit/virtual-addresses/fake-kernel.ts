@@ -3,6 +3,7 @@
  * connection through them. test/engine/calls-by-name/table.test.ts compares such predictions with the real kernel.
  */
 import type { ProcessResult, ProcessRunner } from '../../../src/interfaces/index.ts';
+import { FakeIp } from './fake-ip.ts';
 
 type Sets = Map<string, Map<string, string>>;
 
@@ -11,6 +12,7 @@ export class FakeKernel implements ProcessRunner {
   readonly batches: string[] = [];
   /** Every program that was started. */
   readonly commands: string[] = [];
+  readonly ip = new FakeIp();
   sets: Sets | undefined;
   ruleset = '';
   bridgeTable = '';
@@ -39,11 +41,17 @@ export class FakeKernel implements ProcessRunner {
     const result = { exitCode: 0, signal: null, outputBytesTotal: 0, timedOut: false };
     const batch = input === undefined ? undefined : Buffer.from(input).toString();
     // Several versions of nft cannot read the socket that Node.js provides.
-    const nftFailure = batch === undefined ? undefined : argv[0] === 'nft' ? 'Not a regular file' : this.reject(batch);
+    const nftFailure =
+      batch === undefined || program !== 'nft'
+        ? undefined
+        : argv[0] === 'nft'
+          ? 'Not a regular file'
+          : this.reject(batch);
     const failure = program.startsWith('iptables') ? this.rejectIptables(this.commands.at(-1)!) : nftFailure;
     if (typeof failure === 'object') return { ...result, output: new Uint8Array(), ...failure };
     try {
       if (failure !== undefined) throw new Error(failure);
+      if (program === 'ip') return { ...result, output: Buffer.from(this.ip.run(args, batch)) };
       if (program === 'nft') return { ...result, output: Buffer.from(this.#nft(args, batch)) };
       return { ...result, output: Buffer.from(program === 'bridge' ? this.#bridge() : this.#iptables(program, args)) };
     } catch (error) {

@@ -63,6 +63,7 @@ export class SimulatedHost {
 
   static async start(options: Partial<VirtualAddressesOptions> = {}): Promise<SimulatedHost> {
     const host = new SimulatedHost();
+    host.kernel.ip.mainTable = () => host.routes;
     await host.single.server.start();
     await host.restart(options);
     return host;
