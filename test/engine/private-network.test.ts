@@ -1,13 +1,16 @@
-// Follows the guide for hosts without a private network, and interrupts the tunnel while containers call each other.
-import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+// Follows the guide for hosts without a private network, and removes the tunnel and the firewall's rules while containers
+// stream data to each other.
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { isSoak } from '../helpers/settings.ts';
-import { Mesh, publicGateway, tunnelAddressOf } from './private-network/mesh.ts';
+import { Capture } from './private-network/capture.ts';
+import { Mesh } from './private-network/mesh.ts';
+import { describeRandomEvents } from './private-network/random-events.ts';
+import { allStream, hangingConnections, startStreams, streamedData, streamingMs } from './private-network/streams.ts';
+import { publicGateway, Tunnel } from './private-network/tunnel.ts';
 import { type Machine, Switch } from './production/machine.ts';
 import { pollCommand } from './support/poll-command.ts';
 import { exampleAddress } from './support/router.ts';
@@ -19,28 +22,16 @@ const recoveryMsMax = 180_000;
 const outageMs = 65_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
-interface CallerEvent {
-  readonly atMs: number;
-  readonly event: 'open' | 'response' | 'hang';
-  readonly instance?: string;
-}
-
 describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout }, () => {
-  const applicationData = `confidential-${randomUUID()}`;
+  const tunnel = new Tunnel('10.8.0');
   let build: BuildEngine;
   let outsider: Switch;
+  let capture: Capture;
   let mesh: Mesh;
 
   const onEachHost = <T>(action: (host: Machine) => Promise<T>): Promise<T[]> => Promise.all(mesh.hosts.map(action));
   const cli = (host: Machine, command: string): Promise<string> =>
-    mesh.workstation.type(`deploy/cluster.sh cli -host=${tunnelAddressOf(host)} ${command} 2>&1 || true`);
-
-  async function eventsOf(host: Machine, event: CallerEvent['event'], sinceMs = 0): Promise<readonly CallerEvent[]> {
-    const lines = (await host.docker('logs', 'caller')).split('\n').filter((line) => line !== '');
-    return lines
-      .map((line): CallerEvent => JSON.parse(line))
-      .filter((each) => each.event === event && each.atMs >= sinceMs);
-  }
+    mesh.workstation.type(`deploy/cluster.sh cli -host=${tunnel.addressOf(host)} ${command} 2>&1 || true`);
 
   async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
     await pollCommand(what, condition, recoveryMsMax).catch(async (error: Error) => {
@@ -51,73 +42,45 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
 
   async function untilAllCallEachOther(): Promise<void> {
     const sinceMs = Date.now();
-    const reachesAll = async (host: Machine): Promise<boolean> =>
-      new Set((await eventsOf(host, 'response', sinceMs)).map(({ instance }) => instance)).size === mesh.hosts.length;
-    await until('calls between all hosts', async () => (await onEachHost(reachesAll)).every(Boolean));
+    await until('calls between all hosts', () => allStream(mesh.hosts, sinceMs));
   }
 
-  /** Restarts the callers until open connections lead through the tunnel of a host, in both directions. */
-  async function openConnectionsThrough(tunnelHost: Machine): Promise<void> {
-    await onEachHost((host) =>
-      until(`open connections from ${host.name}`, async () => {
-        const sinceMs = Date.now();
-        await host.docker('restart', '--timeout=0', 'caller');
-        await until('open connections', async () => (await eventsOf(host, 'open', sinceMs)).length >= 6);
-        const opened = await eventsOf(host, 'open', sinceMs);
-        return opened.some(({ instance }) => (instance === tunnelHost.name) !== (host === tunnelHost));
-      }),
-    );
-  }
-
+  /** It also leaves open connections between all hosts for the next test. */
   async function expectPrivateCallsOnly(): Promise<void> {
     await untilAllCallEachOther();
-    expect(mesh.countCaptured(applicationData)).toBe(0);
-    expect((await onEachHost((host) => eventsOf(host, 'hang'))).flat()).toEqual([]);
+    expect(await capture.count(streamedData, mesh.hosts[0], mesh.hosts[1].address)).toEqual({});
+    expect(await hangingConnections(mesh.hosts)).toEqual([]);
     const url = 'http://127.0.0.1:8500/v1/catalog/service/echo';
     const instances = JSON.parse(await mesh.hosts[0].sh('curl -sSf --noproxy "*" "$1"', url)) as Record<
       string,
       string
     >[];
     expect(instances.map(({ Address, ServiceAddress }) => [Address, ServiceAddress])).toEqual(
-      mesh.hosts.map((host) => [tunnelAddressOf(host), tunnelAddressOf(host)]),
+      mesh.hosts.map((host) => [tunnel.addressOf(host), tunnel.addressOf(host)]),
     );
   }
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
     outsider = await Switch.create(publicGateway);
-    mesh = new Mesh(outsider, build.engine.host);
-    await mesh.startCapture();
+    mesh = new Mesh(outsider, tunnel, build.engine.host);
+    capture = new Capture();
+    await capture.start(outsider);
     await onEachHost(async (host) => {
       await host.boot();
-      await mesh.startTunnel(host);
+      await tunnel.start(host);
       await host.docker('import', join(repository, '.cache/base-images/busybox-1.36.tar'), 'busybox');
     });
     await mesh.workstation.type(mesh.workstation.commandsOf('guides/private-network.md', '3. '));
-
-    const script = readFileSync(join(import.meta.dirname, 'private-network/caller.mjs'), 'utf8');
-    const run = ['run', '--detach', '--restart=unless-stopped', '--stop-timeout=0', '--dns=172.17.0.1'];
-    await onEachHost(async (host) => {
-      const labels = ['--label=SERVICE_NAME=echo', '--label=SERVICE_CLUSTER_PORTS=7'];
-      const server = ['nc', '-ll', '-p', '7', '-e', 'sh', '-c', `echo ${host.name}; exec cat`];
-      await host.docker(...run, '--name=echo', '--init', ...labels, 'busybox', ...server);
-      const caller = ['--entrypoint=node', 'portolan', '--input-type=module', '-e', script, applicationData];
-      await host.docker(...run, '--name=caller', '--no-healthcheck', ...caller);
-    });
+    await onEachHost(startStreams);
     await untilAllCallEachOther();
   }, timeout);
 
   afterAll(async () => {
     await mesh?.close();
+    await capture?.remove();
     await build?.engine.close();
   }, timeout);
-
-  test('the capture shows data that one host sends to the public address of another', async () => {
-    const [from, to] = mesh.hosts;
-    await from.sh(`bash -c 'echo control-datagram >/dev/udp/${to.address}/9'`);
-    await until('the datagram in the capture', async () => mesh.countCaptured('control-datagram') > 0);
-    await expectPrivateCallsOnly();
-  });
 
   test('a fourth machine reaches no port of an agent', async () => {
     for (const host of mesh.hosts) {
@@ -127,17 +90,30 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
       const clusterPorts = (JSON.parse(services) as { ServicePort: number }[]).map(({ ServicePort }) => ServicePort);
       expect(await outsider.sh(scan, host.address, clusterPorts.join(' '))).toBe('22');
       const gossipSockets = await host.sh(`ss -Hlnu '( sport = 8301 or sport = 8302 )' | awk '{ print $4 }' | sort`);
-      expect(gossipSockets).toBe(`${tunnelAddressOf(host)}:8301\n${tunnelAddressOf(host)}:8302`);
+      expect(gossipSockets).toBe(`${tunnel.addressOf(host)}:8301\n${tunnel.addressOf(host)}:8302`);
     }
   });
 
-  // A connection that hangs after this test is reported in one of the following tests.
-  test('a recreated tunnel leaks no data', async () => {
-    const host = mesh.hosts[1];
-    await openConnectionsThrough(host);
-    await mesh.stopTunnel(host);
-    await sleep(5000);
-    await mesh.startTunnel(host);
+  // A connection that hangs after one of these tests is reported in a later one. Docker's rules on the first host stay
+  // flushed until its reboot.
+  test('neither a removed tunnel nor a flushed firewall leaks data', async () => {
+    const [flushed, disconnected] = mesh.hosts;
+    await flushed.sh('nft flush ruleset');
+    await tunnel.stop(disconnected);
+    await sleep(streamingMs);
+    await tunnel.start(disconnected);
+    await expectPrivateCallsOnly();
+  });
+
+  test('a host without its agent leaks no data when its tunnel is removed and its firewall is flushed too', async () => {
+    const [host] = mesh.hosts;
+    await host.docker('stop', 'portolan');
+    await tunnel.stop(host);
+    await sleep(streamingMs);
+    await host.sh('nft flush ruleset');
+    await sleep(streamingMs);
+    await tunnel.start(host);
+    await host.docker('start', 'portolan');
     await expectPrivateCallsOnly();
   });
 
@@ -145,12 +121,10 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
   if (isSoak)
     test('an outage of over a minute moves no service, leaks no data and leaves no connection hanging', async () => {
       const host = mesh.hosts[2];
-      const opened = await eventsOf(host, 'open');
-      expect(opened.filter(({ instance }) => instance !== host.name)).not.toEqual([]);
-      await mesh.stopTunnel(host);
+      await tunnel.stop(host);
       await sleep(outageMs);
       expect(await cli(host, 'doctor')).toContain("The agent's address 10.8.0.13 on wg0 is missing");
-      await mesh.startTunnel(host);
+      await tunnel.start(host);
       await expectPrivateCallsOnly();
     });
 
@@ -164,7 +138,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     const lookUp = (name: string): Promise<string> => host.sh('docker exec echo nslookup -type=a "$1" || true', name);
     await until('an outside name', async () => (await lookUp('www.example.org.')).includes(exampleAddress));
     expect(await lookUp('echo.virtual.consul.')).not.toMatch(/NXDOMAIN|^Name:/m);
-    await mesh.startTunnel(host);
+    await tunnel.start(host);
     await expectPrivateCallsOnly();
     expect(await host.docker('inspect', '--format={{.RestartCount}}', 'portolan')).toBe('0');
   });
@@ -177,7 +151,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     await until('all servers to work', isHealthy);
     const upgrade = mesh.workstation.type(`
       set -m
-      deploy/cluster.sh upgrade ${tunnelAddressOf(host)} 2>~/log &
+      deploy/cluster.sh upgrade ${tunnel.addressOf(host)} 2>~/log &
       until [ -e ~/interrupt ] || ! kill -0 $!; do sleep 0.1; done
       kill -KILL -$!`);
     await until('Compose to replace the agent', async () => {
@@ -190,3 +164,6 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     await expectPrivateCallsOnly();
   });
 });
+
+// In ordinary runs, this file and production.test.ts apply most of the events once.
+if (isSoak) describeRandomEvents(skipReason);

@@ -56,17 +56,25 @@ class Namespaces {
   }
 }
 
+/** A VPN that a machine starts at each boot. The machine's `address` is then the one in the VPN. */
+export interface Overlay {
+  lanAddressOf(machine: Machine): string;
+  start(machine: Machine): Promise<void>;
+}
+
 export class Switch {
   /** The address of the LAN's gateway and DNS server. It has no route to any other network. */
   readonly gateway: string;
+  readonly overlay: Overlay | undefined;
   readonly #namespaces: Namespaces;
 
-  private constructor(namespaces: Namespaces, gateway: string) {
+  private constructor(namespaces: Namespaces, gateway: string, overlay: Overlay | undefined) {
     this.#namespaces = namespaces;
     this.gateway = gateway;
+    this.overlay = overlay;
   }
 
-  static async create(gateway = '10.0.0.1'): Promise<Switch> {
+  static async create(gateway = '10.0.0.1', overlay?: Overlay): Promise<Switch> {
     const namespaces = await Namespaces.create();
     await namespaces.sh(`
       ip link set lo up
@@ -74,7 +82,7 @@ export class Switch {
       ip address add ${gateway}/24 dev lan
       ip link set lan up
       ${dnsmasq.join(' ')} '--local=/#/' --host-record=www.example.org,${exampleAddress} >/dev/null 2>&1 &`);
-    return new Switch(namespaces, gateway);
+    return new Switch(namespaces, gateway, overlay);
   }
 
   /** A process in the switch's network namespace. */
@@ -153,7 +161,9 @@ export class Machine {
   }
 
   async boot(): Promise<void> {
-    const { name, address, directory } = this.#options;
+    const { name, directory } = this.#options;
+    const { overlay } = this.#lan;
+    const address = overlay?.lanAddressOf(this) ?? this.address;
     const namespaces = (this.#namespaces = await Namespaces.create());
     writeFileSync(join(directory, 'pid'), String(namespaces.pid));
     await this.#lan.connect(name, namespaces.pid);
@@ -166,6 +176,7 @@ export class Machine {
       ip link set eth0 address 02:00:00:00:00:${address.split('.')[3]} up
       ip address add ${address}/24 dev eth0
       ip route add default via ${this.#lan.gateway}`);
+    await overlay?.start(this);
     await this.startDocker();
   }
 

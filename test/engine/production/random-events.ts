@@ -21,10 +21,18 @@ const caller = {
 /** Consecutive checks overlap by this time, in ms, because a call is logged only when it ends. */
 const overlapMs = 15_000;
 
+export interface RandomEventsOptions {
+  readonly seed: number;
+  readonly durationMs: number;
+  readonly moreEvents?: Readonly<Record<string, events.Event>>;
+  /** Is called after the recovery from each event. */
+  readonly check?: (title: string) => Promise<void>;
+}
+
 /** Returns the number of events, and the number of responses to the calls of the second caller. */
 export async function applyRandomEvents(
   deployment: Deployment,
-  { seed, durationMs }: { readonly seed: number; readonly durationMs: number },
+  { seed, durationMs, moreEvents, check }: RandomEventsOptions,
 ): Promise<{ readonly events: number; readonly responses: number }> {
   for (const host of deployment.hosts) {
     for (const [name, options] of Object.entries(neighbours)) await serve(host, name, ...options);
@@ -32,7 +40,7 @@ export async function applyRandomEvents(
   for (const host of deployment.hosts) await startCaller(host, caller);
 
   const random = new SeededRandom(seed);
-  const all = Object.entries(events);
+  const all = Object.entries({ ...events, ...moreEvents });
   const totals = { events: 0, responses: 0 };
   const answersSince = async (sinceMs: number): Promise<readonly Call[]> =>
     (await loggedCalls<Call>(deployment.hosts, caller.name, sinceMs)).filter(({ response }) => response !== undefined);
@@ -56,6 +64,8 @@ export async function applyRandomEvents(
     const shopCalls = await deployment.callsSince(startMs - overlapMs);
     const notFromShop = shopCalls.filter(({ instance }) => instance !== undefined && !instance.startsWith('shop-web '));
     assert.deepEqual(notFromShop, [], title);
+    await check?.(title);
+    console.log(`recovered from ${title}`);
     totals.responses += answers.filter(({ atMs }) => atMs >= startMs).length;
   }
   return totals;
