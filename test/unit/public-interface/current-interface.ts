@@ -20,6 +20,16 @@ function templateNamesOf(section: string): string[] {
   return captures(body, /^ {2}(\w+):/gm);
 }
 
+/** Returns the commands, options and variables in the usage of deploy/cluster.sh. */
+function clusterScriptNames(): Readonly<Record<string, readonly string[]>> {
+  const [usage = ''] = captures(textOf(['deploy/cluster.sh']), /^(Usage: cluster\.sh [^]*?)^END$/gm);
+  return {
+    'script-command': captures(usage, /^ {2}([a-z]+) /gm),
+    'script-option': captures(usage, /[ [](--?[a-z][a-z-]*)/g),
+    'script-variable': captures(usage, /^ {2}(PORTOLAN_\w+)/gm),
+  };
+}
+
 /** Returns one line for each entry, such as `flag kv get -recurse`. */
 export async function currentInterface(): Promise<string[]> {
   const [, [routes]] = Object.entries(sourceAndManualNames).find(([name]) => name.startsWith('HTTP routes'))!;
@@ -41,6 +51,7 @@ export async function currentInterface(): Promise<string[]> {
     parameter: captures(sourceText, /\bquery\.(?:get|has|all|bytes)\('([\w-]+)'\)/g),
     problem: Object.keys(problemKinds),
     route: routes.flatMap((route) => [route, ...parameters.get(route)!.map((name) => `${route} ?${name}`)]),
+    ...clusterScriptNames(),
     'template-output': templateNamesOf('Outputs'),
     'template-parameter': templateNamesOf('Parameters'),
   };
