@@ -9,7 +9,7 @@ export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';
-export { hasReusableHostPort } from './mapping/ports/host-port-reuse.ts';
+export { hasReusableHostPort, looksReusable } from './mapping/ports/host-port-reuse.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {
   type HostAddress,

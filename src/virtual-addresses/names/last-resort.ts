@@ -6,7 +6,7 @@ import type { VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
 import { readServiceMeta } from '../../lib/index.ts';
 import { type CheckServiceNode, serfHealthCheckId } from '../../model/index.ts';
-import { hasReusableHostPort } from '../../registrator/index.ts';
+import { hasReusableHostPort, looksReusable } from '../../registrator/index.ts';
 import { endpointText } from '../table/routes.ts';
 import type { Candidate, HostFacts } from './targets.ts';
 
@@ -33,13 +33,14 @@ export class LastResort {
       if (endpoint === undefined || !('address' in target)) return candidate;
       const { instance } = endpoint;
       const key = `${instance.Node.Node} ${endpointText(target)}`;
+      const isDead = host.isDead(target.address);
       const isOwned =
         !hasFailedNode(instance) ||
         ((earlier.get(key) ?? this.#wasOwned(instance, target, host, inherited)) &&
-          !host.isDead(target.address) &&
+          !isDead &&
           !host.members.isTakenFrom(instance.Node.Node, target.address));
       current.set(key, isOwned);
-      const isUsable = isOwned && endpoint.health === 'agent-failed' && hasStablePort(instance, target);
+      const isUsable = isOwned && !isDead && endpoint.health === 'agent-failed' && hasStablePort(instance, target);
       return isUsable ? { ...candidate, use: 'last-resort' } : candidate;
     });
   }
@@ -61,10 +62,12 @@ export class LastResort {
 export const hasFailedNode = ({ Checks }: CheckServiceNode): boolean =>
   Checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'critical');
 
-/** Returns whether Docker cannot have given the target's port or address to another container. */
+/** Returns whether neither Docker nor a scheduler is expected to give the target's port or address to another container. */
 function hasStablePort({ Node, Service }: CheckServiceNode, target: SocketAddress): boolean {
-  const { container, clusterPort } = readServiceMeta(Service.Meta);
+  const { container, containerPort, clusterPort } = readServiceMeta(Service.Meta);
   if (container === undefined) return true;
   if (clusterPort !== undefined) return target.port === clusterPort;
+  // A scheduler such as Nomad chooses a port itself, and Docker then reports it as fixed.
+  if (looksReusable(target.port, containerPort)) return false;
   return !hasReusableHostPort({ meta: Service.Meta ?? {}, port: Service.Port }) && target.address === Node.Address;
 }

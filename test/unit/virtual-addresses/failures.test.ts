@@ -49,8 +49,14 @@ describe('the last resort', () => {
     ['a port that Docker chose', { Port: 32_768, Meta: containerMeta('a', 80) }, []],
     [
       'a fixed port in the dynamic range',
-      { Port: 40_000, Meta: containerMeta('a', 80, { 'portolan-host-port': 'fixed' }) },
-      ['10.0.0.1:40000'],
+      { Port: 32_768, Meta: containerMeta('a', 80, { 'portolan-host-port': 'fixed' }) },
+      [],
+    ],
+    ['a fixed port below the dynamic range', { ...fixedPort, Port: 32_767 }, ['10.0.0.1:32767']],
+    [
+      "an ECS task's port with the container's own number",
+      { Port: 50_051, Meta: containerMeta('a', 50_051, { 'portolan-host-port': 'dynamic' }) },
+      [],
     ],
     ['a low dynamic port', { Port: 21_000, Meta: containerMeta('a', 80, { 'portolan-host-port': 'dynamic' }) }, []],
     ["a container's own address", { Port: 80, NodeAddress: '10.0.0.9', Meta: containerMeta('a', 80) }, []],
@@ -143,6 +149,15 @@ describe('the last resort', () => {
     await host.register('db', '10.0.0.1', restored);
     await host.setLocal([{ Service: 'web', Meta: containerMeta('a', 80), ...restored }], [{ serviceId: 'web' }]);
     expect([await host.targets('db'), await host.targets('web')]).toEqual([['10.0.0.1:3000'], ['172.17.0.2:80']]);
+  });
+
+  test('an instance that its returning agent has not yet compared is not used while its address is dead', async () => {
+    await host.register('db', '10.0.0.1', failed);
+    await host.lookUp('db');
+    host.responding.clear();
+    await host.clock.advance(12_000);
+    await host.register('web', '10.0.0.1', { Node: 'other', check: `${restoredCheckPrefix}web`, status: 'critical' });
+    expect(await host.targets('web')).toEqual([]);
   });
 
   test('a tagged name has none, and the setting turns it off', async () => {

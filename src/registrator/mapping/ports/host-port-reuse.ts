@@ -42,7 +42,8 @@ export function hostPortMeta(context: ContainerContext, port: ContainerPort, hos
   return isReusable ? 'dynamic' : 'fixed';
 }
 
-function looksReusable(hostPort: number, containerPort: number): boolean {
+/** Returns whether the port's number suggests that a program has chosen it. */
+export function looksReusable(hostPort: number, containerPort: number): boolean {
   return hostPort >= dynamicPortMin && hostPort !== containerPort;
 }
 
