@@ -14,3 +14,8 @@ test(
     if (!isOneSeed) expect(made).toEqual(new Set(changeKinds));
   },
 );
+
+test('a sole server keeps the sessions of its clients if the network is late after its restart', async () => {
+  // A seed that is divisible by three starts one server.
+  expect(await new MembershipSimulation(3).run(['lateNetwork'])).toContain('lateNetwork');
+});

@@ -110,6 +110,8 @@ export class MemberReconciler {
         formerMembers: this.#formerMembers,
         awaitsRejoins: this.#awaitsRejoins,
         isMember: (node) => this.#isMember(node),
+        hasLivePeer: () =>
+          this.#members().some(({ Name, Status }) => Name !== this.#nodeName && Status === memberStatus.alive),
         markFailed: (node) => this.#failFormerMember(node),
         remove: (node, hasLeft) => this.#removeFormerMember(node, hasLeft),
       },

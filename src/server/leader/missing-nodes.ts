@@ -2,9 +2,11 @@
  * Decides what happens to the catalog's nodes that are missing from the leader's gossip pool. A server that has
  * restarted knows no members, and gossip does not probe a member that it has forgotten.
  *
- * If this server remembers the node's gossip address, it probes the node, which then either rejoins or fails. Otherwise
- * silence proves nothing, because the catalog has no gossip port, and a restored node may belong to another cluster.
- * Such a node gets time to rejoin by itself.
+ * If this server remembers the node's gossip address, it probes the node until the node rejoins or is removed. Silence
+ * counts against the node only after another node has responded, because this server's own network may be down.
+ *
+ * Without that address, silence proves nothing, because the catalog has no gossip port, and a restored node may belong
+ * to another cluster. Such a node gets time to rejoin by itself.
  */
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 import { ConcurrencyLimiter, pacer } from '../../lib/index.ts';
@@ -16,6 +18,8 @@ import type { FormerMembers } from '../cluster-interface.ts';
 export const rejoinMs = 60_000;
 /** The shortest time for which a node must be silent before it counts as failed, in ms. It allows for two probes. */
 const silenceMsMin = 4_000;
+/** The same time after a late first response, in ms. A network that was down may return to the nodes some seconds apart. */
+const lateSilenceMsMin = 10_000;
 /** The timeout of one probe, in ms. It allows for one lost SYN. */
 const probeTimeoutMs = 2_000;
 /** The interval between reviews of the missing nodes, and between the probes of one node, in ms. */
@@ -29,6 +33,8 @@ interface MissingNode {
   readonly sinceMs: number;
   /** The earliest time at which the node is removed, in monotonic ms. */
   removableAtMs: number;
+  /** Since when the node's silence counts against it, in monotonic ms. */
+  silentSinceMs: number | undefined;
   isProbing: boolean;
 }
 
@@ -39,6 +45,8 @@ interface MissingNodesDeps {
   /** It is undefined if the server has no gossip pool. */
   readonly formerMembers: FormerMembers | undefined;
   readonly isMember: (node: Node) => boolean;
+  /** Returns whether gossip lists a live member other than this server. */
+  readonly hasLivePeer: () => boolean;
   /** Returns true during the first {@link rejoinMs} after the server's start or a restore. */
   readonly awaitsRejoins: () => boolean;
   readonly markFailed: (node: Node) => Promise<void>;
@@ -52,6 +60,8 @@ export class MissingNodes {
   readonly #nodes = new Map<string, MissingNode>();
   readonly #probes = new ConcurrencyLimiter(probesMax);
   #isReviewing = false;
+  /** When this leader first heard from another node, in monotonic ms. */
+  #firstContactMs: number | undefined;
 
   /** @param signal Aborts when the leadership ends. */
   constructor(deps: MissingNodesDeps, signal: AbortSignal) {
@@ -64,17 +74,24 @@ export class MissingNodes {
     const sinceMs = this.#deps.clock.monotonicMs();
     for (const node of nodes) {
       if (this.#nodes.has(node.Node)) continue;
-      // The previous leader may have heard of a new member a moment before this one.
-      const removableAtMs = sinceMs + (this.#healthOf(node) === 'passing' ? silenceMsMin : 0);
-      this.#nodes.set(node.Node, { node, sinceMs, removableAtMs, isProbing: false });
+      const removableAtMs = sinceMs + this.#removalDelayMs(node);
+      this.#nodes.set(node.Node, { node, sinceMs, removableAtMs, silentSinceMs: undefined, isProbing: false });
     }
     if (!this.#isReviewing) void this.#reviewAll();
   }
 
+  #removalDelayMs(node: Node): number {
+    // The previous leader may have marked the node as failed only a moment ago.
+    if (this.#deps.formerMembers?.hasAddress(node.Node) === true) return rejoinMs;
+    // The previous leader may have heard of a new member a moment before this one.
+    return this.#healthOf(node) === 'passing' ? silenceMsMin : 0;
+  }
+
   async #reviewAll(): Promise<void> {
-    const { clock, logger } = this.#deps;
+    const { clock, logger, hasLivePeer } = this.#deps;
     this.#isReviewing = true;
     while (this.#nodes.size > 0 && !this.signal.aborted) {
+      if (hasLivePeer()) this.#firstContactMs ??= clock.monotonicMs();
       const yieldIfDue = pacer(clock);
       for (const missing of this.#nodes.values()) {
         if (this.signal.aborted) break;
@@ -91,20 +108,19 @@ export class MissingNodes {
   async #review(missing: MissingNode): Promise<void> {
     const { clock, formerMembers, awaitsRejoins, remove } = this.#deps;
     const { node } = missing;
-    if (missing.isProbing) return;
     if (!this.#isMissing(node)) {
       this.#nodes.delete(node.Node);
       return;
     }
-    if (this.#healthOf(node) === 'passing' && formerMembers?.hasAddress(node.Node) === true) {
-      void this.#probe(missing, formerMembers);
-      return;
-    }
+    const hasAddress = formerMembers?.hasAddress(node.Node) === true;
     const hasLeft = formerMembers?.hasLeft(node.Node) === true;
-    if (!hasLeft && (awaitsRejoins() || clock.monotonicMs() < missing.removableAtMs)) return;
-    // If the removal fails, the next full reconciliation reports the node again.
-    this.#nodes.delete(node.Node);
-    await remove(node, hasLeft);
+    const mustFailFirst = hasAddress && this.#healthOf(node) === 'passing';
+    const isOverdue = !awaitsRejoins() && clock.monotonicMs() >= missing.removableAtMs;
+    if (!mustFailFirst && (hasLeft || isOverdue)) {
+      // If the removal fails, the next full reconciliation reports the node again.
+      this.#nodes.delete(node.Node);
+      await remove(node, hasLeft);
+    } else if (hasAddress && !missing.isProbing) void this.#probe(missing, formerMembers);
   }
 
   async #probe(missing: MissingNode, formerMembers: FormerMembers): Promise<void> {
@@ -112,10 +128,9 @@ export class MissingNodes {
     const { node } = missing;
     missing.isProbing = true;
     try {
-      const responds = await this.#probes.run(() => this.#responds(node, formerMembers));
-      // An agent that responds but cannot join, such as one that has moved to another datacenter, is not a member either.
-      const isAwaited = responds && clock.monotonicMs() < missing.sinceMs + rejoinMs;
-      if (isAwaited || !this.#isMissing(node)) return;
+      await this.#probes.run(() => this.#reconnect(missing, formerMembers));
+      if (!this.#isMissing(node) || this.#healthOf(node) !== 'passing') return;
+      if (clock.monotonicMs() < this.#failsAtMs(missing, formerMembers)) return;
       missing.removableAtMs = clock.monotonicMs() + rejoinMs;
       await markFailed(node);
     } catch (error) {
@@ -125,15 +140,28 @@ export class MissingNodes {
     }
   }
 
-  async #responds(node: Node, formerMembers: FormerMembers): Promise<boolean> {
+  /** Tries once to reconnect to the node, and records its response or its silence. */
+  async #reconnect(missing: MissingNode, formerMembers: FormerMembers): Promise<void> {
     const { clock } = this.#deps;
-    const deadlineMs = clock.monotonicMs() + Math.max(silenceMsMin, formerMembers.suspicionMs);
-    while (this.#isMissing(node) && clock.monotonicMs() < deadlineMs) {
-      const nextProbeMs = clock.monotonicMs() + intervalMs;
-      if (await formerMembers.reconnect(node.Node, probeTimeoutMs)) return true;
-      await sleep(clock, Math.max(0, nextProbeMs - clock.monotonicMs()));
+    const { node } = missing;
+    if (!this.#isMissing(node)) return;
+    const startMs = clock.monotonicMs();
+    if (await formerMembers.reconnect(node.Node, probeTimeoutMs)) {
+      this.#firstContactMs ??= clock.monotonicMs();
+      missing.silentSinceMs = undefined;
+    } else if (this.#firstContactMs !== undefined) {
+      missing.silentSinceMs ??= Math.max(startMs, this.#firstContactMs);
+    } else if (formerMembers.hasLeft(node.Node)) {
+      // With `force-leave`, the operator has confirmed that the fault is the node's.
+      missing.silentSinceMs ??= startMs;
     }
-    return false;
+  }
+
+  #failsAtMs({ sinceMs, silentSinceMs }: MissingNode, { suspicionMs }: FormerMembers): number {
+    // This also applies to an agent that responds but cannot join, such as one that has moved to another datacenter.
+    if (silentSinceMs === undefined) return sinceMs + Math.max(rejoinMs, suspicionMs);
+    const wasNetworkLate = this.#firstContactMs !== undefined && this.#firstContactMs > sinceMs + probeTimeoutMs;
+    return silentSinceMs + Math.max(wasNetworkLate ? lateSilenceMsMin : silenceMsMin, suspicionMs);
   }
 
   #isMissing(node: Node): boolean {

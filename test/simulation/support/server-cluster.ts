@@ -113,6 +113,8 @@ export class ServerCluster {
   readonly #members = new Map<string, Member>();
   /** The client agents that have died before gossip has noticed it. */
   readonly #deadClients = new Set<Member>();
+  /** The names of the running client agents that no server can reach. Only a server that starts later is affected. */
+  readonly unreachableClients = new Set<string>();
   failure: Error | undefined;
   /** Called after a fatal error in Raft, after which a real server exits. */
   onFailure: (machine: Machine, error: Error) => void = (_, error) => (this.failure ??= error);
@@ -173,7 +175,8 @@ export class ServerCluster {
 
   #discover(process: Process, member: Member, isFirstStart: boolean): void {
     process.clock.after(this.#discoveryMs!(member, isFirstStart), () => {
-      if (!process.known!.has(member.Name)) notify(process, this.#members.get(member.Name)!);
+      if (this.unreachableClients.has(member.Name)) this.#discover(process, member, isFirstStart);
+      else if (!process.known!.has(member.Name)) notify(process, this.#members.get(member.Name)!);
     });
   }
 
@@ -254,18 +257,22 @@ export class ServerCluster {
     return { clock, log, server, node, store, known };
   }
 
-  /** Pings a member. If it responds, the server joins it, and thereby hears of all live members. */
+  /** Pings a member. If it responds, the server joins it, and thereby hears of all reachable members. */
   async #reconnect(from: Machine, name: string, address: string | undefined, timeoutMs: number): Promise<boolean> {
     const process = from.process!;
     const member = this.#members.get(name)!;
     const isRunning = this.machines.some((each) => each.name === name)
       ? this.alive.some((each) => each.name === name)
       : member.Status === memberStatus.alive && !this.#deadClients.has(member);
-    const responds = isRunning && member.Addr === address;
+    const isReachable = ({ Name }: Member): boolean => !this.unreachableClients.has(Name);
+    const responds = isRunning && member.Addr === address && isReachable(member);
     // A dead host either refuses the connection or stays silent.
     await sleep(process.clock, responds || this.random.next() < 0.5 ? delayMs : timeoutMs);
-    if (responds) for (const each of this.members) if (process.known?.has(each.Name) === false) notify(process, each);
-    return responds;
+    if (!responds) return false;
+    for (const each of this.members.filter(isReachable)) {
+      if (process.known?.has(each.Name) === false) notify(process, each);
+    }
+    return true;
   }
 
   /** Kills a client agent. The servers that have heard of it notice that after the usual delay. */

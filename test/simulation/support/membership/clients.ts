@@ -57,6 +57,20 @@ export class Clients {
     return { name: client.name, restart: () => this.#start(client) };
   }
 
+  /** Cuts all clients off from the servers that start afterwards. @returns their names. */
+  cutOff(): readonly string[] {
+    for (const client of this.#clients) {
+      this.#stopDuplicate(client);
+      this.#cluster.unreachableClients.add(client.name);
+    }
+    return this.#clients.map(({ name }) => name);
+  }
+
+  /** Gives every client a new session, as its application would after the node has failed. */
+  async replaceSessions(): Promise<void> {
+    for (const client of this.#clients) await this.#createSession(client);
+  }
+
   /** Starts or stops a second host that claims a client's name. */
   toggleDuplicate(): string {
     const client = this.#pick();
@@ -86,8 +100,13 @@ export class Clients {
     const leader = await cluster.waitForLeader();
     const Service = { ...emptyService, ID: 'app', Service: 'app' };
     await cluster.call(leader, 'Catalog.Register', { Node, ID, Address, Service });
-    const Session = { Node, NodeChecks: ['serfHealth'] };
-    client.session = await cluster.call(leader, 'Session.Apply', { Op: 'create', Session });
+    await this.#createSession(client);
+  }
+
+  async #createSession(client: Client): Promise<void> {
+    const leader = await this.#cluster.waitForLeader();
+    const Session = { Node: client.name, NodeChecks: ['serfHealth'] };
+    client.session = await this.#cluster.call(leader, 'Session.Apply', { Op: 'create', Session });
   }
 
   /** A running duplicate could rightly take the name while the client is stopped. */

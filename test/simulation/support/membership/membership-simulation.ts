@@ -1,6 +1,7 @@
 // Runs a random history of routine changes on one to five servers, with the autopilot policy of a secure cluster. After
 // each change, every running server must become a voter, no dead voter may outlast its replacement, and no client may
-// have lost its service or its session. A client that dies together with servers must fail within a limit.
+// have lost its service or its session. A client that dies together with servers must fail within a limit. Only
+// servers that hear each other but not the clients may end a session.
 import { nsPerMs } from '../../../../src/lib/index.ts';
 import { autopilotDefaults } from '../../../../src/model/index.ts';
 import { quorumOf, raftOptions, suffrage } from '../../../../src/raft/index.ts';
@@ -21,6 +22,11 @@ const reconciliationMs = 65_000;
  */
 const deadClientHealthyMsMax = 14_000;
 const samplingMs = 500;
+/** The longest time from an election until a late network reaches the first client, and then the next one, in ms. */
+const lateNetworkMsMax = 40_000;
+const networkSpreadMsMax = 6_000;
+/** The time in which a leader must restore a failed client that responds again, in ms. It covers one unanswered probe. */
+const recoveryMs = 3_500;
 /** The longest time until a server that has just started hears of another server, and of a client, in ms. */
 const serverDiscoveryMs = 2_000;
 const clientDiscoveryMs = 45_000;
@@ -36,6 +42,7 @@ export const changeKinds = [
   'replace',
   'restart',
   'powerCut',
+  'lateNetwork',
   'renameClient',
   'duplicateName',
 ] as const;
@@ -67,10 +74,11 @@ export class MembershipSimulation {
   }
 
   /**
+   * @param kinds The changes from which the history is drawn.
    * @returns the kinds of the changes that were made.
    * @throws Error with the seed and the history if a rule is violated.
    */
-  async run(): Promise<readonly ChangeKind[]> {
+  async run(kinds: readonly ChangeKind[] = changeKinds): Promise<readonly ChangeKind[]> {
     const cluster = this.#cluster;
     const made: ChangeKind[] = [];
     try {
@@ -79,7 +87,7 @@ export class MembershipSimulation {
       await cluster.waitForLeader();
       for (let count = 0; count < 2; count++) await this.#clients.add();
       while (made.length < changesPerRun) {
-        const kind = this.#pick(changeKinds);
+        const kind = this.#pick(kinds);
         if (!(await this[kind]())) continue;
         made.push(kind);
         await this.#settle();
@@ -159,7 +167,7 @@ export class MembershipSimulation {
     const { name, restart } = this.#clients.kill();
     this.#record(`client ${name} dies`);
     let healthyMs = 0;
-    const isHealthy = () => cluster.leader?.process!.store.nodeCheck(name, 'serfHealth')?.Status === 'passing';
+    const isHealthy = () => this.#isHealthy(name);
     const sample = () => {
       if (isHealthy()) healthyMs += samplingMs;
       sampler = cluster.clock.after(samplingMs, sample);
@@ -181,6 +189,32 @@ export class MembershipSimulation {
     return true;
   }
 
+  /** Restarts all servers while the clients are cut off. The network then returns to one client after another. */
+  async lateNetwork(): Promise<boolean> {
+    const cluster = this.#cluster;
+    const isSole = cluster.alive.length === 1;
+    const names = this.#clients.cutOff();
+    this.#record('the clients are cut off');
+    await this.#restart(cluster.alive);
+    await cluster.waitForLeader();
+    if (this.#chance(0.4)) {
+      await this.#pause(10_000);
+      if (cluster.leader !== undefined) await this.#restart([cluster.leader]);
+      await cluster.waitForLeader();
+    }
+    await this.#pause(lateNetworkMsMax);
+    for (const name of names) {
+      this.#record(`the network returns to client ${name}`);
+      cluster.unreachableClients.delete(name);
+      await cluster.clock.advance(recoveryMs);
+      if (!this.#isHealthy(name)) throw new Error(`the client ${name} responds but is not healthy`);
+      await this.#pause(networkSpreadMsMax - recoveryMs);
+    }
+    // Servers that hear each other cannot tell these clients from dead ones.
+    if (!isSole) await this.#clients.replaceSessions();
+    return true;
+  }
+
   async renameClient(): Promise<boolean> {
     this.#record(await this.#clients.rename());
     return true;
@@ -189,6 +223,10 @@ export class MembershipSimulation {
   duplicateName(): boolean {
     this.#record(this.#clients.toggleDuplicate());
     return true;
+  }
+
+  #isHealthy(name: string): boolean {
+    return this.#cluster.leader?.process!.store.nodeCheck(name, 'serfHealth')?.Status === 'passing';
   }
 
   /** The number of further servers that may fail. */

@@ -226,8 +226,14 @@ describe('the catalog', () => {
 
     test('a missing node fails although gossip lists a failed host with its name in another case', async () => {
       awaitsRejoins = true;
-      await reconcileAll(() => [named('web', 8, failed)]);
+      await reconcileAll(() => [named('web', 8, failed), clientMember(1)]);
       expect([store.node('web')?.ID, statusOf('web')]).toEqual([idOf(7), 'critical']);
+    });
+
+    test('a missing node stays healthy while gossip lists only the leader and failed members', async () => {
+      awaitsRejoins = true;
+      await reconcileAll(() => [serverMember(1), named('web', 8, failed)]);
+      expect([store.node('web')?.ID, statusOf('web')]).toEqual([idOf(7), 'passing']);
     });
 
     test('a host that returns with its name in another case is renamed together with its health check', async () => {

@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { sleep } from '../../../../src/interfaces/index.ts';
 import { reconcileMember } from '../../../../src/server/leader/member-to-catalog.ts';
 import { MissingNodes } from '../../../../src/server/leader/missing-nodes.ts';
@@ -13,10 +13,12 @@ let store: StateStore;
 let clock: VirtualClock;
 let members: Set<string>;
 let left: Set<string>;
+/** The running nodes that the network does not reach. */
+let unreachable: Set<string>;
 let probes: { total: number; open: number; openMax: number };
 
 beforeEach(() => {
-  [store, members, left] = [new StateStore(), new Set(), new Set()];
+  [store, members, left, unreachable] = [new StateStore(), new Set(['another server']), new Set(), new Set()];
   clock = new VirtualClock({ drain: drainUntilNextTick });
   probes = { total: 0, open: 0, openMax: 0 };
 });
@@ -28,10 +30,12 @@ function write(name: string, status: 'alive' | 'failed' | 'left'): void {
 async function reconnect(name: string, timeoutMs: number): Promise<boolean> {
   probes.total++;
   probes.openMax = Math.max(probes.openMax, ++probes.open);
-  await sleep(clock, name.startsWith('silent') ? timeoutMs : 1);
+  const isSilent = name.startsWith('silent') || unreachable.has(name);
+  await sleep(clock, isSilent ? timeoutMs : 1);
   probes.open--;
-  if (name === 'running') members.add(name);
-  return name === 'running' || name === 'unjoinable';
+  if (isSilent || name === 'refusing') return false;
+  if (name !== 'unjoinable') members.add(name);
+  return true;
 }
 
 /** Starts a term of leadership on a server that started at time 0. */
@@ -49,6 +53,7 @@ function elect(suspicionMs = 4_000): AbortController {
         reconnect,
       },
       isMember: ({ Node }) => members.has(Node),
+      hasLivePeer: () => members.size > 0,
       awaitsRejoins: () => clock.monotonicMs() < 60_000,
       markFailed: async ({ Node }) => write(Node, 'failed'),
       remove: async ({ Node }) => write(Node, 'left'),
@@ -96,15 +101,104 @@ test('a longer suspicion timeout of gossip also applies to a missing node', asyn
   expect(healthOf('silent')).toBe('critical');
 });
 
-test('a second election neither probes a failed node again nor extends the wait for an unknown one', async () => {
-  for (const name of ['silent', 'unknown']) write(name, 'alive');
+test('a second election does not extend the wait for a node without an address', async () => {
+  write('unknown', 'alive');
   const first = elect();
   await clock.advance(50_000);
   first.abort();
-  const { total } = probes;
   elect();
   await clock.advance(11_000);
-  expect([healthOf('silent'), healthOf('unknown'), probes.total]).toEqual(['removed', 'removed', total]);
+  expect(healthOf('unknown')).toBe('removed');
+});
+
+test('a failed node rejoins as soon as it responds again', async () => {
+  write('running', 'alive');
+  unreachable.add('running');
+  elect();
+  await clock.advance(50_000);
+  expect(healthOf('running')).toBe('critical');
+  unreachable.clear();
+  await clock.advance(3_000);
+  expect(members).toContain('running');
+});
+
+test('the next leader also probes a failed node for a minute before it removes the node', async () => {
+  await clock.advance(100_000);
+  for (const status of ['alive', 'failed'] as const) for (const name of ['running', 'silent']) write(name, status);
+  unreachable.add('running');
+  elect();
+  await clock.advance(50_000);
+  unreachable.clear();
+  await clock.advance(3_000);
+  expect([members.has('running'), healthOf('running'), healthOf('silent')]).toEqual([true, 'critical', 'critical']);
+  await clock.advance(8_000);
+  expect(healthOf('silent')).toBe('removed');
+});
+
+describe('a leader that has heard from nobody', () => {
+  beforeEach(() => members.clear());
+
+  test.each(['silent', 'refusing'])('fails a %s node after a minute, and removes it a minute later', async (name) => {
+    write(name, 'alive');
+    elect();
+    const seen = [];
+    for (const stepMs of [59_000, 4_000, 55_000, 6_000]) {
+      await clock.advance(stepMs);
+      seen.push(healthOf(name));
+    }
+    expect(seen).toEqual(['passing', 'critical', 'critical', 'removed']);
+  });
+
+  test.each([3_000, 18_000, 55_000])(
+    'keeps the nodes to which the network returns after %i ms and 6 s later, and then fails a dead one',
+    async (lateMs) => {
+      const names = ['running-1', 'running-2', 'silent'];
+      for (const name of names) write(name, 'alive');
+      unreachable = new Set(names);
+      elect();
+      await clock.advance(lateMs);
+      unreachable.delete('running-1');
+      await clock.advance(6_000);
+      unreachable.delete('running-2');
+      await clock.advance(9_000);
+      expect(names.map(healthOf)).toEqual(['passing', 'passing', 'critical']);
+    },
+  );
+
+  test.each(['running', 'unjoinable'])('fails a dead node in 6 s if one that is %s responds at once', async (other) => {
+    for (const name of ['silent', other]) write(name, 'alive');
+    elect();
+    await clock.advance(6_000);
+    expect(healthOf('silent')).toBe('critical');
+  });
+
+  test('counts the silence of a node from the time at which another one joins by itself', async () => {
+    write('silent', 'alive');
+    elect();
+    await clock.advance(30_000);
+    members.add('new');
+    await clock.advance(9_000);
+    expect(healthOf('silent')).toBe('passing');
+    await clock.advance(4_000);
+    expect(healthOf('silent')).toBe('critical');
+  });
+
+  test('removes a silent node after force-leave without the wait, and keeps the others', async () => {
+    const names = ['silent-1', 'silent-2'];
+    for (const name of names) write(name, 'alive');
+    left.add('silent-1');
+    elect();
+    await clock.advance(6_000);
+    expect(names.map(healthOf)).toEqual(['removed', 'passing']);
+  });
+
+  test('reaches a running node behind thousands of silent ones', async () => {
+    const names = [...Array.from({ length: 2_560 }, (_, at) => `silent-${at}`), 'the running one'];
+    for (const name of names) write(name, 'alive');
+    elect();
+    await clock.advance(21_000);
+    expect([[...members], healthOf('silent-0')]).toEqual([['the running one'], 'passing']);
+  });
 });
 
 test('a leader that has lost its leadership changes nothing', async () => {
@@ -125,11 +219,11 @@ test('force-leave removes a missing node without the wait, unless the node respo
   expect(names.map(healthOf)).toEqual(['removed', 'removed', 'passing']);
 });
 
-test('thousands of silent nodes get two probes each, and at most 256 at once', async () => {
+test('thousands of silent nodes fail after two probes each, of which at most 256 run at once', async () => {
   const names = Array.from({ length: 2_560 }, (_, at) => `silent-${at}`);
   for (const name of names) write(name, 'alive');
   elect();
   await clock.advance(41_000);
   expect(new Set(names.map(healthOf))).toEqual(new Set(['critical']));
-  expect(probes).toEqual({ total: 2 * names.length, open: 0, openMax: 256 });
+  expect([probes.total - probes.open, probes.openMax]).toEqual([2 * names.length, 256]);
 });
