@@ -269,7 +269,6 @@ Resources:
                     - ""
                 # The rest is a copy of user-data.sh.
                 - |
-                  set -euo pipefail
 
                   : "${PORTOLAN_IMAGE:=portolan}"
                   : "${PORTOLAN_SECRET_PARAMETER:=}"
@@ -282,7 +281,7 @@ Resources:
                   : "${PORTOLAN_OPEN_FILES:=65536}"
                   : "${PORTOLAN_READY_TIMEOUT:=300}"
                   : "${PORTOLAN_STACK:=}"
-                  : "${ECS_CLUSTER:=default}"
+                  : "${ECS_CLUSTER:=}"
                   : "${DOCKER_SOCKET:=/var/run/docker.sock}"
 
                   define_constants() {
@@ -344,13 +343,18 @@ Resources:
                       log "CloudFormation did not accept the $1 signal, which is expected outside a stack creation or update"
                   }
 
+                  ecs_values() { sed -n "s/^\s*$1=//p" "$ecs_config"; }
                   ecs_setting() {
-                    grep -qxF "$1=$2" "$ecs_config" && return
-                    sed -i "/^$1=/d" "$ecs_config"
+                    [ "$(ecs_values "$1")" != "$2" ] || return 0
+                    sed -i -e "/^\s*$1=/d" -e "\$a\\" "$ecs_config"
                     echo "$1=$2" >>"$ecs_config"
                     log "$ecs_config: $1=$2"
                   }
-                  ecs_default() { grep -q "^$1=" "$ecs_config" || ecs_setting "$@"; }
+                  ecs_default() { [ -n "$(ecs_values "$1")" ] || ecs_setting "$@"; }
+                  ecs_merge() {
+                    ecs_setting "$1" "[$({ echo "$2"; ecs_values "$1"; } | cut -d ] -f 1 | grep -Eo '[[:xdigit:]:./]+' |
+                      awk '!seen[$0]++' | sed 's|.*/.*|"&"|' | paste -sd ,)]"
+                  }
 
                   expect_choice() { [ "${!1}" = "$2" ] || [ "${!1}" = "$3" ] || die "invalid $1=${!1}: expected $2 or $3"; }
                   has_flag() { [[ " $PORTOLAN_ARGS " == *" $1"[\ =]* ]]; }
@@ -369,18 +373,17 @@ Resources:
                     local tcp=22,53,2375,2376,51678,51679 udp=53
                     mkdir -p /etc/ecs
                     touch "$ecs_config"
-                    ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
-                    ecs_setting ECS_ENABLE_CONTAINER_METADATA true
-                    ecs_setting ECS_ENABLE_TASK_IAM_ROLE true
-                    ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
+                    ecs_default ECS_CLUSTER "$ECS_CLUSTER"
+                    ecs_default ECS_ENABLE_CONTAINER_METADATA true
+                    ecs_default ECS_ENABLE_TASK_IAM_ROLE true
+                    ecs_default ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
                     if [ "$PORTOLAN_RUN" = user-data ]; then
                       tcp+=,8300,8301,8302,8500,8600 udp+=,8301,8302,8600
                       ecs_default ECS_RESERVED_MEMORY "$reserved_memory_mib"
                     fi
-                    ecs_setting ECS_RESERVED_PORTS "[$tcp]"
-                    ecs_setting ECS_RESERVED_PORTS_UDP "[$udp]"
+                    ecs_merge ECS_RESERVED_PORTS "$tcp"
+                    ecs_merge ECS_RESERVED_PORTS_UDP "$udp"
                     ecs_default ECS_ENABLE_SPOT_INSTANCE_DRAINING true
-                    ecs_default ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES "[\"$gateway/32\"]"
                     [ -z "$PORTOLAN_SECRET_PARAMETER" ] || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
                   }
 
@@ -582,11 +585,13 @@ Resources:
 
                     by_name=false
                     [ "$PORTOLAN_TASK_DNS $PORTOLAN_RUN $PORTOLAN_NETWORK" != 'true user-data host' ] || by_name=true
-                    configure_ecs
                     configure_firewall
                     configure_agent
                     if [ "$PORTOLAN_RUN" = daemon ]; then log "prepared instance $name for the daemon service"; else start_agent; fi
 
+                    while [[ $(systemctl list-jobs) == *cloud-final* ]]; do sleep 1; done
+                    configure_ecs
+                    ecs_merge ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES "$gateway/32"
                     systemctl enable --now --no-block ecs.service
                     if [ -n "$PORTOLAN_STACK" ]; then
                       await 'the ECS agent to register' is_registered
@@ -596,11 +601,15 @@ Resources:
                     systemctl disable "$setup_unit"
                   }
 
-                  define_constants
-                  systemctl disable --now --no-block ecs.service
-                  export "${!PORTOLAN_@}" ECS_CLUSTER DOCKER_SOCKET
-                  { export -p; declare -f; echo 'set -euo pipefail; define_constants; set_up'; } | install -D -m 700 /dev/stdin "$setup"
-                  cat >"/etc/systemd/system/$setup_unit" <<END
+                  (
+                    set -euo pipefail
+                    define_constants
+                    systemctl disable --now --no-block ecs.service
+                    configure_ecs
+                    [ -z "$ECS_CLUSTER" ] || ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
+                    export "${!PORTOLAN_@}" ECS_CLUSTER DOCKER_SOCKET
+                    { export -p; declare -f; echo 'set -euo pipefail; define_constants; set_up'; } | install -D -m 700 /dev/stdin "$setup"
+                    cat >"/etc/systemd/system/$setup_unit" <<END
                   [Unit]
                   Description=Set up Portolan and ECS
                   Wants=docker.service
@@ -612,9 +621,10 @@ Resources:
                   [Install]
                   WantedBy=multi-user.target
                   END
-                  systemctl enable "$setup_unit"
-                  systemctl restart --no-block "$setup_unit"
-                  log "the setup continues in $setup_unit"
+                    systemctl enable "$setup_unit"
+                    systemctl restart --no-block "$setup_unit"
+                    log "the setup continues in $setup_unit"
+                  )
 
   Instances:
     Type: AWS::AutoScaling::AutoScalingGroup

@@ -1,7 +1,6 @@
 #!/bin/bash
 # Installs a Portolan agent on an ECS container instance, before the ECS agent starts. The script is idempotent. Export
 # its settings before it; docs/reference/environment.md describes them.
-set -euo pipefail
 
 : "${PORTOLAN_IMAGE:=portolan}"
 : "${PORTOLAN_SECRET_PARAMETER:=}"
@@ -14,7 +13,7 @@ set -euo pipefail
 : "${PORTOLAN_OPEN_FILES:=65536}"
 : "${PORTOLAN_READY_TIMEOUT:=300}"
 : "${PORTOLAN_STACK:=}"
-: "${ECS_CLUSTER:=default}"
+: "${ECS_CLUSTER:=}"
 : "${DOCKER_SOCKET:=/var/run/docker.sock}"
 
 define_constants() {
@@ -32,7 +31,6 @@ die() {
   exit 1
 }
 
-# Usage: await DESCRIPTION COMMAND...
 await() {
   local what=$1 deadline=$((SECONDS + PORTOLAN_READY_TIMEOUT))
   shift
@@ -45,7 +43,6 @@ await() {
   done
 }
 
-# Usage: retry DESCRIPTION COMMAND...
 retry() {
   local what=$1 attempt
   shift
@@ -57,13 +54,11 @@ retry() {
   done
 }
 
-# The script runs on the host, so the IMDSv2 token arrives even with a hop limit of 1.
 imds_request() {
   curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused \
     "http://$metadata_address/latest/$1" "${@:2}"
 }
 instance_metadata() { imds_request "meta-data/$1" -H "X-aws-ec2-metadata-token: $token"; }
-# Usage: local_api PORT PATH OPTION...
 local_api() { curl -sSf --noproxy '*' --max-time 5 "http://127.0.0.1:$1/v1/$2" "${@:3}"; }
 
 # The Amazon Linux 2 image does not include the AWS CLI.
@@ -83,13 +78,19 @@ signal_stack() {
     log "CloudFormation did not accept the $1 signal, which is expected outside a stack creation or update"
 }
 
+ecs_values() { sed -n "s/^\s*$1=//p" "$ecs_config"; }
 ecs_setting() {
-  grep -qxF "$1=$2" "$ecs_config" && return
-  sed -i "/^$1=/d" "$ecs_config"
+  [ "$(ecs_values "$1")" != "$2" ] || return 0
+  sed -i -e "/^\s*$1=/d" -e "\$a\\" "$ecs_config"
   echo "$1=$2" >>"$ecs_config"
   log "$ecs_config: $1=$2"
 }
-ecs_default() { grep -q "^$1=" "$ecs_config" || ecs_setting "$@"; }
+ecs_default() { [ -n "$(ecs_values "$1")" ] || ecs_setting "$@"; }
+# Adds ports or CIDR blocks to a JSON list.
+ecs_merge() {
+  ecs_setting "$1" "[$({ echo "$2"; ecs_values "$1"; } | cut -d ] -f 1 | grep -Eo '[[:xdigit:]:./]+' |
+    awk '!seen[$0]++' | sed 's|.*/.*|"&"|' | paste -sd ,)]"
+}
 
 expect_choice() { [ "${!1}" = "$2" ] || [ "${!1}" = "$3" ] || die "invalid $1=${!1}: expected $2 or $3"; }
 has_flag() { [[ " $PORTOLAN_ARGS " == *" $1"[\ =]* ]]; }
@@ -108,23 +109,21 @@ configure_ecs() {
   local tcp=22,53,2375,2376,51678,51679 udp=53
   mkdir -p /etc/ecs
   touch "$ecs_config"
-  ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
-  ecs_setting ECS_ENABLE_CONTAINER_METADATA true
-  ecs_setting ECS_ENABLE_TASK_IAM_ROLE true
-  ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
+  ecs_default ECS_CLUSTER "$ECS_CLUSTER"
+  ecs_default ECS_ENABLE_CONTAINER_METADATA true
+  ecs_default ECS_ENABLE_TASK_IAM_ROLE true
+  ecs_default ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
   # ECS accounts for the ports and memory of a daemon task itself.
   if [ "$PORTOLAN_RUN" = user-data ]; then
     tcp+=,8300,8301,8302,8500,8600 udp+=,8301,8302,8600
     ecs_default ECS_RESERVED_MEMORY "$reserved_memory_mib"
   fi
-  ecs_setting ECS_RESERVED_PORTS "[$tcp]"
-  ecs_setting ECS_RESERVED_PORTS_UDP "[$udp]"
+  ecs_merge ECS_RESERVED_PORTS "$tcp"
+  ecs_merge ECS_RESERVED_PORTS_UDP "$udp"
   ecs_default ECS_ENABLE_SPOT_INSTANCE_DRAINING true
-  ecs_default ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES "[\"$gateway/32\"]"
   [ -z "$PORTOLAN_SECRET_PARAMETER" ] || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
 }
 
-# Usage: add_rule TABLE CHAIN RULE...
 add_rule() { iptables -w -t "$1" -C "${@:2}" 2>/dev/null || iptables -w -t "$1" -I "${@:2}"; }
 remove_rule() { iptables -w -t "$1" -D "${@:2}" 2>/dev/null || true; }
 
@@ -167,7 +166,7 @@ END
   bash "$firewall"
 }
 
-# Writes the settings that depend on the instance. Other files in the directory are read later and take precedence.
+# Other files in the directory are read later and take precedence.
 configure_agent() {
   local recursors=
   if [ "$PORTOLAN_TASK_DNS" = true ]; then
@@ -196,7 +195,6 @@ fetch_secret() {
     install -m 400 -o "$agent_uid" "$secret_dir/new" "$secret_dir/cluster.secret" && rm "$secret_dir/new"
 }
 
-# An ECR host name starts with the account, the service and the region. The login is discarded after the pull.
 pull_image() (
   local registry=${PORTOLAN_IMAGE%%/*}
   if [[ $registry =~ ^[0-9]{12}\.dkr[.-]ecr(-fips)?\.([a-z0-9-]+)\. ]]; then
@@ -246,7 +244,6 @@ define_container() {
     run+=(--network host)
     agent+=(-client "127.0.0.1 $gateway")
   else
-    # Gossip is published on all addresses. HTTP and DNS are reachable only from this instance and its containers.
     run+=(
       -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
       -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
@@ -265,7 +262,6 @@ define_container() {
   fi
 }
 
-# An existing container is recreated only if its settings have changed.
 start_container() {
   local settings current
   settings=$({
@@ -340,11 +336,14 @@ set_up() {
 
   by_name=false
   [ "$PORTOLAN_TASK_DNS $PORTOLAN_RUN $PORTOLAN_NETWORK" != 'true user-data host' ] || by_name=true
-  configure_ecs
   configure_firewall
   configure_agent
   if [ "$PORTOLAN_RUN" = daemon ]; then log "prepared instance $name for the daemon service"; else start_agent; fi
 
+  # The rest of the user data may still change ecs.config.
+  while [[ $(systemctl list-jobs) == *cloud-final* ]]; do sleep 1; done
+  configure_ecs
+  ecs_merge ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES "$gateway/32"
   systemctl enable --now --no-block ecs.service
   if [ -n "$PORTOLAN_STACK" ]; then
     await 'the ECS agent to register' is_registered
@@ -356,12 +355,17 @@ set_up() {
 
 # cloud-init runs only once, and ECS starts after it. A unit therefore repeats the setup until it succeeds. An
 # instance never marks itself unhealthy, because its replacement would fail in the same outage.
-define_constants
-systemctl disable --now --no-block ecs.service
-# The unit gets the variables and functions, but no other commands of the user data.
-export "${!PORTOLAN_@}" ECS_CLUSTER DOCKER_SOCKET
-{ export -p; declare -f; echo 'set -euo pipefail; define_constants; set_up'; } | install -D -m 700 /dev/stdin "$setup"
-cat >"/etc/systemd/system/$setup_unit" <<END
+(
+  # The subshell keeps these options from later commands.
+  set -euo pipefail
+  define_constants
+  systemctl disable --now --no-block ecs.service
+  configure_ecs
+  [ -z "$ECS_CLUSTER" ] || ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
+  # The unit gets the variables and functions, but no other commands of the user data.
+  export "${!PORTOLAN_@}" ECS_CLUSTER DOCKER_SOCKET
+  { export -p; declare -f; echo 'set -euo pipefail; define_constants; set_up'; } | install -D -m 700 /dev/stdin "$setup"
+  cat >"/etc/systemd/system/$setup_unit" <<END
 [Unit]
 Description=Set up Portolan and ECS
 Wants=docker.service
@@ -373,6 +377,7 @@ RestartSec=$setup_retry_s
 [Install]
 WantedBy=multi-user.target
 END
-systemctl enable "$setup_unit"
-systemctl restart --no-block "$setup_unit"
-log "the setup continues in $setup_unit"
+  systemctl enable "$setup_unit"
+  systemctl restart --no-block "$setup_unit"
+  log "the setup continues in $setup_unit"
+)

@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { parameterArn, Stack } from '../helpers/cloudformation.ts';
 
@@ -30,6 +31,13 @@ test("the user data fits EC2's 16 KB limit with room for the settings", () => {
   expect(Buffer.byteLength(stack({ Role: 'server' }).launchTemplate.UserData)).toBeLessThan(14_000);
   // The settings that the README puts before the script take about 250 bytes.
   expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(16_384 - 750);
+});
+
+test('the README states how much of the size limit the script leaves, with and without compression', () => {
+  const script = Buffer.from(text('user-data.sh'));
+  const stated = (pattern: RegExp): number => Number(pattern.exec(text('README.md'))?.[1]?.replace(',', ''));
+  expect(stated(/leaves \*\*([\d,]+) bytes/)).toBe(16_384 - script.length);
+  expect(stated(/more\sthan ([\d,]+) bytes are then left/)).toBeLessThan(16_384 - gzipSync(script).length);
 });
 
 test.each([

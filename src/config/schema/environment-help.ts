@@ -113,7 +113,8 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     PORTOLAN_NETWORK: "The network mode of the agent's container: `host` (default) or, for client agents, `bridge`.",
     PORTOLAN_ARGS: 'Additional agent flags, separated by spaces.',
     PORTOLAN_OPEN_FILES: "The open file limit of the agent's container. The default is 65536.",
-    ECS_CLUSTER: 'The ECS cluster that the instance joins. The default is `default`.',
+    ECS_CLUSTER:
+      'The ECS cluster that the instance joins. The default is the value in `/etc/ecs/ecs.config`, or else `default`.',
     DOCKER_SOCKET: 'The path of the Docker socket on the instance. The default is `/var/run/docker.sock`.',
   },
   'Variables that Portolan sets': {
