@@ -132,6 +132,8 @@ export class Ip {
   }
 
   async #list<T>(...command: readonly string[]): Promise<readonly T[]> {
-    return JSON.parse(await this.#programs.read(['ip', '-json', '-Numeric', ...command])) as readonly T[];
+    const argv = ['ip', '-json', '-Numeric', ...command];
+    // Only a run that includes the standard error tells why the command fails.
+    return JSON.parse(await this.#programs.read(argv).catch(() => this.#programs.run(argv))) as readonly T[];
   }
 }
