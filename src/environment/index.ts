@@ -31,6 +31,7 @@ export {
   type NetworkChoice,
   type NetworkHistory,
 } from './address/network-choice.ts';
+export { NetworkFollower } from './address/network-follower.ts';
 export { detectNetworkMode } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
 export { type AgentPorts, checkPublishedPorts } from './address/published-port-validation.ts';

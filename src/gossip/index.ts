@@ -4,4 +4,4 @@ export { validateLanMember, validateLanMerge, validateWanMerge } from './consul-
 export * from './consul-tags.ts';
 export * from './memberlist/index.ts';
 export * from './serf/index.ts';
-export { replaySnapshot } from './serf/snapshot.ts';
+export { replaySnapshot, type SnapshotState } from './serf/snapshot.ts';

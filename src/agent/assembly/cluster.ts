@@ -150,6 +150,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
       onMembers: (event, pool) => {
         role.membersChanged(event, pool);
         knownServers.membersChanged(event, pool);
+        addresses.otherMembers.membersChanged(event, pool);
         if (pool === 'lan') nodeMeta.membersChanged(event.members);
         reachabilityWarning.membersChanged(event);
       },

@@ -35,6 +35,7 @@ interface AddressMonitorOptions {
   readonly addresses: {
     readonly facts: EnvironmentFacts;
     readonly network: HostNetwork | undefined;
+    readonly otherMembers: { readonly isAlone: boolean };
     readonly hostAddress: Pick<HostAddressWatch, 'current'>;
   };
   /** Whether `registrator.ip` sets the address of services. */
@@ -70,10 +71,14 @@ export class AddressMonitor {
   }
 
   #checkPresence(network: HostNetwork): void {
-    const { addresses, interfaces, members, problems } = this.#options;
-    // The services follow a new DHCP lease, and without other members nothing depends on the node's address.
-    const needed = members().length > 1 ? network : (addresses.hostAddress.current.hostInterface ?? network);
-    if (interfaces().some(({ address }) => address === needed.address)) problems.clear('address_missing');
+    const { addresses, interfaces, problems } = this.#options;
+    const { isAlone } = addresses.otherMembers;
+    const { hostInterface, reach } = addresses.hostAddress.current;
+    // Without other members, only the address of the services matters. On an offline host, it is that of a bridge.
+    const needed = isAlone ? (hostInterface ?? network) : network;
+    const isPresent =
+      (isAlone && reach === 'this-host') || interfaces().some(({ address }) => address === needed.address);
+    if (isPresent) problems.clear('address_missing');
     else problems.raise({ ...missingAddressProblem(needed, 'running'), graceMs: missingGraceMs });
   }
 

@@ -6,7 +6,6 @@ import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
 import {
   type AdvertiseDecision,
   type AgentPorts,
-  chooseNetwork,
   collectFacts,
   collectStartupFacts,
   decideAdvertise,
@@ -21,12 +20,14 @@ import {
   isDecidedBySettings,
   isHostAddressConfigured,
   isOwnAddress,
+  NetworkFollower,
   type ProbeDeps,
   remappedPorts,
 } from '../../environment/index.ts';
 import type { FileStore, Logger } from '../../interfaces/index.ts';
 import { isUnspecified } from '../../lib/index.ts';
 import { awaitNetwork, type NetworkWaitDeps } from './await-network.ts';
+import { OtherMembers } from './other-members.ts';
 import { StoredNetwork } from './stored-network.ts';
 
 export interface Addresses {
@@ -35,6 +36,8 @@ export interface Addresses {
   readonly advertise: AdvertiseDecision;
   /** The host's network on which the agent listens or advertises. It is undefined on loopback and on a container network. */
   readonly network: HostNetwork | undefined;
+  /** Tells whether the agent must keep that network. */
+  readonly otherMembers: OtherMembers;
   /**
    * The ports at which other agents reach this one at its LAN and WAN addresses. They differ from the bound ports if
    * the agent's container publishes them on other host ports.
@@ -54,8 +57,8 @@ interface AddressDeps extends NetworkWaitDeps {
 }
 
 /**
- * Probes the environment for the addresses that the configuration does not set. It waits without a time limit if the
- * network of the previous start is missing.
+ * Probes the environment for the addresses that the configuration does not set. It waits without a time limit if a
+ * network that the agent must keep is missing.
  * @throws Error naming the setting to use if no address is found.
  */
 export async function findAddresses(config: Config, deps: AddressDeps): Promise<Addresses> {
@@ -74,23 +77,26 @@ export async function findAddresses(config: Config, deps: AddressDeps): Promise<
     (address) => address && !isOwnAddress(probes.interfaces(), address),
   );
   const stored = new StoredNetwork({ files, clock: probes.clock, logger });
-  const history = await stored.readHistory(config);
+  const { members, ...history } = await stored.readHistory(config);
+  const onChange = (): void => void stored.writeMembers(otherMembers.record);
+  const otherMembers = new OtherMembers({ config, stored: members, clock: probes.clock, onChange });
+  const { isAlone } = otherMembers;
   const collect = (): Promise<EnvironmentFacts> => collectStartupFacts(probes, { ...options, needsPorts }, logger);
-  const { facts, preferred } = await awaitNetwork(config, history, collect, deps);
+  const { facts, preferred } = await awaitNetwork(config, { ...history, isAlone }, collect, deps);
   const advertise = decideAdvertise(facts, nodeSettings, preferred);
   if (advertise.address === null) throw new Error(advertise.error ?? 'no address to advertise');
   const network =
     advertise.mode === 'host' ? hostNetworkOf(facts, isUnspecified(bind) ? advertise.address : bind) : undefined;
-  if (network !== undefined) await stored.write(network, history.network);
+  if (network !== undefined) await stored.write(network, otherMembers.record, history.network);
   const first = decideHostAddress(facts, hostSettings, preferred && network);
+  const follower = new NetworkFollower(first.hostInterface, bind);
   const hostAddress = new HostAddressWatch({
     first,
     ...(!isHostAddressConfigured(first) && {
       decide: async (used) => {
         const current = await collectFacts(probes, { ...options, waitLonger: true });
-        // An agent that has started without any network must not take a public one in place of its private one either.
-        const isStillMissing = used === undefined && chooseNetwork(current, bind, history, []).missing !== undefined;
-        return decideHostAddress(current, hostSettings, isStillMissing ? history.network : used);
+        const kept = otherMembers.isAlone ? follower.choose(current, used) : (network ?? used);
+        return decideHostAddress(current, hostSettings, kept);
       },
     }),
     clock: probes.clock,
@@ -101,7 +107,7 @@ export async function findAddresses(config: Config, deps: AddressDeps): Promise<
     lan: { ...ports, ...advertise.ports },
     wan: { ...ports, ...remappedPorts(facts, advertiseWan ?? advertise.address, ports) },
   };
-  return { facts, nodeAddress: advertise.address, advertise, network, advertisedPorts, hostAddress };
+  return { facts, nodeAddress: advertise.address, advertise, network, otherMembers, advertisedPorts, hostAddress };
 }
 
 /**

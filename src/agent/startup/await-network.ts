@@ -30,10 +30,13 @@ export interface NetworkWaitDeps {
   readonly startStandby: () => Promise<() => Promise<void>>;
 }
 
-/** Returns the facts with which the agent can start, and the address that it prefers among its interfaces. */
+/**
+ * Returns the facts with which the agent can start, and the address that it prefers among its interfaces. An agent
+ * without other members chooses as at its first start, so it waits only for a configured bind address.
+ */
 export async function awaitNetwork(
   config: Config,
-  history: NetworkHistory,
+  history: NetworkHistory & { readonly isAlone: boolean },
   collect: () => Promise<EnvironmentFacts>,
   deps: NetworkWaitDeps,
 ): Promise<Pick<NetworkChoice, 'preferred'> & { readonly facts: EnvironmentFacts }> {
@@ -47,7 +50,7 @@ export async function awaitNetwork(
   for (;;) {
     const facts = await collect();
     const { missing, ...choice } = isUnspecified(config.addresses.bind)
-      ? await chooseInterface(config, facts, history, joinRoutes)
+      ? await chooseInterface(config, facts, history.isAlone ? {} : history, joinRoutes)
       : await checkBindAddress(config.addresses.bind, history, deps);
     if (missing === undefined) {
       await stopStandby?.();
@@ -72,7 +75,10 @@ async function chooseInterface(
   return chooseNetwork(facts, bindAddr, history, await joinRoutes());
 }
 
-/** A bind address that the agent has never used is probably a mistake, so it is left to fail at once. */
+/**
+ * No other address replaces a bind address, because the user has closed the agent's ports there. One that the agent has
+ * never used is probably a mistake, so it is left to fail at once.
+ */
 async function checkBindAddress(
   address: string,
   { network, earlierAgent }: NetworkHistory,

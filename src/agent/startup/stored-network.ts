@@ -1,14 +1,26 @@
-/** Keeps the network of the agent's address in the data directory, and reads the address of an earlier release. */
+/**
+ * Keeps the network of the agent's address in the data directory, and whether the agent has other members. What an
+ * earlier release has not stored is read from the gossip snapshots.
+ */
 import type { Config } from '../../config/index.ts';
 import type { HostNetwork, NetworkHistory } from '../../environment/index.ts';
-import { replaySnapshot } from '../../gossip/index.ts';
+import { replaySnapshot, type SnapshotState } from '../../gossip/index.ts';
 import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { fieldsOf, ipFamily, splitServerAddress, StateFile } from '../../lib/index.ts';
+import { fieldsOf, ipFamily, isLoopback, splitServerAddress, StateFile } from '../../lib/index.ts';
+import type { MembersRecord } from './other-members.ts';
+
+interface NetworkFile {
+  readonly network: HostNetwork;
+  /** It is undefined in a file of version 0.4.0, which ignores these fields and drops them when it writes. */
+  readonly members: MembersRecord | undefined;
+}
 
 export class StoredNetwork {
   readonly #files: FileStore | undefined;
   readonly #clock: Clock;
-  readonly #file: StateFile<HostNetwork>;
+  readonly #file: StateFile<NetworkFile>;
+  /** The network of this start. */
+  #network: HostNetwork | undefined;
 
   constructor({ files, clock, logger }: { files: FileStore | undefined; clock: Clock; logger: Logger }) {
     this.#files = files;
@@ -17,16 +29,15 @@ export class StoredNetwork {
     this.#file = new StateFile({ files, logger, path: 'network.json', decode, consequence });
   }
 
-  async readHistory({ nodeName, join }: Pick<Config, 'nodeName' | 'join'>): Promise<NetworkHistory> {
-    const { value: network } = await this.#file.read();
-    // Gossip reports a snapshot that cannot be read.
-    const snapshot = await this.#files?.read('serf/local.snapshot').catch(() => undefined);
-    const { alive } = replaySnapshot(snapshot ?? '', { rejoinAfterLeave: true, clock: this.#clock });
-    const earlierAgent = { address: splitServerAddress(alive.get(nodeName) ?? '')?.host };
+  async readHistory({
+    nodeName,
+  }: Pick<Config, 'nodeName'>): Promise<NetworkHistory & { readonly members: MembersRecord }> {
+    const { value: stored } = await this.#file.read();
+    const [lan, wan] = await Promise.all([this.#readSnapshot('local'), this.#readSnapshot('remote')]);
     return {
-      network,
-      earlierAgent: snapshot === undefined ? undefined : earlierAgent,
-      isAlone: join.start.length + join.retry.length === 0 && [...alive.keys()].every((name) => name === nodeName),
+      network: stored?.network,
+      earlierAgent: lan && { address: splitServerAddress(lan.alive.get(nodeName) ?? '')?.host },
+      members: stored?.members ?? { hasMembers: listsSeveralHosts(lan) || listsSeveralHosts(wan) },
     };
   }
 
@@ -34,17 +45,46 @@ export class StoredNetwork {
    * A failed write does not stop the agent. The data directory's monitor reports it.
    * @param previous the stored network. Its other interfaces stay known, because they may only be late at this start.
    */
-  async write(network: HostNetwork, previous?: HostNetwork): Promise<void> {
+  async write(network: HostNetwork, members: MembersRecord, previous?: HostNetwork): Promise<void> {
     const known = previous?.name === network.name ? previous.otherInterfaces : [];
-    const otherInterfaces = [...new Set([...known, ...network.otherInterfaces])];
-    await this.#file.tryWrite(() => ({ ...network, otherInterfaces }));
+    this.#network = { ...network, otherInterfaces: [...new Set([...known, ...network.otherInterfaces])] };
+    await this.writeMembers(members);
+  }
+
+  /** Does nothing unless {@link write} has stored a network at this start. */
+  async writeMembers(members: MembersRecord): Promise<void> {
+    if (this.#network !== undefined) await this.#file.tryWrite(() => ({ ...this.#network, ...members }));
+  }
+
+  async #readSnapshot(name: 'local' | 'remote'): Promise<SnapshotState | undefined> {
+    // Gossip reports a snapshot that cannot be read.
+    const text = await this.#files?.read(`serf/${name}.snapshot`).catch(() => undefined);
+    return text === undefined ? undefined : replaySnapshot(text, { rejoinAfterLeave: true, clock: this.#clock });
   }
 }
 
-function decode(document: unknown): HostNetwork | undefined {
-  const { name, address, prefixLength, hasDefaultRoute, otherInterfaces } = fieldsOf(document) ?? {};
+/** Hosts are counted instead of names, because an agent that is restored on another machine has a new name. */
+function listsSeveralHosts(snapshot: SnapshotState | undefined): boolean {
+  const hosts = [...(snapshot?.addresses.values() ?? [])].flatMap((each) => splitServerAddress(each)?.host ?? []);
+  return new Set(hosts.filter((host) => !isLoopback(host))).size > 1;
+}
+
+function decode(document: unknown): NetworkFile | undefined {
+  const fields = fieldsOf(document) ?? {};
+  const network = decodeNetwork(fields);
+  return network && { network, members: decodeMembers(fields) };
+}
+
+function decodeNetwork(fields: Readonly<Record<string, unknown>>): HostNetwork | undefined {
+  const { name, address, prefixLength, hasDefaultRoute, otherInterfaces } = fields;
   if (typeof name !== 'string' || typeof address !== 'string' || typeof prefixLength !== 'number') return undefined;
   const family = ipFamily(address);
   if (family === 0 || typeof hasDefaultRoute !== 'boolean' || !Array.isArray(otherInterfaces)) return undefined;
   return { name, family, address, prefixLength, hasDefaultRoute, otherInterfaces: otherInterfaces.map(String) };
+}
+
+function decodeMembers(fields: Readonly<Record<string, unknown>>): MembersRecord | undefined {
+  const { hasMembers, membersMissingSinceMs } = fields;
+  if (typeof hasMembers !== 'boolean') return undefined;
+  return typeof membersMissingSinceMs === 'number' ? { hasMembers, membersMissingSinceMs } : { hasMembers };
 }

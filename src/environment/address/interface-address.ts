@@ -1,5 +1,5 @@
 /** The address of the interface on which this process is reachable. */
-import { inNetwork } from '../../lib/index.ts';
+import { inNetwork, ipFamily } from '../../lib/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
 import { isContainerBridge } from './container-bridges.ts';
@@ -69,6 +69,26 @@ export function addressOnNetwork(facts: EnvironmentFacts, family: 4 | 6, used: H
   const error = `${used.name} has lost the address ${used.address}`;
   return { source: `interface ${used.name}`, finding: { state: 'absent', why: error }, why: '', error };
 }
+
+/**
+ * Returns the interface's first address on the network of `address`, or undefined if the host lacks that address. A
+ * later one may be a floating address, which the next failover takes to another host. IPv6 addresses are returned
+ * unchanged, because Linux lists the newest one first.
+ */
+export function primaryAddress(facts: EnvironmentFacts, address: string): HostInterface | undefined {
+  const all = externalAddresses(facts, ipFamily(address) === 6 ? 6 : 4);
+  const given = all.find((each) => each.address === address);
+  if (given?.family !== 4) return given;
+  // A floating address often has the prefix length 32, which says nothing about its subnet.
+  const isOnNetwork = (first: InterfaceAddress): boolean =>
+    given.prefixLength === 32
+      ? isPrivate(first.address) === isPrivate(address)
+      : first.prefixLength <= given.prefixLength && inNetwork(address, `${first.address}/${first.prefixLength}`);
+  return all.find((each) => deviceOf(each) === deviceOf(given) && isOnNetwork(each));
+}
+
+/** An address with a label is listed under that label, such as `eth0:1`. */
+const deviceOf = ({ name }: InterfaceAddress): string => name.replace(/:.*/, '');
 
 /**
  * Chooses an interface address. Container bridges are considered only if there is no other address in either IP family,

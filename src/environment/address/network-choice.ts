@@ -1,5 +1,5 @@
 /**
- * Chooses the network of an agent that runs on its host's network. The agent keeps the network that it has used before,
+ * Chooses the network of an agent that runs on its host's network. A cluster member keeps the network that it has used,
  * because a private network that is late or down would otherwise be replaced by a public one.
  */
 import { isIP } from 'node:net';
@@ -14,6 +14,7 @@ import {
   type HostInterface,
   interfaceAddress,
   type LocalAddress,
+  primaryAddress,
 } from './interface-address.ts';
 
 /** The network of the agent's address, and what distinguishes it from the host's other networks. */
@@ -23,14 +24,12 @@ export interface HostNetwork extends HostInterface {
   readonly otherInterfaces: readonly string[];
 }
 
-/** What the data directory and the configuration tell about the agent's cluster. */
+/** What the data directory tells about the agent's network. It is empty for an agent that need not keep one. */
 export interface NetworkHistory {
   /** The network of the previous start. */
   readonly network?: HostNetwork | undefined;
   /** Set if an agent that stored no network has used the data directory. Its address is not always known. */
   readonly earlierAgent?: { readonly address: string | undefined } | undefined;
-  /** Whether the agent has neither join addresses nor members that were alive when it stopped. */
-  readonly isAlone: boolean;
 }
 
 /** A join address, and the local address from which the kernel would send to it. */
@@ -66,15 +65,15 @@ export function chooseNetwork(
   const { network, earlierAgent } = history;
   const family = addressFamily(facts, bindAddr);
   const routed = routedNetworks(facts, family, joinRoutes);
-  if (network !== undefined) return keepNetwork(facts, bindAddr, network, history.isAlone, routed.dedicated);
-  if (earlierAgent !== undefined)
-    return keepEarlierAddress(facts, family, earlierAgent.address, history.isAlone, routed.dedicated);
+  if (network !== undefined) return keepNetwork(facts, bindAddr, network, routed.dedicated);
+  if (earlierAgent !== undefined) return keepEarlierAddress(facts, family, earlierAgent.address, routed.dedicated);
   const isAmbiguous = externalAddresses(facts, family).filter(({ address }) => isPrivate(address)).length !== 1;
   const joined = routed.dedicated ?? routed.first;
   return isAmbiguous && joined !== undefined ? prefer(joined, joinReason) : {};
 }
 
 const joinReason = 'it has the route to the join address';
+const keepReason = 'it was already in use';
 
 function prefer({ name, address }: HostInterface, why: string): NetworkChoice {
   return { preferred: { source: `interface ${name}`, finding: found(address), why, error: '' } };
@@ -104,41 +103,39 @@ function keepNetwork(
   facts: EnvironmentFacts,
   bindAddr: string,
   used: HostNetwork,
-  isAlone: boolean,
   joined: HostNetwork | undefined,
 ): NetworkChoice {
-  const kept = addressOnNetwork(facts, isIP(bindAddr) === 6 ? 6 : 4, used);
-  const isUnchanged = kept.finding.state === 'found' && kept.finding.value === used.address;
+  const { finding } = addressOnNetwork(facts, isIP(bindAddr) === 6 ? 6 : 4, used);
+  const kept = finding.state === 'found' ? primaryAddress(facts, finding.value) : undefined;
+  const isUnchanged = kept?.address === used.address;
   if (joined !== undefined) {
     // The agent has taken a public address at a start when the cluster's network did not exist yet.
     const hasAppeared =
       !isPrivate(used.address) && joined.name !== used.name && !used.otherInterfaces.includes(joined.name);
     // While a tunnel is missing, another network of the host may have a wider route, or resolve the join name.
     const isOtherNetwork =
-      (kept.finding.state === 'found' || isPrivate(used.address)) && used.otherInterfaces.includes(joined.name);
+      (kept !== undefined || isPrivate(used.address)) && used.otherInterfaces.includes(joined.name);
     if (hasAppeared || (!isUnchanged && !isOtherNetwork)) return prefer(joined, joinReason);
   }
-  if (kept.finding.state === 'found') return { preferred: kept };
+  if (kept !== undefined) return prefer(kept, keepReason);
   const next = ordinaryChoice(facts, addressFamily(facts, bindAddr));
-  return mayReplace(next, used, isAlone) ? {} : { missing: used };
+  return mayReplace(next, used) ? {} : { missing: used };
 }
 
 /** Returns whether the agent may start on the network that is left, instead of waiting for the one that it has used. */
-function mayReplace(next: HostNetwork | undefined, used: HostNetwork, isAlone: boolean): boolean {
-  if (isPrivate(used.address)) {
-    return next === undefined ? isAlone : isPrivate(next.address) && replaces(next, used, isAlone);
-  }
+function mayReplace(next: HostNetwork | undefined, used: HostNetwork): boolean {
+  if (isPrivate(used.address)) return next !== undefined && isPrivate(next.address) && replaces(next, used);
   // A private address would be kept for good, although the public one may only be late.
-  return next === undefined || isAlone || !isPrivate(next.address) || !used.otherInterfaces.includes(next.name);
+  return next === undefined || !isPrivate(next.address) || !used.otherInterfaces.includes(next.name);
 }
 
 /**
- * Returns whether a private network is the successor of a missing one, as on a laptop in another place or on a new
- * machine. Otherwise it is only a network that the host has besides the missing one.
+ * Returns whether a private network is the successor of a missing one, as on a new machine. Otherwise it is only a
+ * network that the host has besides the missing one.
  */
-function replaces(next: HostNetwork, used: HostNetwork, isAlone: boolean): boolean {
+function replaces(next: HostNetwork, used: HostNetwork): boolean {
   if (next.family !== used.family) return false;
-  if (used.hasDefaultRoute) return next.hasDefaultRoute && (isAlone || !used.otherInterfaces.includes(next.name));
+  if (used.hasDefaultRoute) return next.hasDefaultRoute && !used.otherInterfaces.includes(next.name);
   return ![next.name, ...next.otherInterfaces].some((name) => used.otherInterfaces.includes(name));
 }
 
@@ -147,7 +144,6 @@ function keepEarlierAddress(
   facts: EnvironmentFacts,
   family: 4 | 6,
   address: string | undefined,
-  isAlone: boolean,
   joined: HostNetwork | undefined,
 ): NetworkChoice {
   if (address === undefined) return {};
@@ -155,10 +151,10 @@ function keepEarlierAddress(
   // The earlier agent has started before the tunnel, and would itself have returned to it at this restart.
   if (!isPrivate(address) && joined !== undefined && joined.address === next?.address)
     return prefer(joined, joinReason);
-  const network = hostNetworkOf(facts, address);
-  if (network !== undefined) return prefer(network, 'it was already in use');
+  const kept = primaryAddress(facts, address);
+  if (kept !== undefined) return prefer(kept, keepReason);
   if (isHostLocal(facts, address)) return {};
-  const mayStart = !isPrivate(address) || (next === undefined ? isAlone : isPrivate(next.address));
+  const mayStart = !isPrivate(address) || (next !== undefined && isPrivate(next.address));
   return mayStart ? {} : { missing: { address } };
 }
 

@@ -42,6 +42,13 @@ export const host: EnvironmentFacts = {
   metadataTokenTimedOut: false,
 };
 
+/** Builds a host from texts such as `eth0 10.0.0.1/24`. The interface with a final `*` has the default route. */
+export function hostWith(...specs: readonly string[]): EnvironmentFacts {
+  const interfaces = specs.map((spec) => address(spec.split(' ')[0]!, spec.split(' ')[1]!));
+  const defaultInterface = specs.find((spec) => spec.endsWith('*'))?.split(' ')[0] ?? null;
+  return { ...host, interfaces: [address('lo', '127.0.0.1/8'), ...interfaces], defaultInterface };
+}
+
 const inContainer = { inContainer: true, evidence: ['/.dockerenv exists'], candidates: [] };
 
 /** A container on the default bridge, without Docker socket. */

@@ -20,7 +20,12 @@ function monitor(facts: EnvironmentFacts, others: readonly string[], advertiseAd
   const own = hostAddress.current.ipv4!;
   let { interfaces } = facts;
   new AddressMonitor({
-    addresses: { facts, network: hostNetworkOf(facts, own), hostAddress },
+    addresses: {
+      facts,
+      network: hostNetworkOf(facts, own),
+      otherMembers: { isAlone: others.length === 0 },
+      hostAddress,
+    },
     hasServiceAddressSetting: hasIp,
     interfaces: () => interfaces,
     members: () => [own, ...others].map((Addr) => ({ Addr, Status: memberStatus.alive })),
@@ -31,7 +36,11 @@ function monitor(facts: EnvironmentFacts, others: readonly string[], advertiseAd
   return async (durationMs: number, next = interfaces): Promise<readonly string[]> => {
     interfaces = next;
     const { hostInterface } = hostAddress.current;
-    const decision = decideHostAddress({ ...facts, interfaces }, settings, hostInterface);
+    const decision = decideHostAddress(
+      { ...facts, interfaces },
+      settings,
+      others.length === 0 ? undefined : hostInterface,
+    );
     if (decision.missing === undefined) hostAddress.current = decision;
     await clock.advance(durationMs);
     return problems.current.map(({ code }) => code);
@@ -50,6 +59,13 @@ test('a new DHCP lease is reported only if other members know the old address', 
   const lease = [address('ens5', '10.1.2.77/24')];
   expect(await monitor(host, ['10.1.2.4'])(60_000, lease)).toEqual(['address_missing']);
   expect(await monitor(host, [])(60_000, lease)).toEqual([]);
+});
+
+test('an offline host is reported only if it has other members', async () => {
+  const offline = [address('docker0', '172.17.0.1/16')];
+  const online = { ...host, interfaces: [...host.interfaces, ...offline], defaultInterface: null };
+  expect(await monitor(online, ['10.1.2.4'])(60_000, offline)).toEqual(['address_missing']);
+  expect(await monitor(online, [])(60_000, offline)).toEqual([]);
 });
 
 test('a detected public address is reported if another host has a private one', async () => {

@@ -20,9 +20,9 @@ function configWith(settings: object) {
   return loadConfig({ flags: {}, files, host: { hostname: 'n0', interfaces: [] } }).config;
 }
 
-function start(settings: object, facts: EnvironmentFacts, history: NetworkHistory = { network, isAlone: false }) {
+function start(settings: object, facts: EnvironmentFacts, history: NetworkHistory = { network }) {
   const state = { facts, standby: 'unused', clock: new VirtualClock(), problems: new RecordingProblems() };
-  const result = awaitNetwork(configWith(settings), history, async () => state.facts, {
+  const result = awaitNetwork(configWith(settings), { ...history, isAlone: false }, async () => state.facts, {
     probes: { clock: state.clock, interfaces: () => state.facts.interfaces },
     problems: state.problems,
     resolveHost: (name) => (name === 'server' ? Promise.resolve(['10.8.0.1']) : new Promise(() => undefined)),
@@ -61,7 +61,7 @@ test.each<[string, object, EnvironmentFacts]>([
 
 test('a join address can be a name with a port, and a lookup that hangs does not block the start', async () => {
   const facts = { ...tunnelUp, interfaces: [address('eth0', '192.168.1.5/24'), wg0] };
-  const agent = start({ retry_join: ['provider=aws tag_key=a', 'slow', 'server:8301'] }, facts, { isAlone: false });
+  const agent = start({ retry_join: ['provider=aws tag_key=a', 'slow', 'server:8301'] }, facts, {});
   await agent.clock.advance(2000);
   expect((await agent.result).preferred?.source).toBe('interface wg0');
 });
@@ -69,18 +69,22 @@ test('a join address can be a name with a port, and a lookup that hangs does not
 test('the history has the stored network, or the address in the gossip snapshot if the file is damaged', async () => {
   const files = new MemoryFiles();
   const open = () => new StoredNetwork({ files, clock: new VirtualClock(), logger: recordingLogger().logger });
-  expect(await open().readHistory(configWith({}))).toEqual({ isAlone: true });
-  await open().write(network);
+  expect(await open().readHistory(configWith({}))).toEqual({ members: { hasMembers: false } });
+  const members = { hasMembers: true, membersMissingSinceMs: 1000 };
+  await open().write(network, members);
   files.cutPower();
-  expect(await open().readHistory(configWith({ retry_join: ['server'] }))).toEqual({ network, isAlone: false });
+  expect(await open().readHistory(configWith({}))).toEqual({ network, members });
   await files.write('network.json', '{"name":"wg0"}');
   await files.write('serf/local.snapshot', 'alive: n0 10.8.0.5:8301\nalive: n1 10.8.0.1:8301\nleave\n');
-  expect(await open().readHistory(configWith({}))).toEqual({ earlierAgent: { address: '10.8.0.5' }, isAlone: false });
+  expect(await open().readHistory(configWith({}))).toEqual({
+    earlierAgent: { address: '10.8.0.5' },
+    members: { hasMembers: true },
+  });
 });
 
 test('the history keeps an interface that is late', async () => {
   const files = new MemoryFiles();
   const stored = new StoredNetwork({ files, clock: new VirtualClock(), logger: recordingLogger().logger });
-  await stored.write({ ...network, otherInterfaces: [] }, network);
+  await stored.write({ ...network, otherInterfaces: [] }, { hasMembers: true }, network);
   expect((await stored.readHistory(configWith({}))).network).toEqual(network);
 });

@@ -7,14 +7,7 @@ import {
   type JoinRoute,
   type NetworkHistory,
 } from '../../../../src/environment/index.ts';
-import { address, host, settings } from '../fixtures.ts';
-
-/** Builds a host from texts such as `eth0 10.0.0.1/24`. The interface with a final `*` has the default route. */
-function hostWith(...specs: readonly string[]): EnvironmentFacts {
-  const interfaces = specs.map((spec) => address(spec.split(' ')[0]!, spec.split(' ')[1]!));
-  const defaultInterface = specs.find((spec) => spec.endsWith('*'))?.split(' ')[0] ?? null;
-  return { ...host, interfaces: [address('lo', '127.0.0.1/8'), ...interfaces], defaultInterface };
-}
+import { hostWith, settings } from '../fixtures.ts';
 
 /** Returns the address with which the agent starts, or `waits`. */
 function start(facts: EnvironmentFacts, history: NetworkHistory, joinSource?: string): string | null {
@@ -38,14 +31,14 @@ describe.each([
   const facts = hostWith(...specs);
 
   test('takes the address from which it reaches the join address', () => {
-    expect(start(facts, { isAlone: false }, '10.8.0.5')).toBe('10.8.0.5');
+    expect(start(facts, {}, '10.8.0.5')).toBe('10.8.0.5');
   });
 
   test('waits while that network is missing', () => {
     const network = hostNetworkOf(facts, '10.8.0.5');
     const rest = hostWith(...specs.filter((spec) => !spec.includes(' 10.8.')));
-    expect(start(rest, { network, isAlone: false }, rest.interfaces[1]!.address)).toBe('waits');
-    expect(start(rest, { network, isAlone: true })).toBe('waits');
+    expect(start(rest, { network }, rest.interfaces[1]!.address)).toBe('waits');
+    expect(start(rest, { network })).toBe('waits');
   });
 
   test('keeps the address of an earlier release at the upgrade and at later starts', () => {
@@ -54,16 +47,16 @@ describe.each([
       { earlierAgent: { address: undefined } },
       { network: hostNetworkOf(facts, releasedChoice) },
     ]) {
-      expect(start(facts, { ...history, isAlone: false }, '10.8.0.5')).toBe(releasedChoice);
+      expect(start(facts, history, '10.8.0.5')).toBe(releasedChoice);
     }
   });
 });
 
 test('the only private address is taken even if the join address is public', () => {
-  expect(start(hostWith(publicEth0, eth1), { isAlone: false }, '203.0.113.5')).toBe('10.8.0.5');
+  expect(start(hostWith(publicEth0, eth1), {}, '203.0.113.5')).toBe('10.8.0.5');
 });
 
-test.each<[string, string[], string[], string, { isAlone?: true; joinSource?: string }?]>([
+test.each<[string, string[], string[], string, { joinSource?: string }?]>([
   ['a new DHCP lease', [lan], ['eth0 192.168.1.77/24 *'], '192.168.1.77'],
   ['a lease in another LAN', [lan, tailscale], ['eth0 10.20.0.7/16 *', tailscale], '10.20.0.7'],
   ['a renamed interface', [eth1, publicEth0], [publicEth0, 'ens7 10.8.0.5/24'], '10.8.0.5'],
@@ -77,8 +70,21 @@ test.each<[string, string[], string[], string, { isAlone?: true; joinSource?: st
     '10.9.0.7',
     { joinSource: '10.9.0.7' },
   ],
-  ['an undocked laptop', [lan, 'wlan0 10.3.0.5/24'], ['wlan0 10.3.0.5/24 *'], '10.3.0.5', { isAlone: true }],
-  ['a laptop without any network', [lan], [], '127.0.0.1', { isAlone: true }],
+  ['a stored floating address', ['eth0 192.168.1.99/32 *'], [lan, 'eth0 192.168.1.99/32'], '192.168.1.5'],
+  ['a stored floating address with a subnet', ['eth0 192.168.1.99/24 *'], [lan, 'eth0 192.168.1.99/24'], '192.168.1.5'],
+  [
+    'a stored floating address with a label',
+    ['eth0:1 192.168.1.99/32'],
+    [lan, 'eth0:1 192.168.1.99/32'],
+    '192.168.1.5',
+  ],
+  ['a stored floating address of another subnet', ['eth0 10.7.0.9/32 *'], [lan, 'eth0 10.7.0.9/32'], '192.168.1.5'],
+  ['a stored public floating address', ['eth0 198.51.100.9/32 *'], [publicEth0, 'eth0 198.51.100.9/32'], '203.0.113.5'],
+  ['a floating address that precedes the lease', [lan], ['eth0 192.168.1.99/32 *', lan], '192.168.1.5'],
+  ['a second subnet of the interface', ['eth0 10.8.0.5/24', lan], [lan, 'eth0 10.8.0.5/24'], '10.8.0.5'],
+  ['a private address after a public one', ['eth0 10.8.0.5/32'], [publicEth0, 'eth0 10.8.0.5/32'], '10.8.0.5'],
+  ['a second interface in the subnet', ['wlan0 192.168.1.6/24'], [lan, 'wlan0 192.168.1.6/24'], '192.168.1.6'],
+  ['a newer IPv6 address', ['eth0 fd00::5/64 *'], ['eth0 fd00::77/64 *', 'eth0 fd00::5/64'], 'fd00::5'],
   ['a VPN that was installed later', [publicEth0], [publicEth0, tailscale], '203.0.113.5'],
   ['a new public address', [publicEth0], ['ens3 198.51.100.7/24 *'], '198.51.100.7'],
   ['a tunnel that the first start lacked', [publicEth0], [publicEth0, wg0], '10.8.0.5', { joinSource: '10.8.0.5' }],
@@ -96,23 +102,24 @@ test.each<[string, string[], string[], string, { isAlone?: true; joinSource?: st
   ],
   ['a late public address beside a private one', [publicEth0, eth1, tailscale], [eth1], 'waits'],
   ['only the public address of the same interface', ['eth0 10.8.0.5/24 *'], [publicEth0], 'waits'],
-])('a restart with %s', (_title, before, after, expected, { isAlone = false, joinSource } = {}) => {
+])('a restart with %s', (_title, before, after, expected, { joinSource } = {}) => {
   const network = hostNetworkOf(hostWith(...before), /\s([^/]+)/.exec(before[0]!)![1]!);
-  expect(start(hostWith(...after), { network, isAlone }, joinSource)).toBe(expected);
+  expect(start(hostWith(...after), { network }, joinSource)).toBe(expected);
 });
 
 test.each([
   ['a VPN that connected after its start', '10.8.0.5', [publicEth0, eth1, tailscale], '10.8.0.5'],
   ['a late tunnel', '10.8.0.5', [publicEth0], 'waits'],
   ['a new DHCP lease', '192.168.1.4', [lan], '192.168.1.5'],
+  ['a floating address', '192.168.1.99', [lan, 'eth0 192.168.1.99/32'], '192.168.1.5'],
   ['an agent that ran on a bridge', '172.17.0.2', [publicEth0], '203.0.113.5'],
   ['an agent that ran on loopback', '127.0.0.1', [publicEth0], '203.0.113.5'],
 ])('an upgrade with %s', (_title, earlier, specs, expected) => {
-  expect(start(hostWith(...specs), { earlierAgent: { address: earlier }, isAlone: false })).toBe(expected);
+  expect(start(hostWith(...specs), { earlierAgent: { address: earlier } })).toBe(expected);
 });
 
 test('an upgrade returns to the tunnel if the earlier agent has started without it', () => {
-  const history = { earlierAgent: { address: '203.0.113.5' }, isAlone: false };
+  const history = { earlierAgent: { address: '203.0.113.5' } };
   const facts = hostWith(publicEth0, wg0);
   expect([start(facts, history, '10.8.0.5'), start(facts, history, '203.0.113.5')]).toEqual([
     '10.8.0.5',
