@@ -25,6 +25,7 @@ export {
 export { HostAddressWatch } from './address/host-address-watch.ts';
 export {
   chooseNetwork,
+  chooseNetworkAlone,
   type HostNetwork,
   hostNetworkOf,
   type JoinRoute,

@@ -1,13 +1,17 @@
 // Starts the built agent without an address setting in network namespaces that have several addresses.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { isSoak } from '../helpers/settings.ts';
+import { waitUntil } from '../helpers/wait.ts';
+import { Host } from './connect-by-name/host.ts';
 
 /**
- * `link NAME ADDRESS...` creates an interface. `start` runs an agent until it has started, waits or fails, and `report`
- * prints its address or the word `waits`. The agent sees the bridge docker0, as on any Docker host.
+ * `link NAME ADDRESS...` creates an interface. `start FLAG...` runs an agent until it has started, waits or fails, and
+ * `report` prints its address or the word `waits`. The agent sees the bridge docker0, as on any Docker host.
  */
 const functions = `
   data=$(mktemp -d)
@@ -20,11 +24,12 @@ const functions = `
   await() { timeout 60 sh -c 'until grep -qE "$1" "$2"; do sleep 0.1; done' - "$1" "$data/log" || { cat "$data/log" >&2; exit 1; }; }
   start() {
     : >"$data/log"
-    "$NODE" "$BUNDLE" agent -data-dir="$data/agent" -node=one -retry-join=10.8.0.1 >"$data/log" 2>&1 &
+    "$NODE" "$BUNDLE" agent -data-dir="$data/agent" -node=one -retry-join=10.8.0.1 "$@" >"$data/log" 2>&1 &
+    agent=$!
     await 'agent running|It waits'
   }
   report() { sed -n 's/.*Cluster Addr: \\([^ ]*\\).*/\\1/p' "$data/log" | grep . || echo waits; }
-  stop() { kill $! && wait $! || true; }
+  stop() { kill $agent && wait $agent || true; }
   ip link set lo up
   link docker0 172.17.0.1/16`;
 
@@ -42,8 +47,13 @@ const publicInterface = 'link eth0 203.0.113.5/24; ip route add default via 203.
 describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a host', { timeout: 180_000 }, () => {
   test.each([
     ['Tailscale', `${publicInterface}; link tailscale0 100.64.0.5/32`, 'link eth1 10.8.0.5/24'],
-    ['a floating address', publicInterface, 'link eth1 10.8.0.5/24 10.8.0.99/32'],
-    ['an anchor address', `${publicInterface}; ip address add 10.10.0.5/16 dev eth0`, 'link eth1 10.8.0.5/24'],
+    // In ordinary runs, unit/environment/address/network-choice.test.ts covers these two.
+    ...(isSoak
+      ? [
+          ['a floating address', publicInterface, 'link eth1 10.8.0.5/24 10.8.0.99/32'],
+          ['an anchor address', `${publicInterface}; ip address add 10.10.0.5/16 dev eth0`, 'link eth1 10.8.0.5/24'],
+        ]
+      : []),
     [
       'a LAN behind NAT and a VPN with policy routing',
       'link eth0 192.168.1.5/24; ip route add default via 192.168.1.1; ip rule add lookup 52',
@@ -73,6 +83,22 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a
     expect(reports).toEqual(['10.9.0.5', '10.9.0.5', 'waits', 'stopped']);
   });
 
+  test('follows the host while a server is alone, and is kept once that server has had a client', async () => {
+    const reports = await inNamespace(`
+      ${publicInterface}; link wg0 10.8.0.1/24
+      start -server -bootstrap; report; stop
+      ip link delete wg0; link eth1 10.9.0.5/32
+      start -server -bootstrap; report
+      "$NODE" "$BUNDLE" agent -data-dir="$data/client" -node=two -join=10.9.0.5 \\
+        -serf-lan-port=9301 -http-port=-1 -dns-port=-1 >/dev/null &
+      timeout 60 sh -c 'until grep -q "hasMembers.:true" "$1"; do sleep 0.1; done' - "$data/agent/network.json"
+      kill -KILL $!
+      stop
+      ip link delete eth1
+      start -server -bootstrap; report; stop`);
+    expect(reports).toEqual(['10.8.0.1', '10.9.0.5', 'waits']);
+  });
+
   test('is a warning of doctor if it is public and the server has a private one', async () => {
     const output = await inNamespace(`
       unshare --net sleep infinity & server=$!
@@ -91,3 +117,64 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a
     expect(output.filter((line) => warning.test(line))).toHaveLength(2);
   });
 });
+
+// These cases mostly wait for the refresh of the address. In ordinary runs, unit/agent/startup/addresses.test.ts covers them.
+if (isSoak) {
+  const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+  const recoveryMsMax = 240_000;
+
+  describe.skipIf(skipReason !== undefined)('a Docker host without other members', { timeout: 900_000 }, () => {
+    /** Replaces the host's only network, which leads to no other machine. */
+    const connect = (host: Host, name: string, prefix: string, last = 5): Promise<string> =>
+      host.run(
+        'sh',
+        '-ec',
+        `ip link delete veth-uplink 2>/dev/null || true
+        ip link add ${name} up type veth peer name veth-uplink; ip link set veth-uplink up
+        ip address add ${prefix}.${last}/24 dev ${name}; ip route add default via ${prefix}.1`,
+      );
+
+    async function startHost(...flags: readonly string[]): Promise<Host> {
+      const build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
+      onTestFinished(() => build.engine.close(), recoveryMsMax);
+      const host = new Host('one', build);
+      await host.run('ip', 'link', 'set', build.engine.hostInterface, 'down');
+      await connect(host, 'wlan0', '192.168.1');
+      await host.startAgent('192.168.1.1', ['-server', '-bootstrap-expect=1', ...flags]);
+      const labels = ['-l', 'SERVICE_NAME=shop', '-l', 'SERVICE_CHECK_HTTP=/'];
+      await host.start('shop', '-p', '8080:80', ...labels, 'acme/plain', 'serve', 'shop', '80');
+      await host.start('caller', 'acme/plain');
+      await expectServiceAt(host, '192.168.1.5');
+      return host;
+    }
+
+    async function expectServiceAt(host: Host, address: string): Promise<void> {
+      const isPassing = async (): Promise<boolean> =>
+        (await host.dig('shop.service.consul', '+short').catch(() => '')) === address;
+      await waitUntil(`a healthy service at ${address}`, isPassing, recoveryMsMax);
+      const responds = async (): Promise<boolean> =>
+        (await host.fetch('caller', 'http://shop.virtual.consul/')) === 'shop:80' &&
+        (await host.problems()).length === 0;
+      await waitUntil('a call by name, and no problem', responds, recoveryMsMax);
+      expect(await host.portolan('doctor', '-metadata=never')).toMatch(/^No problems found/);
+    }
+
+    test("with the README's command follows a dock in another subnet, and works offline", async () => {
+      const host = await startHost('-bind=127.0.0.1');
+      await connect(host, 'eth0', '10.20.0');
+      await expectServiceAt(host, '10.20.0.5');
+      await host.run('ip', 'link', 'delete', 'eth0');
+      await expectServiceAt(host, host.gateway);
+    });
+
+    test('restarts with a new lease, although its join address is the former one', async () => {
+      const host = await startHost('-retry-join=192.168.1.5');
+      await host.docker('stop', 'portolan');
+      await connect(host, 'wlan0', '192.168.1', 77);
+      await host.docker('start', 'portolan');
+      await expectServiceAt(host, '192.168.1.77');
+      await connect(host, 'eth0', '10.20.0');
+      await expectServiceAt(host, '10.20.0.5');
+    });
+  });
+}

@@ -2,6 +2,7 @@
 import type { Config } from '../../config/index.ts';
 import {
   chooseNetwork,
+  chooseNetworkAlone,
   decideAdvertise,
   type EnvironmentFacts,
   type JoinRoute,
@@ -20,6 +21,11 @@ const detectionIntervalMs = 10_000;
 /** The time limit for resolving the join addresses, in ms. Without them, the agent chooses by the default route. */
 const resolveTimeoutMs = 2000;
 
+interface ClusterHistory extends NetworkHistory {
+  /** Whether no other member depends on the agent's network. */
+  readonly isAlone: boolean;
+}
+
 export interface NetworkWaitDeps {
   readonly probes: Pick<ProbeDeps, 'clock' | 'interfaces'>;
   readonly problems: ProblemReporter;
@@ -32,11 +38,11 @@ export interface NetworkWaitDeps {
 
 /**
  * Returns the facts with which the agent can start, and the address that it prefers among its interfaces. An agent
- * without other members chooses as at its first start, so it waits only for a configured bind address.
+ * without other members waits only for a configured bind address.
  */
 export async function awaitNetwork(
   config: Config,
-  history: NetworkHistory & { readonly isAlone: boolean },
+  history: ClusterHistory,
   collect: () => Promise<EnvironmentFacts>,
   deps: NetworkWaitDeps,
 ): Promise<Pick<NetworkChoice, 'preferred'> & { readonly facts: EnvironmentFacts }> {
@@ -50,7 +56,7 @@ export async function awaitNetwork(
   for (;;) {
     const facts = await collect();
     const { missing, ...choice } = isUnspecified(config.addresses.bind)
-      ? await chooseInterface(config, facts, history.isAlone ? {} : history, joinRoutes)
+      ? await chooseInterface(config, facts, history, joinRoutes)
       : await checkBindAddress(config.addresses.bind, history, deps);
     if (missing === undefined) {
       await stopStandby?.();
@@ -66,13 +72,14 @@ export async function awaitNetwork(
 async function chooseInterface(
   { addresses: { advertise: advertiseAddr, bind: bindAddr }, ports }: Config,
   facts: EnvironmentFacts,
-  history: NetworkHistory,
+  history: ClusterHistory,
   joinRoutes: () => Promise<readonly JoinRoute[]>,
 ): Promise<NetworkChoice> {
   const { mode, source, address } = decideAdvertise(facts, { advertiseAddr, bindAddr, ports });
   // A setting or a variable overrides the interfaces, and a container's own network is new at every start.
   if (mode !== 'host' || (address !== null && !source.startsWith('interface '))) return {};
-  return chooseNetwork(facts, bindAddr, history, await joinRoutes());
+  const choose = history.isAlone ? chooseNetworkAlone : chooseNetwork;
+  return choose(facts, bindAddr, history, await joinRoutes());
 }
 
 /**

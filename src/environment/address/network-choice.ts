@@ -24,7 +24,7 @@ export interface HostNetwork extends HostInterface {
   readonly otherInterfaces: readonly string[];
 }
 
-/** What the data directory tells about the agent's network. It is empty for an agent that need not keep one. */
+/** What the data directory tells about the agent's network. */
 export interface NetworkHistory {
   /** The network of the previous start. */
   readonly network?: HostNetwork | undefined;
@@ -72,6 +72,23 @@ export function chooseNetwork(
   return isAmbiguous && joined !== undefined ? prefer(joined, joinReason) : {};
 }
 
+/**
+ * An agent without other members never waits, and chooses as at its first start. If a further private network makes
+ * that choice fail or fall back to a public address, it stays on its private network.
+ */
+export function chooseNetworkAlone(
+  facts: EnvironmentFacts,
+  bindAddr: string,
+  { network }: NetworkHistory,
+  joinRoutes: readonly JoinRoute[],
+): NetworkChoice {
+  const choice = chooseNetwork(facts, bindAddr, {}, joinRoutes);
+  const { finding } = choice.preferred ?? interfaceAddress(facts, addressFamily(facts, bindAddr));
+  const isPrivateChoice = finding.state === 'found' && isPrivate(finding.value);
+  const kept = network !== undefined && isPrivate(network.address) ? keptAddress(facts, bindAddr, network) : undefined;
+  return isPrivateChoice || kept === undefined ? choice : prefer(kept, keepReason);
+}
+
 const joinReason = 'it has the route to the join address';
 const keepReason = 'it was already in use';
 
@@ -99,14 +116,19 @@ function routedNetworks(
   return { first: routes[0]?.network, dedicated: dedicated?.network };
 }
 
+/** Returns the address with which the agent would stay on a network, or undefined if the host is not on it. */
+function keptAddress(facts: EnvironmentFacts, bindAddr: string, used: HostNetwork): HostInterface | undefined {
+  const { finding } = addressOnNetwork(facts, isIP(bindAddr) === 6 ? 6 : 4, used);
+  return finding.state === 'found' ? primaryAddress(facts, finding.value) : undefined;
+}
+
 function keepNetwork(
   facts: EnvironmentFacts,
   bindAddr: string,
   used: HostNetwork,
   joined: HostNetwork | undefined,
 ): NetworkChoice {
-  const { finding } = addressOnNetwork(facts, isIP(bindAddr) === 6 ? 6 : 4, used);
-  const kept = finding.state === 'found' ? primaryAddress(facts, finding.value) : undefined;
+  const kept = keptAddress(facts, bindAddr, used);
   const isUnchanged = kept?.address === used.address;
   if (joined !== undefined) {
     // The agent has taken a public address at a start when the cluster's network did not exist yet.

@@ -95,6 +95,8 @@ describe.each([
     ['a new machine with a /32 address', tunnelUp, [publicEth0, 'enp7s0 10.0.0.2/32'], '10.0.0.2'],
     ['a new machine with only a public address', [wifi], [publicEth0], '203.0.113.5'],
     ['the default route on its other interface', [wifi, 'eth0 10.20.0.7/16'], [dock], '10.20.0.7'],
+    ['a second private network', tunnelUp, [...tunnelUp, 'eth1 10.0.0.2/24'], '100.64.0.5'],
+    ['two networks and no default route', [tailscale], [tailscale, 'eth1 10.0.0.2/24'], '100.64.0.5'],
     ['no network', [wifi], [], '127.0.0.1'],
   ])('starts with %s', async (_case, before, after, expected) => {
     const host = new Host();
