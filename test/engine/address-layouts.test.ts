@@ -89,7 +89,7 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a
       start -server -bootstrap; report; stop
       ip link delete wg0; link eth1 10.9.0.5/32
       start -server -bootstrap; report
-      "$NODE" "$BUNDLE" agent -data-dir="$data/client" -node=two -join=10.9.0.5 \\
+      "$NODE" "$BUNDLE" agent -data-dir="$data/client" -node=two -join=10.9.0.5:8301 \\
         -serf-lan-port=9301 -http-port=-1 -dns-port=-1 >/dev/null &
       timeout 60 sh -c 'until grep -q "hasMembers.:true" "$1"; do sleep 0.1; done' - "$data/agent/network.json"
       kill -KILL $!
@@ -138,7 +138,7 @@ if (isSoak) {
       const build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
       onTestFinished(() => build.engine.close(), recoveryMsMax);
       const host = new Host('one', build);
-      await host.run('ip', 'link', 'set', build.engine.hostInterface, 'down');
+      await host.run('ip', 'address', 'flush', 'dev', build.engine.hostInterface);
       await connect(host, 'wlan0', '192.168.1');
       await host.startAgent('192.168.1.1', ['-server', '-bootstrap-expect=1', ...flags]);
       const labels = ['-l', 'SERVICE_NAME=shop', '-l', 'SERVICE_CHECK_HTTP=/'];
