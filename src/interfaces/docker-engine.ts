@@ -227,7 +227,9 @@ export interface NetworkInspect {
    * Whether the network is internal. Such a network has no external connectivity, so published ports have no effect.
    */
   readonly Internal?: boolean;
-  readonly IPAM?: { readonly Config?: readonly { readonly Subnet?: string }[] | null } | null;
+  readonly IPAM?: {
+    readonly Config?: readonly { readonly Subnet?: string; readonly Gateway?: string }[] | null;
+  } | null;
   /** The driver's options, such as `com.docker.network.bridge.gateway_mode_ipv4`. */
   readonly Options?: Readonly<Record<string, string>> | null;
 }

@@ -3,5 +3,6 @@ export { diagnoseCall } from './calls/call-diagnosis.ts';
 export { probeCall, type ProbeRequest } from './calls/call-probe.ts';
 export { diagnoseCluster } from './cluster-diagnosis.ts';
 export { findName, listCluster } from './cluster-listing.ts';
+export { findDeadResolversOf } from './dead-resolvers.ts';
 export { diagnosisJson, diagnosisLines } from './diagnosis.ts';
 export { findMixedImages } from './mixed-images.ts';

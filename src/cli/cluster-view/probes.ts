@@ -8,6 +8,8 @@ import type { ClusterNode } from './fetch-cluster.ts';
 
 /** The time limit of a connection or query, in ms. It allows for two retransmissions of a lost SYN. */
 const timeoutMs = 3_500;
+/** The time limit of the first of two queries to a resolver, in ms. The second one gets twice as long. */
+const dnsAttemptMs = 1_200;
 /** The maximum number of connections of one kind. They are all made at once, so a run takes one timeout at most. */
 export const connectionsMax = 200;
 /** How long an open connection is watched, in ms. A proxy without a destination closes it within that time. */
@@ -88,4 +90,15 @@ export async function lookUp(
   } catch (error) {
     return { addresses: [], error: lookupErrors[(error as NodeJS.ErrnoException).code ?? ''] ?? 'no response' };
   }
+}
+
+/** Returns whether a DNS server responds at an IPv4 address, even with an error. */
+export async function isDnsServer(address: string): Promise<boolean> {
+  const resolver = new Resolver({ timeout: dnsAttemptMs, tries: 2 });
+  resolver.setServers([address]);
+  // Most servers respond to this name without forwarding the query.
+  return await resolver.resolve4('localhost').then(
+    () => true,
+    ({ code }: NodeJS.ErrnoException) => code !== 'ETIMEOUT' && code !== 'ECONNREFUSED',
+  );
 }

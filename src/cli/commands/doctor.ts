@@ -11,6 +11,7 @@ import {
   diagnoseCluster,
   diagnosisJson,
   diagnosisLines,
+  findDeadResolversOf,
   findMixedImages,
   probeCall,
   type ProbeRequest,
@@ -34,7 +35,7 @@ export const doctor = command({
   summary: 'Diagnose this host, the whole cluster, or the calls to a name',
   description: [
     'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
-    'It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.',
+    "It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. On the host's network, it warns of containers whose resolver is a bridge address at which no DNS server responds. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.",
     "With NAME, it tests a call instead. It reads each instance and its checks, and connects to each from this host. A short-lived container of the agent's image then resolves the name and connects with the network and the resolver settings of the caller. No data is sent to the service. It prints the cause of a failure first, such as a crashed container on another host. The exit code is 1 if calls can fail.",
     'NAME is a service, a short name such as db:5432, a DNS name such as primary.db.virtual.consul:5432, a virtual address, a URL or a connection string. Its password is never printed.',
     'With -cluster, it lists the failed containers, failing checks and problems of all hosts. A failure is only a warning while its service has another healthy instance. A new container gets two minutes to pass its checks, and a drain five minutes, so a rollout is not reported.',
@@ -144,13 +145,14 @@ export const doctor = command({
       ],
     });
     const services = state === 'read' ? await listAgentServices(client()).catch(() => []) : [];
-    const ofNames = await Promise.all([findSharedNames(client(), services), findMixedImages(client(), services)]);
-    const sharedNames = ofNames.flat().map(({ cause, remedy }) => ({
-      text: cause,
-      fix: remedy,
-    }));
+    const examined = await Promise.all([
+      findSharedNames(client(), services),
+      findMixedImages(client(), services),
+      examineResolvers(engine, report),
+    ]);
+    const ofContainers = examined.flat().map(({ cause, remedy }) => ({ text: cause, fix: remedy }));
     const warnings = [
-      ...[...agentWarnings(findings), ...sharedNames].map(({ text, fix }) => ({
+      ...[...agentWarnings(findings), ...ofContainers].map(({ text, fix }) => ({
         text: printable(text),
         fix: printable(fix),
       })),
@@ -163,6 +165,16 @@ export const doctor = command({
     return failure === undefined ? 0 : 1;
   },
 });
+
+/** The bridges and routes are visible only in the network namespace of a local Docker daemon. */
+async function examineResolvers(
+  engine: DockerEngine,
+  { facts: { docker, container }, network, dns }: DoctorReport,
+): ReturnType<typeof findDeadResolversOf> {
+  if (network.mode !== 'host' || docker.state !== 'found' || docker.value.rootless || docker.value.desktop) return [];
+  if ((await engine.remoteAddress?.()) !== undefined) return [];
+  return await findDeadResolversOf(engine, container.inContainer ? dns.nameservers : []);
+}
 
 function failureOf({ state, problems }: AgentFindings, endpoint: string): string | undefined {
   if (state === 'unreachable') return `No agent responds at ${endpoint}.`;

@@ -73,6 +73,7 @@ function judgement({
     containerCall: {
       ...{ name: dnsName, ...lookup, agentLookup: lookup, attempts: attempts('connected') },
       hostsWithoutLargePackets: [],
+      deadResolvers: [],
       ...{ caller: container('app'), containers: [], networks: [], resolvers: [], agentResolver, ...(call as object) },
     },
     ...more,
@@ -164,7 +165,7 @@ test.each([
   ],
   [
     'other containers with the wrong gateway',
-    { from: undefined, call: { agentResolver: '10.9.0.1', containers: [container('old')] } },
+    { from: undefined, call: { deadResolvers: [{ cause: 'C.', remedy: 'R.' }] } },
     [works, 'warning caller_resolver'],
   ],
   [

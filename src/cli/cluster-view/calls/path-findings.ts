@@ -8,9 +8,6 @@ import { aboutName } from './name-findings.ts';
 import type { CallTrace, ContainerCall } from './trace-call.ts';
 import { targetOf } from './trace-instances.ts';
 
-/** The resolver in the manual's examples, which is wrong on a host whose default bridge has another address. */
-const usualResolver = '172.17.0.1';
-
 /** The option of a bridge network that allows inter-container communication. */
 const iccOption = 'com.docker.network.bridge.enable_icc';
 
@@ -80,7 +77,7 @@ export function pathFindings(trace: CallTrace): readonly Finding[] {
     racingResolvers(call),
     proxySetting(call),
     stoppedCaller(call),
-    outdatedResolvers(trace, call),
+    ...call.deadResolvers.map((resolver): Explanation => ({ code: 'caller_resolver', ...resolver })),
     lostLargePackets(call),
   ];
   return [
@@ -347,22 +344,5 @@ function stoppedCaller({ caller }: ContainerCall): Explanation | undefined {
     cause: `The container ${caller.name} is ${caller.state}. The test has used its network and resolver settings.`,
     remedy: 'Read its logs:',
     command: logsCommand(caller.name),
-  };
-}
-
-/** Without `-from`, the test covers one container, but this mistake is visible in the settings of all. */
-function outdatedResolvers(
-  { from }: CallTrace,
-  { containers, agentResolver, caller }: ContainerCall,
-): Explanation | undefined {
-  if (from !== undefined || agentResolver === usualResolver) return undefined;
-  const names = containers
-    .filter((it) => it.id !== caller?.id && resolversOf(it).includes(usualResolver))
-    .map(({ name }) => name);
-  if (names.length === 0) return undefined;
-  return {
-    code: 'caller_resolver',
-    cause: `The resolver of ${formatList(names)} is ${usualResolver}, but the agent listens on ${agentResolver}.`,
-    remedy: `Recreate each of these containers with "dns: ${agentResolver}" in Compose or "--dns ${agentResolver}".`,
   };
 }

@@ -9,6 +9,7 @@ import {
   type VirtualAddressesView,
 } from '../../../model/index.ts';
 import { fetchHost, type Host, orMissing, ownReport } from '../../host-view/index.ts';
+import { type DeadResolver, findDeadResolvers } from '../dead-resolvers.ts';
 import { fetchName, type NamedCluster } from '../fetch-cluster.ts';
 import { connectionsMax, lookUp, type Lookup } from '../probes.ts';
 import { type Attempt, dial, type NameResult } from './call-probe.ts';
@@ -40,6 +41,8 @@ export interface ContainerCall extends NameResult, Pick<ContainerAccess, 'agentR
   readonly resolvers: readonly string[];
   readonly isResolvConfDenied: boolean;
   readonly hostsWithoutLargePackets: readonly string[];
+  /** Without `-from`, the test covers one container, but this mistake is visible in the settings of the others. */
+  readonly deadResolvers: readonly DeadResolver[];
 }
 
 export interface CallTrace {
@@ -242,7 +245,11 @@ async function callFromContainer(
     name: each,
     ports: each !== dnsName && ports.length === 0 ? typedPorts : ports,
   }));
-  const result = await probe(caller, { names: dialed, targets, hosts, agentResolver, isRouted: used.length > 0 });
+  const others = named === undefined ? containers.filter(({ id }) => id !== caller?.id) : [];
+  const [result, deadResolvers] = await Promise.all([
+    probe(caller, { names: dialed, targets, hosts, agentResolver, isRouted: used.length > 0 }),
+    findDeadResolvers({ containers: others, networks, ownResolvers: [] }),
+  ]);
   if ('reason' in result) return result;
   const call = result.names.find(({ addresses }) => addresses.length > 0) ?? result.names.at(-1)!;
   // The instances' own ports stand in for the call only if it could not be made.
@@ -255,6 +262,7 @@ async function callFromContainer(
     resolvers,
     isResolvConfDenied,
     hostsWithoutLargePackets,
+    deadResolvers,
     agentResolver,
     containers,
     networks,
