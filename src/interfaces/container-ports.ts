@@ -1,6 +1,7 @@
 /** Connects the registrator, which knows this host's containers, with the nftables table that translates to them. */
 
-export type DockerFirewall = 'iptables' | 'nftables';
+/** With `iptables-without-connlabel`, the host's program fails on a chain that has a rule with that match. */
+export type DockerFirewall = 'iptables' | 'iptables-without-connlabel' | 'nftables';
 
 /** A TCP port of a running container on a bridge network, which the kernel may reach without Docker's proxy. */
 export interface ContainerPort {

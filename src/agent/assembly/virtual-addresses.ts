@@ -29,6 +29,7 @@ export function assembleVirtualAddresses(
     usesLastResort,
     allowedNetworks: config.clusterPorts.allowedNetworks.map((network) => parseCidr(network)!),
     dockerAcceptsMark: config.clusterPorts.dockerAcceptsMark,
+    iptablesMatch: config.clusterPorts.iptablesMatch,
     datacenter: config.datacenter,
     nodeAddress: context.addresses.nodeAddress,
     gossipPort: config.ports.serfLan,

@@ -2,7 +2,7 @@
 import { cidrContains, formatIp, parseCidr, portMax } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
 import { ConfigError } from '../schema/types-and-merging.ts';
-import { bool, int, type Key, list, text } from './key-types.ts';
+import { bool, choice, int, type Key, list, text } from './key-types.ts';
 
 /** The prefix lengths that a range may have. The smallest range has 16 addresses. */
 const prefixLengths = { min: 8, max: 28 } as const;
@@ -87,6 +87,10 @@ export const connectByNameKeys = {
   }),
   'cluster_ports.docker_accepts_mark': bool('clusterPorts.dockerAcceptsMark', {
     help: "Declares that Docker accepts packets with the mark `0x1000000`. Set it with Docker's nftables backend and `bridge-accept-fwmark`. With iptables, it applies only if the agent cannot add its rule to `DOCKER-USER`.",
+  }),
+  'cluster_ports.iptables_match': choice('clusterPorts.iptablesMatch', ['auto', 'label', 'mark'], {
+    default: 'auto',
+    help: "What the agent's iptables rule matches: the conntrack `label` or the packet `mark`. Set `mark` if the host's own `iptables` lacks the extension connlabel. `auto` selects the mark on Alpine Linux, and otherwise the label. A kernel without the module xt_connlabel always gets the mark.",
   }),
   container_dns: bool('containerDns', {
     help: "Serves DNS to the host and its containers on port 53 of the default bridge's gateway. Other names go to `recursors`, or else to the host's resolvers.",

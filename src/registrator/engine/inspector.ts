@@ -258,6 +258,8 @@ function isUnknownContainer(error: unknown): boolean {
 }
 
 /** An engine that names no firewall is older than the nftables backend. */
-function firewallOf({ FirewallBackend }: EngineInfo): DockerFirewall {
-  return FirewallBackend?.Driver?.startsWith('nftables') === true ? 'nftables' : 'iptables';
+function firewallOf({ FirewallBackend, OperatingSystem }: EngineInfo): DockerFirewall {
+  if (FirewallBackend?.Driver?.startsWith('nftables') === true) return 'nftables';
+  // An agent in a container cannot examine the host's iptables. Alpine builds its package without that extension.
+  return OperatingSystem?.startsWith('Alpine Linux') === true ? 'iptables-without-connlabel' : 'iptables';
 }

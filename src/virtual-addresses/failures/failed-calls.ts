@@ -152,8 +152,8 @@ export class FailedCalls {
     const port = target.split(':')[1]!;
     const rule =
       node === this.#options.dns().nodeName
-        ? `A firewall on this host may block its containers. With ufw, run "ufw allow proto tcp from 172.16.0.0/12 to any port ${port}".`
-        : `Allow TCP from this host to port ${port} of ${node} in the security group or firewall, as in "ufw allow proto tcp from THIS_HOST to any port ${port}". If only containers fail, check this host's chains DOCKER-USER and FORWARD.`;
+        ? `A firewall on this host may block its containers. With ufw, run "ufw allow proto tcp from 172.16.0.0/12 to any port ${port}". For an instance on a bridge network, check the chain DOCKER-USER instead.`
+        : `Allow TCP from this host to port ${port} of ${node} in the security group or firewall. With ufw, run "ufw route allow proto tcp from THIS_HOST" there for a container on a bridge network, and otherwise "ufw allow proto tcp from THIS_HOST to any port ${port}". If only containers fail, check this host's chains DOCKER-USER and FORWARD.`;
     return {
       code: 'instance_unreachable',
       subject: target,

@@ -12,6 +12,8 @@ import { AcceptRule, type AcceptRuleOptions } from './accept-rule.ts';
 export interface DockerFilterOptions extends AcceptRuleOptions {
   /** `cluster_ports.docker_accepts_mark`. */
   readonly dockerAcceptsMark: boolean;
+  /** `cluster_ports.iptables_match`. */
+  readonly iptablesMatch: 'auto' | 'label' | 'mark';
   readonly networks: ContainerNetworks;
 }
 
@@ -51,14 +53,22 @@ export class DockerFilter {
     this.#rule = new AcceptRule(options);
   }
 
+  /** Whether the rule must match the mark, because the host's own iptables cannot read a rule with the label. */
+  requiresMarkRule(firewall: DockerFirewall | undefined): boolean {
+    const { iptablesMatch } = this.#options;
+    if (iptablesMatch === 'auto') return firewall === 'iptables-without-connlabel';
+    return iptablesMatch === 'mark' && firewall !== 'nftables';
+  }
+
   /** Opens the filter as far as possible. If Docker has not named its firewall, the setting decides. */
   async open(firewall: DockerFirewall | undefined): Promise<FilterState> {
     const { dockerAcceptsMark, networks } = this.#options;
     if (firewall === 'nftables' || (firewall === undefined && dockerAcceptsMark)) {
       return dockerAcceptsMark ? { passage: 'open', needsMark: true } : withoutSettings;
     }
+    const requiresMark = this.requiresMarkRule(firewall);
     try {
-      const { hasDockerRules, hasUserChain, dropsByDefault } = await this.#rule.maintain();
+      const { hasDockerRules, hasUserChain, dropsByDefault } = await this.#rule.maintain(!requiresMark);
       const { needsMark } = this.#rule;
       if ((hasDockerRules && hasUserChain) || !networks.hasMasquerading) return { passage: 'open', needsMark };
       const mayDrop = !hasUserChain && (hasDockerRules || dropsByDefault);
@@ -69,7 +79,7 @@ export class DockerFilter {
         remedy: remedyFor(error as ProgramError),
       };
       // Docker 29 can accept the mark with iptables too.
-      return { passage: dockerAcceptsMark ? 'open' : 'closed', needsMark: dockerAcceptsMark, fault };
+      return { passage: dockerAcceptsMark ? 'open' : 'closed', needsMark: dockerAcceptsMark || requiresMark, fault };
     }
   }
 }

@@ -1,8 +1,13 @@
 /** Reads and changes the chains of Docker in one backend of iptables. */
 import type { HostPrograms, ProgramError } from '../host-programs.ts';
 
-/** The chain that Docker provides for the rules of others. */
-const userChain = 'DOCKER-USER';
+/** DOCKER-USER is the chain that Docker provides for the rules of others. */
+export type Chain = 'DOCKER-USER' | 'FORWARD';
+
+export const userChainJump = '-j DOCKER-USER';
+
+/** The maximum number of copies of a rule that are deleted without a listing. Each restore of saved rules can add one. */
+const copiesMax = 100;
 
 /** What the chain FORWARD does. */
 export interface ForwardChain {
@@ -10,6 +15,8 @@ export interface ForwardChain {
   readonly hasDockerRules: boolean;
   readonly hasUserChain: boolean;
   readonly dropsByDefault: boolean;
+  /** It is empty if iptables cannot list the chain. */
+  readonly rules: readonly string[];
 }
 
 export class Iptables {
@@ -24,38 +31,55 @@ export class Iptables {
   /** @throws ProgramError */
   async readForwardChain(): Promise<ForwardChain> {
     try {
-      const rules = await this.#run('-S', 'FORWARD');
+      const listing = await this.#run('-S', 'FORWARD');
       return {
-        hasDockerRules: /-j DOCKER(?!-USER)/.test(rules),
-        hasUserChain: rules.includes(`-j ${userChain}`),
-        dropsByDefault: rules.includes('-P FORWARD DROP'),
+        hasDockerRules: /-j DOCKER(?!-USER)/.test(listing),
+        hasUserChain: listing.includes(userChainJump),
+        dropsByDefault: listing.includes('-P FORWARD DROP'),
+        rules: rulesOf('FORWARD', listing),
       };
     } catch (error) {
       // The kernel lacks this backend, or the chain has a rule from nft, which iptables cannot list.
       if (!/Table does not exist|is incompatible/.test((error as ProgramError).output)) throw error;
       const exists = (await this.userRules().catch(() => undefined)) !== undefined;
-      return { hasDockerRules: exists, hasUserChain: exists, dropsByDefault: false };
+      return { hasDockerRules: exists, hasUserChain: exists, dropsByDefault: false, rules: [] };
     }
   }
 
   /** Returns the rules of DOCKER-USER. @throws ProgramError */
   async userRules(): Promise<readonly string[]> {
-    const prefix = `-A ${userChain} `;
-    const lines = (await this.#run('-S', userChain)).split('\n').filter((line) => line.startsWith(prefix));
-    return lines.map((line) => line.slice(prefix.length).replaceAll('"', ''));
+    return rulesOf('DOCKER-USER', await this.#run('-S', 'DOCKER-USER'));
   }
 
-  /** Inserts a rule into DOCKER-USER, after the given number of rules. @throws ProgramError */
-  async insert(rule: string, after: number): Promise<void> {
-    await this.#run('-I', userChain, String(after + 1), ...rule.split(' '));
+  /** Inserts a rule after the given number of rules. @throws ProgramError */
+  async insert(chain: Chain, rule: string, after: number): Promise<void> {
+    await this.#run('-I', chain, String(after + 1), ...rule.split(' '));
   }
 
-  /** Deletes the first copy of a rule from DOCKER-USER. @throws ProgramError */
-  async delete(rule: string): Promise<void> {
-    await this.#run('-D', userChain, ...rule.split(' '));
+  /**
+   * Deletes the first copy of each rule. It uses no rule numbers, because Docker may change the chain at any time.
+   * @throws ProgramError
+   */
+  async delete(chain: Chain, rules: readonly string[]): Promise<void> {
+    for (const rule of rules) await this.#run('-D', chain, ...rule.split(' '));
+  }
+
+  /** Deletes copies of a rule until that fails, as it does when none is left. */
+  async deleteAll(chain: Chain, rule: string): Promise<void> {
+    try {
+      for (let copy = 0; copy < copiesMax; copy++) await this.delete(chain, [rule]);
+    } catch {
+      // The message for a missing rule differs between the backends and their versions.
+    }
   }
 
   #run(...args: readonly string[]): Promise<string> {
     return this.#programs.run([this.#program, '--wait', ...args]);
   }
+}
+
+function rulesOf(chain: Chain, listing: string): readonly string[] {
+  const prefix = `-A ${chain} `;
+  const lines = listing.split('\n').filter((line) => line.startsWith(prefix));
+  return lines.map((line) => line.slice(prefix.length).replaceAll('"', ''));
 }

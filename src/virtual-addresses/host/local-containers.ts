@@ -200,7 +200,7 @@ export class LocalContainers {
       if (prepared !== undefined) this.#setFilterState(openFilter);
     } else if (hasRules || dockerPort.firewall === 'nftables') {
       // The state of the nftables backend needs no program, so it is known before the first write.
-      this.#setFilterState(await this.#filter.open(dockerPort.firewall));
+      await this.#openFilter(dockerPort.firewall);
     }
     if (dockerPort !== undefined && (!hasRules || this.#filterState.passage !== 'open')) {
       // Without its userland proxy, Docker lets the bridge route loopback addresses. It has no API for the setting.
@@ -211,6 +211,15 @@ export class LocalContainers {
     if (!isDeepStrictEqual(before, [this.#filterState.passage, this.#hasUserlandProxy])) this.#writePorts();
     this.#report();
     this.#save();
+  }
+
+  async #openFilter(firewall: ContainerPort['firewall']): Promise<void> {
+    if (!this.#filterState.needsMark && this.#filter.requiresMarkRule(firewall)) {
+      // The packets must have the mark before its rule replaces the one with the label.
+      this.#setFilterState({ ...this.#filterState, needsMark: true });
+      await this.#kernel.flushed();
+    }
+    this.#setFilterState(await this.#filter.open(firewall));
   }
 
   #setFilterState(state: FilterState): void {

@@ -14,6 +14,7 @@ import { pollCommand } from '../support/poll-command.ts';
 import { serve } from './checked-calls.ts';
 import { earlierRelease } from './releases.ts';
 import { SocketFilter } from './socket-filter.ts';
+import { denyChain, ufwDockerRules } from './ufw-docker.ts';
 
 const timeout = 600_000;
 /** Each attempt of a poll starts several programs. */
@@ -21,6 +22,8 @@ const patiently = { timeout: 90_000, interval: 500 };
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 const answer = 'shop on host';
 const answered = { otherHost: answer, otherNetwork: answer };
+/** A second address of the switch, which the agent admits and ufw-docker blocks. */
+const publicAddress = '203.0.113.9';
 const restartAdvice = [{ subject: 'docker-rules', remedy: expect.stringMatching(/^Restart Docker/) }];
 
 /** The part of the table of Docker 29.7 that decides about a packet to the default bridge. */
@@ -67,6 +70,28 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     return { otherHost, otherNetwork };
   };
 
+  const restoreRules = (text: string, option = ''): Promise<string> =>
+    host.sh(`printf '%s\\n' "$1" | iptables-restore ${option}`, text);
+  const loadUfwDocker = (): Promise<string> => restoreRules(ufwDockerRules, '--noflush');
+  const publicCall = (seconds: number): Promise<string> =>
+    lan.sh(
+      `curl -s --noproxy '*' -m ${seconds} --interface ${publicAddress} ${host.address}:${clusterPort} || echo failed`,
+    );
+  /** The counter shows that the call has failed because of the user's rule. */
+  async function expectPublicCallDropped(): Promise<void> {
+    await host.sh(`iptables -Z ${denyChain}`);
+    const results = new Set<string>();
+    const callAndCount = async (): Promise<string> => {
+      results.add(await publicCall(0.5));
+      return await host.sh(`iptables -vS ${denyChain}`);
+    };
+    await expect.poll(callAndCount, patiently).toMatch(/-c [1-9]/);
+    expect([...results]).toEqual(['failed']);
+  }
+  /** Returns the target of each rule of FORWARD. Only the agent's rule has ACCEPT. */
+  const forwardTargets = async (): Promise<string[] | null> =>
+    (await host.sh('iptables -S FORWARD')).match(/(?<=-j )\S+/g);
+
   const stopAgent = (): Promise<string> =>
     host.sh('kill $(cat agent.pid); while kill -0 $(cat agent.pid) 2>/dev/null; do sleep 0.05; done');
 
@@ -74,7 +99,7 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     const flags = [
       ...['-server', '-bootstrap', '-data-dir=data', `-bind=${host.address}`, '-virtual-addresses', '-container-dns'],
       ...['-registrator', `-docker-host=unix://${directory}/filter.sock`, '-hcl=performance { raft_multiplier = 1 }'],
-      `-hcl=cluster_ports { allowed_networks = ["10.0.0.1/32"] ${settings} }`,
+      `-hcl=cluster_ports { allowed_networks = ["10.0.0.1/32", "${publicAddress}/32"] ${settings} }`,
     ];
     await host.sh('"$@" >>agent.log 2>&1 & echo $! >agent.pid', process.execPath, program, 'agent', ...flags);
     let log = '';
@@ -107,6 +132,7 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'portolan-firewalls-'));
     lan = await Switch.create();
+    await lan.sh(`ip address add ${publicAddress}/32 dev lan`);
     host = new Machine(lan, {
       ...{ name: 'host', address: '10.0.0.11', directory: join(directory, 'host') },
       dockerdArgs: ['--host=unix:///run/docker.sock', `--host=unix://${directory}/docker.sock`],
@@ -117,8 +143,9 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     await filter.listen(join(directory, 'filter.sock'));
     await host.boot();
     await host.docker('import', join(repository, '.cache/base-images/busybox-1.36.tar'), 'busybox');
-    await host.docker('network', 'create', 'callers');
-    await serve(host, 'shop', '--label=SERVICE_CLUSTER_PORTS=80', '--label=SERVICE_CHECK_INTERVAL=1s');
+    await host.docker('network', 'create', '--subnet=172.18.0.0/16', '--gateway=172.18.0.1', 'callers');
+    const resolvers = ['172.18.0.1', lan.gateway].map((address) => `--dns=${address}`);
+    await serve(host, 'shop', '--label=SERVICE_CLUSTER_PORTS=80', '--label=SERVICE_CHECK_INTERVAL=1s', ...resolvers);
     const shared = `--volume=${directory}/shared:${directory}/shared`;
     await serve(host, 'caller', '--network=callers', '--label=SERVICE_IGNORE=1', shared);
     await startAgent();
@@ -153,6 +180,11 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     await expect.poll(() => api('health/service/worker?passing'), patiently).toHaveLength(1);
     await host.docker('rm', '-f', 'worker');
     expect([await calls(), filter.refused, await problems()]).toEqual([answered, [], []]);
+  });
+
+  test('doctor reports only the resolver that is a bridge address without a DNS server', async () => {
+    const report = await host.sh('"$@" doctor -metadata=never || true', process.execPath, bundle);
+    expect(report.match(/The resolver of .*?\. /g)).toEqual(['The resolver of shop is 172.18.0.1. ']);
   });
 
   test('a firewall that compares whole marks lets the calls pass', async () => {
@@ -194,20 +226,18 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     expect(await callsDuring(restart)).toEqual({ results: [answer], dropped: 0 });
   });
 
-  test('after "nft flush ruleset", calls work, and the restart of Docker that the agent advises ends the problem', async () => {
-    // An agent that has never seen Docker's rules must also read the legacy table. The repair shows that it has seen them.
-    await deleteLabelRule();
-    await expect.poll(rules, patiently).toContain('connlabel');
-    await nft('flush ruleset');
-    await expect.poll(problems, patiently).toMatchObject(restartAdvice);
-    expect([await calls(), await host.sh('cat /proc/net/ip_tables_names')]).toEqual([answered, '']);
-    await host.stopDocker();
-    await host.startDocker();
-    await expect.poll(problems, patiently).toEqual([]);
-    await expect.poll(calls, patiently).toEqual(answered);
+  test("ufw-docker's rules let a private host and another network connect, and block a public host", async () => {
+    expect(await publicCall(30)).toBe(answer);
+    await loadUfwDocker();
+    await expect.poll(forwardTargets, patiently).toEqual(['DOCKER-USER', 'ACCEPT', 'DOCKER-FORWARD']);
+    expect(await calls()).toEqual(answered);
+    await expectPublicCallDropped();
   });
 
   test('after "iptables -F; iptables -X", only the policy of FORWARD blocks calls', async () => {
+    // An agent that has never seen Docker's rules must also read the legacy table. The repair shows that it has seen them.
+    await deleteLabelRule();
+    await expect.poll(rules, patiently).toContain('connlabel');
     await host.sh('iptables -F; iptables -X');
     await expect.poll(problems, patiently).toMatchObject(restartAdvice);
     expect(await host.sh(wget(virtualAddress))).toBe(answer);
@@ -215,9 +245,47 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     expect(await calls()).toEqual(answered);
   });
 
+  test('after "nft flush ruleset", calls work, and the agent advises a restart of Docker', async () => {
+    await nft('flush ruleset');
+    await expect.poll(() => nft('list ruleset'), patiently).toContain(virtualAddress);
+    expect([await calls(), await host.sh('cat /proc/net/ip_tables_names')]).toEqual([answered, '']);
+    await expect.poll(problems, patiently).toMatchObject(restartAdvice);
+  });
+
+  test("a restart of Docker ends that problem, and ufw-docker's rules always precede the agent's", async () => {
+    await loadUfwDocker();
+    await host.sh('iptables -A FORWARD -j DOCKER-USER');
+    await expect.poll(forwardTargets, patiently).toEqual(['DOCKER-USER', 'ACCEPT']);
+    // A paused agent cannot correct the order that Docker leaves.
+    await host.sh('kill -STOP $(cat agent.pid)');
+    await host.stopDocker();
+    await host.startDocker();
+    const orderOfDocker = await forwardTargets();
+    await host.sh('kill -CONT $(cat agent.pid)');
+    expect(orderOfDocker).toEqual(['DOCKER-USER', 'DOCKER-FORWARD', 'ACCEPT']);
+    await expect.poll(forwardTargets, patiently).toEqual(['DOCKER-USER', 'ACCEPT', 'DOCKER-FORWARD']);
+    await expect.poll(problems, patiently).toEqual([]);
+    await expect.poll(calls, patiently).toEqual(answered);
+    await expectPublicCallDropped();
+  });
+
+  test('with iptables_match = "mark", an iptables without the extension connlabel can read all rules', async () => {
+    await host.sh('mkdir extensions; ln -s /usr/lib/*/xtables/* extensions; rm extensions/libxt_connlabel.so');
+    const save = (): Promise<string> =>
+      host.sh('XTABLES_LIBDIR=extensions iptables-save >/dev/null 2>&1 && echo read || echo failed');
+    expect(await save()).toBe('failed');
+    const useMark = async (): Promise<void> => {
+      await stopAgent();
+      await startAgent({ settings: 'iptables_match = "mark"' });
+      await expect.poll(save, patiently).toBe('read');
+    };
+    expect(await callsDuring(useMark)).toEqual({ results: [answer], dropped: 0 });
+    expect(await calls()).toEqual(answered);
+  });
+
   test("with Docker's nftables backend, calls are refused at once until both settings are made", async () => {
-    // A switch from iptables leaves this chain behind.
-    await host.sh('iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER');
+    // A switch from iptables leaves only this chain behind.
+    await restoreRules('*filter\n:FORWARD ACCEPT [0:0]\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\nCOMMIT');
     await nft(docker29Table(false));
     filter.reportFirewall('nftables');
     const remedy = expect.stringMatching(/bridge-accept-fwmark.*docker_accepts_mark/);

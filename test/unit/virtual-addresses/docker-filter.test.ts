@@ -89,6 +89,125 @@ describe('with iptables', () => {
   });
 });
 
+describe("when the user's rules return packets from DOCKER-USER", () => {
+  const [userJump, dockerJump] = ['-j DOCKER-USER', '-j DOCKER-FORWARD'];
+  const permit = '-s 10.0.0.0/8 -j RETURN';
+  const forward = (): string[] | undefined =>
+    host.kernel.forward['iptables-nft']?.map((line) => line.replace('-A FORWARD ', ''));
+  const setForward = (...rules: readonly string[]): void => {
+    host.kernel.forward = { 'iptables-nft': rules.map((rule) => `-A FORWARD ${rule}`) };
+  };
+
+  beforeEach(async () => {
+    host.kernel.dockerUser = { 'iptables-nft': [permit, '-j RETURN'] };
+    await host.setLocal([db], [dbPort]);
+  });
+
+  test.each([
+    [permit, [labelRule]],
+    ['-i eth1 -g own-chain', [labelRule]],
+    ['-m comment --comment all -j RETURN', [labelRule]],
+    ['-j own-chain', []],
+    ['-s 10.0.0.0/8 -j ACCEPT', []],
+  ])('after the rule "%s" is appended, FORWARD has the copies %j', async (rule, copies) => {
+    const rules = (host.kernel.dockerUser['iptables-nft'] = [labelRule]);
+    await host.clock.advance(2000);
+    expect(forward()).toEqual([userJump, dockerJump]);
+    rules.push(rule);
+    await host.clock.advance(2000);
+    expect([rules, forward()]).toEqual([
+      [rule, labelRule],
+      [userJump, ...copies, dockerJump],
+    ]);
+  });
+
+  test.each([
+    ['Docker has moved its rules before it', [userJump, dockerJump, labelRule], []],
+    ['it precedes the jump', [labelRule, userJump, dockerJump], []],
+    ['saved rules have duplicated it', [userJump, labelRule, dockerJump, labelRule, markRule], []],
+    ['another program has the first rule', ['-j ts-forward', userJump, dockerJump], ['-j ts-forward']],
+  ])('the copy directly follows the jump after the next check if %s', async (_, rules, first) => {
+    setForward(...rules);
+    await host.clock.advance(2000);
+    expect(forward()).toEqual([...first, userJump, labelRule, dockerJump]);
+  });
+
+  test('the copy is deleted if the jump is gone', async () => {
+    setForward(labelRule, dockerJump);
+    await host.clock.advance(2000);
+    expect(forward()).toEqual([dockerJump]);
+  });
+
+  test('a copy that a concurrent change has put before the jump is deleted at once', async () => {
+    setForward(userJump, dockerJump);
+    host.kernel.rejectIptables = (command) => {
+      if (command.includes('-I FORWARD')) setForward('-j ts-forward', userJump, dockerJump);
+      return undefined;
+    };
+    await host.clock.advance(2000);
+    expect(forward()).toEqual(['-j ts-forward', userJump, dockerJump]);
+  });
+
+  test('an idle agent reads FORWARD at each check only while it needs the copy', async () => {
+    const startsInTenChecks = async (): Promise<number> => {
+      await host.clock.advance(2000);
+      const before = commandsOf('iptables').length;
+      await host.clock.advance(20_000);
+      return commandsOf('iptables').length - before;
+    };
+    expect(await startsInTenChecks()).toBe(20);
+    host.kernel.dockerUser = { 'iptables-nft': ['-i eth1 -j DROP'] };
+    expect(await startsInTenChecks()).toBe(12);
+  });
+
+  test('a change of iptables_match replaces both rules, and every packet passes meanwhile', async () => {
+    const passes = new Set<boolean>();
+    const observe = (): undefined => {
+      const rules = forward()!;
+      passes.add(rules.includes(labelRule) || (rules.includes(markRule) && isMarking()));
+    };
+    host.kernel.reject = host.kernel.rejectIptables = observe;
+    for (const [iptablesMatch, rule] of [
+      ['mark', markRule],
+      ['auto', labelRule],
+    ] as const) {
+      await host.restart({ iptablesMatch });
+      expect([host.kernel.dockerUser['iptables-nft'], forward(), isMarking(), passes]).toEqual([
+        [permit, rule, '-j RETURN'],
+        [userJump, rule, dockerJump],
+        rule === markRule,
+        new Set([true]),
+      ]);
+    }
+  });
+
+  test('the removal deletes every copy, although DOCKER-USER is gone', async () => {
+    host.virtual.stop();
+    host.kernel.dockerUser = {};
+    setForward(labelRule, dockerJump, markRule, labelRule);
+    await removeRules(new HostPrograms(host.kernel));
+    expect(forward()).toEqual([dockerJump]);
+  });
+});
+
+describe("when the host's iptables lacks the label match", () => {
+  test.each([
+    ['auto', markRule],
+    ['label', labelRule],
+  ] as const)('iptables_match = %s selects the rule "%s"', async (iptablesMatch, rule) => {
+    await host.restart({ iptablesMatch });
+    await host.setLocal([db], [{ ...dbPort, firewall: 'iptables-without-connlabel' }]);
+    expect([host.kernel.dockerUser['iptables-nft'], isMarking()]).toEqual([[rule, '-j RETURN'], rule === markRule]);
+  });
+
+  test('a rule with the label is deleted even where no packet reaches it', async () => {
+    host.kernel.dockerUser = { 'iptables-nft': ['-j RETURN', labelRule] };
+    await host.restart({ iptablesMatch: 'mark' });
+    await host.setLocal([db], [dbPort]);
+    expect(host.kernel.dockerUser['iptables-nft']).toEqual([markRule, '-j RETURN']);
+  });
+});
+
 describe("when Docker's rules are missing", () => {
   test('every port stays open, and the advice is to restart Docker', async () => {
     await host.setLocal([web, db], [webPort, dbPort]);

@@ -177,7 +177,14 @@ export class FakeKernel implements ProcessRunner {
   #iptables(backend: string, [, verb, chain, ...rest]: readonly string[]): string {
     const rules = this.dockerUser[backend];
     const dockerRules = rules === undefined ? [] : ['-A FORWARD -j DOCKER-USER', '-A FORWARD -j DOCKER-FORWARD'];
-    if (chain === 'FORWARD') return (this.forward[backend] ?? dockerRules).join('\n');
+    if (chain === 'FORWARD') {
+      if (verb === '-S') return (this.forward[backend] ?? dockerRules).join('\n');
+      const lines = (this.forward[backend] ??= dockerRules);
+      if (verb === '-I') lines.splice(Number(rest[0]) - 1, 0, `-A FORWARD ${rest.slice(1).join(' ')}`);
+      else if (!lines.includes(`-A FORWARD ${rest.join(' ')}`)) throw new Error('iptables: Bad rule.');
+      else lines.splice(lines.indexOf(`-A FORWARD ${rest.join(' ')}`), 1);
+      return '';
+    }
     if (rules === undefined) throw new Error('iptables: No chain/target/match by that name.');
     if (verb === '-I') rules.splice(Number(rest[0]) - 1, 0, rest.slice(1).join(' '));
     if (verb === '-D') rules.splice(rules.indexOf(rest.join(' ')), 1);

@@ -86,6 +86,7 @@ export class SimulatedHost {
     this.virtual = new VirtualAddresses({
       ...{ clock, files, problems, random: new SeededRandom(this.kernel.batches.length), logger: silentLogger },
       ...{ namesMax: 100, retries: true, usesLastResort: true, allowedNetworks: [], dockerAcceptsMark: false },
+      iptablesMatch: 'auto',
       ...{ datacenter: 'dc1', nodeAddress: ownAddress, gossipPort: 8301, kernelRelease: '6.1.0' },
       range: parseCidr('198.18.0.0/15')!,
       programs: new HostPrograms(this.kernel),

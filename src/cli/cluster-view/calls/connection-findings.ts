@@ -83,7 +83,7 @@ export function connectionFinding(traced: TracedInstance, trace: CallTrace): Fin
   return {
     ...unreachable,
     cause: `${observed} A firewall or a missing route probably blocks it, unless the instance or its host has only just failed.`,
-    remedy: `Allow TCP port ${endpoint.port} from this host in the firewall of ${node}, including its DOCKER-USER chain, and in any security group.`,
+    remedy: `Allow TCP port ${endpoint.port} from this host in the firewall of ${node} and in any security group. For a container, the chain DOCKER-USER decides, and it sees the container's own port. With ufw-docker, run "ufw route allow proto tcp from THIS_HOST" on ${node}.`,
   };
 }
 

@@ -110,6 +110,15 @@ test.each([
   expect(settings.engine.firewall).toBe(firewall);
 });
 
+test.each([
+  ['Alpine Linux v3.22', null, 'iptables-without-connlabel'],
+  ['Alpine Linux v3.22', { Driver: 'nftables' }, 'nftables'],
+  ['Ubuntu 24.04.3 LTS', null, 'iptables'],
+])('on %s, the firewall backend %j means %s', async (OperatingSystem, FirewallBackend, firewall) => {
+  const { settings } = await dryRun([], {}, { info: async () => ({ ID: 'engine', OperatingSystem, FirewallBackend }) });
+  expect(settings.engine.firewall).toBe(firewall);
+});
+
 test('the engine ID of Podman depends on its storage directory, not on the random ID in each info response', async () => {
   const identify = async (ID: string, DockerRootDir: string): Promise<string> => {
     const version = async (): Promise<object> => ({ Components: [{ Name: 'Podman Engine' }] });
