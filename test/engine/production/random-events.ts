@@ -38,6 +38,7 @@ export async function applyRandomEvents(
     for (const [name, options] of Object.entries(neighbours)) await serve(host, name, ...options);
   }
   for (const host of deployment.hosts) await startCaller(host, caller);
+  await deployment.untilHealthy();
 
   const random = new SeededRandom(seed);
   const all = Object.entries({ ...events, ...moreEvents });
