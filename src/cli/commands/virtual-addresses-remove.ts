@@ -7,7 +7,7 @@ export const virtualAddressesRemove = command({
   name: 'virtual-addresses remove',
   summary: "Remove the agent's rules from this host",
   description: [
-    'Removes the nftables tables "ip portolan" and "bridge portolan", and the agent\'s rules in the chains DOCKER-USER and FORWARD. Calls by name and cluster ports then stop working on this host.',
+    'Removes the nftables tables "ip portolan" and "bridge portolan", the agent\'s rules in the chains DOCKER-USER and FORWARD, its policy routing rules and the interface portolan0. Calls by name and cluster ports then stop working on this host.',
     "Stop the agent first, because it restores its rules. The command needs the capability NET_ADMIN and the host's network.",
   ],
   flags: {},
