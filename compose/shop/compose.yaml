@@ -11,7 +11,7 @@ x-database-client: &database-client
 
 services:
   proxy:
-    x-hosts: [10.0.0.11]
+    x-hosts: 10.0.0.11
     image: nginx:stable-alpine
     restart: unless-stopped
     dns: 172.17.0.1
@@ -21,7 +21,7 @@ services:
     labels: { SERVICE_NAME: shop-proxy, SERVICE_CHECK_TCP: "true", SERVICE_CHECK_INTERVAL: 2s }
 
   web:
-    x-hosts: [10.0.0.12, 10.0.0.13]
+    x-hosts: 10.0.0.12, 10.0.0.13
     image: nginx:${WEB_VERSION:-1.28}-alpine
     restart: unless-stopped
     depends_on:
@@ -30,7 +30,7 @@ services:
 
   worker:
     <<: *database-client
-    x-hosts: [10.0.0.11]
+    x-hosts: 10.0.0.11
     restart: unless-stopped
     command: [sh, -c, "while :; do psql -qc 'INSERT INTO heartbeats DEFAULT VALUES'; sleep 10; done"]
     depends_on:
@@ -39,13 +39,13 @@ services:
 
   migrate:
     <<: *database-client
-    x-hosts: [10.0.0.11]
+    x-hosts: 10.0.0.11
     command: [psql, -c, "CREATE TABLE IF NOT EXISTS heartbeats (at timestamptz DEFAULT now())"]
     depends_on:
       db: { condition: service_healthy }
 
   db:
-    x-hosts: [10.0.0.13]
+    x-hosts: 10.0.0.13
     image: postgres:17
     restart: unless-stopped
     environment: { POSTGRES_PASSWORD: "${DB_PASSWORD:-example}" }

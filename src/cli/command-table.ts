@@ -29,7 +29,9 @@ import { connectCa } from './commands/connect-ca.ts';
 import { connectExpose } from './commands/connect-expose.ts';
 import { connectProxy } from './commands/connect-proxy.ts';
 import { debug } from './commands/debug.ts';
+import { deploymentLock } from './commands/deployment-lock.ts';
 import { deploymentPlan } from './commands/deployment-plan.ts';
+import { deploymentProbe } from './commands/deployment-probe.ts';
 import { doctor } from './commands/doctor.ts';
 import { drain } from './commands/drain.ts';
 import { event } from './commands/event.ts';
@@ -112,7 +114,9 @@ export const commands: readonly Command[] = [
   connectExpose,
   ...connectProxy,
   debug,
+  deploymentLock,
   deploymentPlan,
+  deploymentProbe,
   doctor,
   drain,
   event,

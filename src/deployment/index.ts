@@ -1,3 +1,3 @@
 export { ReportError } from './input/report.ts';
-export { planDeployment, planPreparation } from './plan.ts';
+export { planDeployment, planPreparation, planVerification, planVerificationPreparation } from './plan.ts';
 export { formatStep } from './steps/step.ts';

@@ -1,8 +1,9 @@
 /** Decides on which hosts each service runs after the deployment. */
 import { isTrue, variablesOf } from '../registrator/index.ts';
 import { formatList } from '../views/index.ts';
-import type { Container, Host, UnknownHost } from './input/hosts.ts';
+import type { Container, Host } from './input/hosts.ts';
 import type { Project, Service } from './input/project.ts';
+import { isSameHost, type UnknownHost } from './input/unknown-hosts.ts';
 
 /** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
 const stoppedExitCodes = [0, 137, 143];
@@ -15,10 +16,14 @@ export interface Request {
   /** The services that may get other volumes than they have. */
   readonly confirmedVolumes: readonly string[];
   readonly forcesRecreation: boolean;
+  /** `orphans` are the services that have left the file. The `application` also includes its networks. */
+  readonly removal?: 'orphans' | 'application' | undefined;
 }
 
 export interface Situation {
   readonly request: Request;
+  /** The report grows with each phase. For `verification`, it was made again after the steps. */
+  readonly phase: 'preparation' | 'deployment' | 'verification';
   readonly project: Project;
   readonly hosts: readonly Host[];
   readonly unknownHosts: readonly UnknownHost[];
@@ -70,20 +75,31 @@ export function isStateful({ service, host, containers }: Site): boolean {
   );
 }
 
+/** `deploy` refuses a file that cannot work as it is written. `rollout` refuses only what could lose data, and warns. */
+export function objectionsOf({ request, refusals, warnings }: Situation): string[] {
+  return request.service === undefined ? refusals : warnings;
+}
+
+/** Returns the line that runs a service on the hosts of these sites. An override file replaces a string, but not a list. */
+export const hostsLine = (sites: readonly Site[]): string =>
+  `x-hosts: ${sites.map(({ host }) => host.name).join(', ')}`;
+
 export const hostNames = (sites: readonly Site[]): string => formatList(sites.map(({ host }) => host.name));
 
-/** Returns the `SERVICE_` variables of the new version as the registrator reads them, by keys such as `cluster_ports`. */
-export function settingsOf({ service: { definition, image }, host }: Site): ReadonlyMap<string, string> {
+/** Returns the `SERVICE_` variables of the new version as the registrator reads them. */
+export function variablesAt({ service: { definition, image }, host }: Site): ReturnType<typeof variablesOf> {
   const entries = (values: object = {}): [string, string][] =>
     Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
   const labels = { ...host.images.get(image)?.labels, ...Object.fromEntries(entries(definition.labels)) };
-  const variables = variablesOf(
-    labels,
-    entries(definition.environment).map((entry) => entry.join('=')),
-  );
+  const environment = entries(definition.environment).map((entry) => entry.join('='));
+  return variablesOf(labels, environment).filter(({ value }) => value !== '');
+}
+
+/** Returns the checks and the variables for all ports, by keys such as `cluster_ports`. */
+export function settingsOf(site: Site): ReadonlyMap<string, string> {
   return new Map(
-    variables
-      .filter(({ key, value, scope }) => value !== '' && (scope.kind === 'all' || key.startsWith('check_')))
+    variablesAt(site)
+      .filter(({ key, scope }) => scope.kind === 'all' || key.startsWith('check_'))
       .map(({ key, value }) => [key, value]),
   );
 }
@@ -109,17 +125,31 @@ function placeByFile(situation: Situation, service: Service): Placement {
   const sites = sitesOf(situation, service);
   const occupied = sites.filter(({ containers }) => containers.length > 0);
   if (service.replicas === 0) return { service, sites, targets: [], leaving: occupied };
-  const names: unknown[] = [service.definition['x-hosts'] ?? []].flat();
-  if (names.length === 0 || !names.every((name) => typeof name === 'string')) {
-    const example = (occupied.length > 0 ? occupied : sites.slice(0, 1)).map(({ host }) => host.name).join(', ');
+  const unplaced = { service, sites, targets: [], leaving: [] };
+  if (service.definition.provider !== undefined) {
     situation.refusals.push(
-      `${service.name} has no list of hosts. Add this line to the service:\n  x-hosts: [${example}]`,
+      `${service.name} has a provider, so it is not a container that a host could run. Give it a profile that is not active.`,
     );
-    return { service, sites, targets: [], leaving: [] };
+    return unplaced;
   }
+  const names = namesIn(service.definition['x-hosts']);
+  if (names.length === 0) {
+    const line = hostsLine(occupied.length > 0 ? occupied : sites.slice(0, 1));
+    situation.refusals.push(`${service.name} has no list of hosts. Add this line to the service:\n  ${line}`);
+    return unplaced;
+  }
+  const refusalCount = situation.refusals.length;
   const targets = select(situation, sites, names, `The x-hosts of ${service.name}`);
-  const isComplete = targets.length >= new Set(names).size;
-  return { service, sites, targets, leaving: isComplete ? occupied.filter((site) => !targets.includes(site)) : [] };
+  // A service whose hosts are all skipped keeps the containers that it has elsewhere.
+  if (situation.refusals.length > refusalCount || targets.length === 0) return { ...unplaced, targets };
+  return { service, sites, targets, leaving: occupied.filter((site) => !targets.includes(site)) };
+}
+
+/** Reads `x-hosts`, which is a string with commas or a list. Anchors nest lists. Any other value has no names. */
+export function namesIn(value: unknown): readonly string[] {
+  const entries: unknown[] = [value ?? []].flat(Infinity);
+  if (!entries.every((entry) => typeof entry === 'string')) return [];
+  return entries.flatMap((entry) => entry.split(/[\s,]+/)).filter((name) => name !== '');
 }
 
 /** A job runs on its first host. It runs on another one only if it fills a volume that a service there waits for. */
@@ -158,18 +188,16 @@ function placeRollout(situation: Situation, service: Service): Placement {
   return { service, sites, targets, leaving: [] };
 }
 
-/** A name may omit the SSH user, because administrators who share a Compose file log in as different users. */
 function select(situation: Situation, sites: readonly Site[], names: readonly string[], origin: string): Site[] {
-  const withoutUser = (name: string): string => name.replace(/^.*@/, '');
+  const { unknownHosts, refusals, warnings } = situation;
   const selected = names.flatMap((name) => {
-    const matches = (other: string): boolean => withoutUser(other) === withoutUser(name);
-    const site = sites.find(({ host }) => matches(host.name));
+    const site = sites.find(({ host }) => [host.name, ...host.aliases].some((each) => isSameHost(each, name)));
     if (site !== undefined) return site;
-    situation.refusals.push(
-      situation.unknownHosts.some((host) => host.cause === 'unreachable' && matches(host.name))
-        ? `${origin} name ${name}, which does not respond.`
-        : `${origin} name ${name}, which the file "hosts" does not list. It lists ${hostNames(sites)}.`,
-    );
+    const cause = unknownHosts.find((host) => isSameHost(host.name, name))?.cause;
+    if (cause === 'skipped') warnings.push(`${origin} name ${name}, which is skipped. Deploy again when it is back.`);
+    else if (cause === 'unreachable')
+      refusals.push(`${origin} name ${name}, which does not respond. To leave it out, add --skip-host=${name}`);
+    else refusals.push(`${origin} name ${name}, which the file "hosts" does not list. It lists ${hostNames(sites)}.`);
     return [];
   });
   return [...new Set(selected)];

@@ -1,21 +1,28 @@
 /** Turns the report of deploy/application.sh into its next steps. */
-import { formatList } from '../views/index.ts';
+import { type Call, findCalls } from './calls/calls.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
+import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
+import { checkOrphans } from './checks/orphan-checks.ts';
 import {
   checkAgents,
+  checkAppendedHosts,
   checkDuplicateHosts,
   checkJob,
   checkProjectName,
   checkUnknownHosts,
+  warnOfEmptyRemoval,
 } from './checks/project-checks.ts';
-import { checkRelativePaths, checkVolumes } from './checks/volume-checks.ts';
-import { readHosts, readUnknownHosts } from './input/hosts.ts';
-import { readProject } from './input/project.ts';
-import { Report } from './input/report.ts';
+import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
+import { type Host, readHosts } from './input/hosts.ts';
+import { formerService, type Project, readProject } from './input/project.ts';
+import { linesOf, Report } from './input/report.ts';
+import { readUnknownHosts } from './input/unknown-hosts.ts';
 import { place, type Placement, type Request, type Situation } from './placement.ts';
-import { preparationSteps } from './steps/preparation.ts';
-import { type Action, schedule } from './steps/schedule.ts';
-import type { PreparationStep, Step } from './steps/step.ts';
+import type { Action } from './steps/action.ts';
+import { finalConnections } from './steps/connections.ts';
+import { changesImages, preparationSteps } from './steps/preparation.ts';
+import { schedule } from './steps/schedule.ts';
+import { newerStepKinds, type PreparationStep, type Step } from './steps/step.ts';
 
 /** The length of an image ID as Docker prints it. */
 const shortIdLength = 12;
@@ -29,65 +36,125 @@ export interface Plan {
   readonly steps: readonly (Step | PreparationStep)[];
 }
 
+interface Examination {
+  readonly report: Report;
+  readonly situation: Situation;
+  readonly placements: readonly Placement[];
+  readonly calls: readonly Call[];
+}
+
 /** Checks the deployment, and plans the steps that complete the report for {@link planDeployment}. */
 export function planPreparation(report: string, request: Request): Plan {
-  const { situation, placements } = examine(report, request);
-  const { refusals, project } = situation;
-  return { refusals, warnings: [], rows: [], steps: refusals.length > 0 ? [] : preparationSteps(project, placements) };
+  const examination = examine(report, request, 'preparation');
+  const { situation, placements, calls } = examination;
+  check(examination);
+  return { ...planOf(examination, preparationSteps(situation, placements, calls)), warnings: [] };
 }
 
-/** The checks are repeated, because an image can declare volumes and labels. */
+/**
+ * The checks are repeated, because an image can declare volumes and labels. A plan that changes nothing has the final
+ * connections as its steps, because it needs no verification.
+ */
 export function planDeployment(report: string, request: Request): Plan {
-  const { situation, placements } = examine(report, request);
+  const examination = examine(report, request, 'deployment');
+  const { situation, placements, calls } = examination;
+  check(examination);
   checkAgents(situation, placements);
-  const { refusals, warnings } = situation;
-  const actions = refusals.length > 0 ? [] : schedule(situation, placements);
-  if (request.service === undefined) warnOfOrphans(situation);
-  return {
-    refusals,
-    warnings: [...new Set(warnings)],
-    rows: actions.map(rowOf),
-    steps: actions.flatMap(({ steps }) => steps),
-  };
+  checkChangedNetworks(situation);
+  warnOfChangedVolumes(situation);
+  for (const placement of placements) checkImages(situation, placement);
+  const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
+  const changes = [...actions.flatMap(({ steps }) => steps), ...networkRemovals(situation)];
+  const steps = changes.length > 0 ? changes : finalConnections(situation, calls);
+  return { ...planOf(examination, steps), rows: actions.map(rowOf) };
 }
 
-function examine(text: string, request: Request): { situation: Situation; placements: readonly Placement[] } {
+/** Plans the steps that complete a new report for {@link planVerification}. */
+export function planVerificationPreparation(report: string, request: Request): Plan {
+  const examination = examine(report, request, 'verification');
+  const { situation, placements, calls } = examination;
+  const steps = preparationSteps(situation, placements, calls).filter((step) => !changesImages(step));
+  return { ...planOf(examination, steps), warnings: [] };
+}
+
+/**
+ * Defines success: a new plan changes nothing. The steps wait for the services that are not known to be healthy, and
+ * make the final connections.
+ */
+export function planVerification(report: string, request: Request): Plan {
+  const examination = examine(report, request, 'verification');
+  const { situation, placements, calls } = examination;
+  checkAgents(situation, placements);
+  const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
+  for (const { site, description, effect } of actions) {
+    if (effect !== 'update' && effect !== 'repair') continue;
+    situation.refusals.push(
+      `${site.service.name} on ${site.host.name} is not as the file describes it. A new plan would have this action: ${description}`,
+    );
+  }
+  const waits = actions.filter(({ effect }) => effect === 'wait').flatMap(({ steps }) => steps);
+  return { ...planOf(examination, [...waits, ...finalConnections(situation, calls)]), warnings: [] };
+}
+
+function examine(text: string, request: Request, phase: Situation['phase']): Examination {
   const report = new Report(text);
+  const hosts = readHosts(report);
   const situation: Situation = {
     request,
-    project: readProject(report),
-    hosts: readHosts(report),
+    phase,
+    project: withRemovals(report, request, hosts),
+    hosts,
     unknownHosts: readUnknownHosts(report),
     refusals: [],
     warnings: [],
   };
-  checkDuplicateHosts(situation);
-  // Every other check would take the second name for another host.
-  if (situation.refusals.length > 0) return { situation, placements: [] };
   const placements = place(situation);
+  return { report, situation, placements, calls: findCalls(situation, placements) };
+}
+
+/** Returns the project, in which each service that the request removes has no replicas. */
+function withRemovals(report: Report, { removal }: Request, hosts: readonly Host[]): Project {
+  const project = readProject(report);
+  if (removal === undefined) return project;
+  const services = new Map(project.services);
+  const inFile = new Set(linesOf(report.find('all-services')));
+  for (const { project: owner, service, isOneOff } of hosts.flatMap(({ containers }) => containers)) {
+    if (owner === project.name && !isOneOff && !services.has(service) && !inFile.has(service))
+      services.set(service, formerService(project.name, service));
+  }
+  if (removal === 'application') for (const [name, each] of services) services.set(name, { ...each, replicas: 0 });
+  return { ...project, services };
+}
+
+function check({ situation, placements, calls }: Examination): void {
+  checkDuplicateHosts(situation);
   checkProjectName(situation, placements);
   checkUnknownHosts(situation, placements);
   for (const placement of placements) {
+    if (situation.request.service === undefined) checkAppendedHosts(situation, placement);
     checkJob(situation, placement);
     checkRelativePaths(situation, placement);
+    warnOfHomeDirectory(situation, placement);
     checkVolumes(situation, placement, placements);
-    checkDependencies(situation, placement, placements);
   }
-  return { situation, placements };
+  checkDependencies(situation, calls);
+  checkOrphans(situation, placements);
+  warnOfEmptyRemoval(situation, placements);
 }
 
-/** Such containers are not removed, because their service may belong to a profile that is not active. */
-function warnOfOrphans({ project, hosts, warnings }: Situation): void {
-  for (const host of hosts) {
-    const orphans = host.containers.filter(
-      (each) => each.project === project.name && each.status === 'running' && !project.services.has(each.service),
-    );
-    if (orphans.length === 0) continue;
-    const names = formatList([...new Set(orphans.map(({ service }) => service))]);
-    warnings.push(
-      `${host.name} keeps running ${names}, which the active profiles of the file do not have. To remove a service, deploy it with "scale: 0".`,
-    );
-  }
+function networkRemovals({ request, hosts }: Situation): readonly Step[] {
+  return request.removal === 'application' ? hosts.map(({ name }) => ['remove_networks', name]) : [];
+}
+
+function planOf({ report, situation: { refusals, warnings } }: Examination, steps: Plan['steps']): Plan {
+  const isKnown = ([kind]: Step | PreparationStep): boolean =>
+    report.find('version') !== undefined || !newerStepKinds.has(kind);
+  return {
+    refusals: [...new Set(refusals)],
+    warnings: [...new Set(warnings)],
+    rows: [],
+    steps: refusals.length > 0 ? [] : steps.filter(isKnown),
+  };
 }
 
 function rowOf({ site: { service, host, containers }, description }: Action): readonly string[] {

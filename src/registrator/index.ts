@@ -10,6 +10,7 @@ export { requestedNames } from './labels/requested-names.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';
 export { hasReusableHostPort, looksReusable } from './mapping/ports/host-port-reuse.ts';
+export { parsePortList } from './mapping/ports/container-port.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {
   type HostAddress,

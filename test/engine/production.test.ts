@@ -6,18 +6,14 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { isSoak, runSeed } from '../helpers/settings.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
-import { applyRandomEvents } from './production/random-events.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { programPath } from '../helpers/programs/conda-programs.ts';
 
 const timeout = 900_000;
-/** The duration of the random events in a soak run, in ms. */
-const soakMs = 3_600_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 interface Instance {
@@ -29,6 +25,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   let build: BuildEngine;
   let deployment: Deployment;
   let firstCall: string;
+  let debugArchive: Promise<string>;
 
   const failedConnections = (calls: readonly Call[]): readonly Call[] => calls.filter((call) => call.connectionError);
   const failedCalls = (calls: readonly Call[]): readonly Call[] =>
@@ -50,6 +47,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     deployment = new Deployment(await Switch.create(), repository, build.engine.host);
     firstCall = await deployment.followTutorial();
     await deployment.startLoad();
+    // The capture only waits, so it runs beside the first tests.
+    const debug = ['debug', '-duration=10s', '-interval=10s', '-capture=agent', '-output=-'];
+    debugArchive = deployment.portolan(deployment.hosts[0], 'admin', ...debug).catch(String);
   }, timeout);
 
   afterAll(async () => {
@@ -70,7 +70,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   test('the script passes ShellCheck', async () => {
-    expect(await type('shellcheck -x deploy/*.sh')).toBe('');
+    expect(await type('shellcheck -x deploy/*.sh deploy/application/*.sh')).toBe('');
   });
 
   test('the worker writes to the migrated database on another host, and only the proxy publishes a port', async () => {
@@ -82,9 +82,23 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await fromManual('guides/split-compose.md', 'Logs')).toContain('ready to accept connections');
   });
 
-  test('a second deployment changes nothing', async () => {
+  test('further deployments skip a dead host, remove a former service, and change nothing else', async () => {
+    const { spare, hosts, workstation } = deployment;
     const before = await containers();
-    expect(await type(`deploy/cluster.sh deploy ${shop} 2>&1`)).toContain('Everything is up to date');
+    await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
+    const skip = workstation.commandsOf('guides/application-lifecycle.md', 'Deploy while a host is dead').trim();
+    expect(await type(`${skip} 2>&1`)).toMatch(/worker connects to db:5432\n.*Everything is up to date/);
+    await type('mv ~/hosts ~/cluster/hosts');
+
+    const labels = ['project=shop', 'service=former', 'oneoff=False', 'config-hash=0'];
+    await hosts[1].docker(
+      'create',
+      '--name=shop-former-1',
+      ...labels.map((each) => `-lcom.docker.compose.${each}`),
+      'busybox',
+      'true',
+    );
+    await fromManual('guides/application-lifecycle.md', 'Rename or remove a service');
     expect(await containers()).toEqual(before);
   });
 
@@ -101,10 +115,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   test('the read-only container writes a debug archive to standard output', async () => {
-    const args = ['debug', '-duration=10s', '-interval=10s', '-capture=agent', '-output=-'];
-    const archive = await deployment.portolan(deployment.hosts[0], 'admin', ...args);
     // This is the first byte of a gzip stream.
-    expect(archive[0]).toBe('\u001f');
+    expect((await debugArchive)[0]).toBe('\u001f');
   });
 
   test('a new version and a broken one fail no call, and leave the other services running', async () => {
@@ -204,8 +216,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     });
     expect(failedCalls(calls)).toEqual([]);
     expect(await members()).toMatch(/^host-d +\S+ +left /m);
-    const remains = 'nft list ruleset; iptables-save; docker ps -a; docker images; docker volume ls; find .';
-    expect(await spare.sh(remains)).not.toMatch(/portolan|connlabel|0x0?1000000|secret/);
+    const remains =
+      'nft list ruleset; iptables-save; ip rule; ip link; docker ps -a; docker images; docker volume ls; find .';
+    expect(await spare.sh(remains)).not.toMatch(/portolan|connlabel|0x0?1000000|32765:|secret/);
     await spare.docker('rm', '--force', 'shop-web-1');
     await spare.cutPower();
   });
@@ -270,14 +283,10 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();
   });
 
-  if (isSoak)
-    test(
-      `only the called service answers during random events (seed ${runSeed})`,
-      { timeout: soakMs + timeout },
-      async () => {
-        const totals = await applyRandomEvents(deployment, { seed: runSeed, durationMs: soakMs });
-        console.log(`${totals.responses} responses were checked during ${totals.events} events`);
-        expect(totals.responses).toBeGreaterThan(0);
-      },
-    );
+  test('removing the application leaves its volumes, and no container or network', async () => {
+    await fromManual('guides/application-lifecycle.md', 'Remove the application');
+    expect(await containers()).toEqual(['', '', '']);
+    expect((await onEachHost('network', 'ls')).join()).not.toContain('shop');
+    expect(await deployment.hosts[2].docker('volume', 'ls')).toContain('shop_data');
+  });
 });

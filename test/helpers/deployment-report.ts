@@ -17,6 +17,9 @@ export interface SampleContainer {
   at?: number;
   /** The sources of its writable mounts by their targets. A source that is not a path is a volume. */
   mounts?: Readonly<Record<string, string>>;
+  /** Its fixed TCP port on the host. */
+  port?: number;
+  imageId?: string;
   /** The state of its service. Without it, the container is not registered. */
   check?: 'passing' | 'critical' | 'drained' | 'maintenance' | undefined;
   /** Whether Compose would recreate it. */
@@ -30,13 +33,14 @@ export function inspectedLine(container: SampleContainer): string {
     id: container.id ?? randomUUID(),
     name: `/${name}`,
     image: container.image ?? 'app:1',
-    imageId: 'sha256:111111111111aaaa',
+    imageId: container.imageId ?? 'sha256:111111111111aaaa',
     project,
     service: container.service ?? name.split('-')[1],
     oneOff: container.isOneOff ? 'True' : 'False',
     created: time,
     restartCount: container.restartCount ?? 0,
     state: { Status: status, ExitCode: container.exitCode ?? 0, StartedAt: time },
+    ports: container.port === undefined ? {} : { '80/tcp': [{ HostPort: String(container.port) }] },
     mounts: Object.entries(mounts).map(([Destination, source]) => ({
       Destination,
       RW: true,

@@ -6,3 +6,4 @@ export { findName, listCluster } from './cluster-listing.ts';
 export { findDeadResolversOf } from './dead-resolvers.ts';
 export { diagnosisJson, diagnosisLines } from './diagnosis.ts';
 export { findMixedImages } from './mixed-images.ts';
+export { type Connection, tryConnection } from './probes.ts';

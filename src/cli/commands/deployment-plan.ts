@@ -19,17 +19,25 @@ export const deploymentPlan = command({
       help: 'Allow this service to get other volumes. Can be repeated.',
     },
     'force-recreate': { kind: 'bool', help: 'Replace containers that have not changed.' },
+    'remove-orphans': { kind: 'bool', help: 'Remove the services that are no longer in the file.' },
+    remove: { kind: 'bool', help: "Remove all of the application's containers and networks." },
+    verify: { kind: 'bool', help: 'Fail if the deployment is incomplete, and print the steps that test its result.' },
   },
   async run({ io, values, args, out, warn }) {
     if (args.length > 0) throw new CliError(`Too many arguments (expected 0, got ${args.length})`, { usage: true });
-    const { formatStep, planDeployment, planPreparation, ReportError } = await import('../../deployment/index.ts');
+    const { formatStep, ReportError, ...planners } = await import('../../deployment/index.ts');
+    const [prepare, plan] =
+      values.verify === true
+        ? [planners.planVerificationPreparation, planners.planVerification]
+        : [planners.planPreparation, planners.planDeployment];
     const report = await loadText('Error reading the report', '-', io);
     try {
-      const { refusals, warnings, rows, steps } = (values.prepare === true ? planPreparation : planDeployment)(report, {
+      const { refusals, warnings, rows, steps } = (values.prepare === true ? prepare : plan)(report, {
         service: values.service,
         hosts: values.host ?? [],
         confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
         forcesRecreation: values['force-recreate'] === true,
+        removal: values.remove === true ? 'application' : values['remove-orphans'] === true ? 'orphans' : undefined,
       });
       if (refusals.length > 0) throw new CliError(refusals.map((text) => `${text}\n`).join('\n'));
       if (rows.length > 0) warn(formatTable([['SERVICE', 'HOST', 'ACTION', 'IMAGE'], ...rows]));

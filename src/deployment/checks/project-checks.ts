@@ -1,33 +1,46 @@
 /** Checks that the deployment finds all existing containers of the application, and can wait for the new ones. */
 import { formatList } from '../../views/index.ts';
-import type { UnknownHost } from '../input/hosts.ts';
-import { restartPolicyOf } from '../input/project.ts';
-import { type Placement, settingsOf, type Situation } from '../placement.ts';
+import { isSameHost, type UnknownHost } from '../input/unknown-hosts.ts';
+import { hostNames, namesIn, objectionsOf, type Placement, settingsOf, type Situation } from '../placement.ts';
 
-/** Without a name, the project is named after the directory, so another checkout would start a second copy. */
-export function checkProjectName(
-  { request, project, hosts, refusals }: Situation,
-  placements: readonly Placement[],
-): void {
-  if (project.isNamed) return;
+/**
+ * Without a name, the project is named after the directory, so another checkout would start a second copy. A service with
+ * the same name and image in another project may be such a copy, or another application, so no advice names its project.
+ */
+export function checkProjectName(situation: Situation, placements: readonly Placement[]): void {
+  const { request, project, hosts } = situation;
+  if (project.isNamed || request.removal === 'application') return;
   const repositoryOf = (image: string): string => image.replace(/@.*|:[^/]*$/, '');
   const containers = hosts.flatMap((host) => host.containers);
-  const copy = containers.find((container) =>
-    placements.some(
-      ({ service, sites }) =>
-        sites.every((site) => site.containers.length === 0) &&
-        container.project !== project.name &&
-        container.service === service.name &&
-        [repositoryOf(service.image), `${container.project}-${service.name}`].includes(repositoryOf(container.image)),
-    ),
+  const mayBeCopy = placements.some(
+    ({ service, sites }) =>
+      sites.every((site) => site.containers.length === 0) &&
+      containers.some(
+        (each) =>
+          each.project !== project.name &&
+          each.service === service.name &&
+          [repositoryOf(service.image), `${each.project}-${service.name}`].includes(repositoryOf(each.image)),
+      ),
   );
-  if (request.service !== undefined && copy === undefined) return;
-  const cause =
-    copy === undefined
-      ? 'A checkout in another directory would start a second copy.'
-      : `It would start a second ${copy.service} beside ${copy.name}. If that is intended, choose another name.`;
+  if (request.service !== undefined && !mayBeCopy) return;
+  const advice = mayBeCopy
+    ? 'If this application already runs under another name, write that name instead. Otherwise, add'
+    : 'Add';
+  objectionsOf(situation).push(
+    `The project has no name, so Compose names it after its directory. A checkout in another directory would start a second copy. ${advice} this line at the top of the file:\n  name: ${project.name}`,
+  );
+}
+
+/** Compose appends the list of an override file to that of the first file, so a staging file would include production. */
+export function checkAppendedHosts({ refusals }: Situation, { service, targets }: Placement): void {
+  if (!Array.isArray(service.hostsWithoutOverrides)) return;
+  const [base, merged] = [namesIn(service.hostsWithoutOverrides), namesIn(service.definition['x-hosts'])];
+  const added = merged.slice(base.length).filter((name) => !base.some((other) => isSameHost(name, other)));
+  const isAppended =
+    Array.isArray(service.definition['x-hosts']) && base.every((name, index) => merged[index] === name);
+  if (!isAppended || added.length === 0 || targets.every(({ containers }) => containers.length > 0)) return;
   refusals.push(
-    `The project has no name, so Compose names it after its directory. ${cause} Add this line at the top of the file:\n  name: ${copy?.project ?? project.name}`,
+    `${service.name} would run on ${hostNames(targets)}, because Compose appends the x-hosts of an override file to the first list. In the override file, write all hosts of the service as one string:\n  x-hosts: ${merged.slice(base.length).join(', ')}`,
   );
 }
 
@@ -46,37 +59,45 @@ export function unknownHostsOf(
   );
 }
 
-/** A command without a list of hosts reports success for all hosts, so it must be able to examine them. */
+/** `deploy` reports success for all hosts, so it must be able to examine them. */
 export function checkUnknownHosts(situation: Situation, placements: readonly Placement[]): void {
+  const { request, project, warnings } = situation;
   for (const host of situation.unknownHosts) {
     const affected = placements.filter((each) => unknownHostsOf(situation, each).includes(host));
-    if (affected.length === 0) continue;
-    const risk = `may run a previous version of ${formatList(affected.map(({ service }) => service.name))}`;
+    const mayHaveOrphans =
+      request.removal !== undefined && (host.cause !== 'unlisted' || hasProject(host, project.name));
+    if (affected.length === 0 && !mayHaveOrphans) continue;
+    const names = formatList(affected.map(({ service }) => service.name));
+    const risk = affected.length > 0 ? `a previous version of ${names}` : `services of ${project.name}`;
     const [cause, remedy] = {
-      unreachable: ['does not respond', 'Repair it, or delete its line from the file "hosts" if it is lost.'],
+      unreachable: [
+        'does not respond',
+        `Repair it, or add --skip-host=${host.name} to leave it out. If it is lost, delete its line from the file "hosts".`,
+      ],
       unlisted: ['is a member that the file "hosts" does not list', 'Add it to that file, or pass --ignore-unlisted.'],
-      failed: ['has failed', ''],
+      skipped: ['is skipped'],
+      failed: ['has failed'],
     }[host.cause];
-    const text = `${host.name} ${cause}, and ${risk}.`;
-    if (host.cause === 'failed' || situation.request.hosts.length > 0) situation.warnings.push(text);
+    const text = `${host.name} ${cause}, and may run ${risk}.`;
+    if (remedy === undefined || request.service !== undefined) warnings.push(text);
     else situation.refusals.push(`${text} ${remedy}`);
   }
 }
 
-/**
- * The containers of a host with two names would count as a second copy, and be removed. At least the agent's container
- * reveals it. A cloned machine has the same IDs, but has started its containers at another time.
- */
-export function checkDuplicateHosts({ hosts, refusals }: Situation): void {
-  const hostOfRun = new Map<string, string>();
-  for (const { name, containers } of hosts) {
-    const runs = containers
-      .filter(({ status }) => status === 'running')
-      .map(({ id, startedMs }) => `${id} ${startedMs}`);
-    const other = runs.map((run) => hostOfRun.get(run)).find((each) => each !== undefined);
-    if (other !== undefined)
-      refusals.push(`${other} and ${name} are the same host. Delete one of their lines from the file "hosts".`);
-    for (const run of runs) hostOfRun.set(run, name);
+const hasProject = ({ containerNames }: UnknownHost, project: string): boolean =>
+  containerNames?.some((name) => name.startsWith(`${project}-`)) ?? true;
+
+/** A mistyped name would otherwise look like a successful removal. */
+export function warnOfEmptyRemoval({ request, project, warnings }: Situation, placements: readonly Placement[]): void {
+  if (request.removal === 'application' && placements.every(({ leaving }) => leaving.length === 0))
+    warnings.push(`No host has a container of the project ${project.name}.`);
+}
+
+export function checkDuplicateHosts(situation: Situation): void {
+  for (const { name, aliases } of situation.hosts.filter((host) => host.aliases.length > 0)) {
+    objectionsOf(situation).push(
+      `${formatList([name, ...aliases])} are the same host. Keep only one of their lines in the file "hosts".`,
+    );
   }
 }
 
@@ -89,10 +110,9 @@ export function checkAgents({ hosts, refusals }: Situation, placements: readonly
   }
 }
 
-export function checkJob({ refusals }: Situation, { service, targets }: Placement): void {
-  if (!service.isJob || targets.length === 0 || !['always', 'unless-stopped'].includes(restartPolicyOf(service)))
-    return;
-  refusals.push(
+export function checkJob(situation: Situation, { service, targets }: Placement): void {
+  if (!service.isAwaited || service.isJob || targets.length === 0) return;
+  objectionsOf(situation).push(
     `Other services wait for ${service.name} to complete, but Docker would start it again and again. Give it this line:\n  restart: "no"`,
   );
 }

@@ -5,9 +5,12 @@ import type { Mount, Service } from '../input/project.ts';
 import {
   declaresSeparateVolumes,
   hostNames,
+  hostsLine,
   isActive,
   isStateful,
+  objectionsOf,
   type Placement,
+  settingsOf,
   type Site,
   sitesOf,
   type Situation,
@@ -16,8 +19,12 @@ import { unknownHostsOf } from './project-checks.ts';
 
 const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
 
+/** Matches a volume or a path whose name says that its contents can be made again, or are of use only on their host. */
+const disposable = /(?:^|[^a-z])(?:cache|caches|tmp|temp|logs?)(?:$|[^a-z])/i;
+
 /** Compose resolves a relative path on the workstation, and Docker then creates it on the host as an empty directory. */
-export function checkRelativePaths({ project, refusals }: Situation, { service, targets }: Placement): void {
+export function checkRelativePaths(situation: Situation, { service, targets }: Placement): void {
+  const { project, refusals } = situation;
   for (const mount of service.mounts) {
     if (mount.relativePath === undefined) continue;
     const mountsOf = ({ containers }: Site): ContainerMount[] => containers.flatMap(({ mounts }) => mounts);
@@ -34,8 +41,20 @@ export function checkRelativePaths({ project, refusals }: Situation, { service, 
       volumes: `Give the volume its path on the host:\n  device: ${path}`,
       service: `Write its path on the host, or use a named volume or a config:\n  - ${path}:${mount.target}${mount.holdsData ? '' : ':ro'}`,
     }[mount.section ?? 'service'];
-    refusals.push(
+    const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
+    (leavesData ? refusals : objectionsOf(situation)).push(
       `${service.name} mounts ${mount.relativePath}, which is a path on this workstation and is not copied to ${hostNames(lacking)}. ${remedy}`,
+    );
+  }
+}
+
+/** Compose replaces `${HOME}` on the workstation. This is no refusal, because the user may have the same directory on the host. */
+export function warnOfHomeDirectory({ project, warnings }: Situation, { service, targets }: Placement): void {
+  const added = targets.filter(({ containers }) => containers.length === 0);
+  for (const { source, relativePath } of added.length > 0 ? service.mounts : []) {
+    if (relativePath !== undefined || !source.startsWith(`${project.homeDirectory}/`)) continue;
+    warnings.push(
+      `${service.name} mounts ${source}, which is in your home directory on this workstation. It gets that path of ${hostNames(added)}, and no file is copied.`,
     );
   }
 }
@@ -44,13 +63,43 @@ export function checkRelativePaths({ project, refusals }: Situation, { service, 
 export function checkVolumes(situation: Situation, placement: Placement, all: readonly Placement[]): void {
   const { name } = placement.service;
   if (situation.request.confirmedVolumes.includes(name)) return;
+  const separation = changedHost(situation, placement);
+  const split = splitVolume(situation, placement, all);
+  const isRollout = situation.request.service !== undefined;
   const refusal =
     changedSource(placement) ??
     volumeInUse(situation, placement) ??
-    changedHost(situation, placement) ??
-    splitVolume(situation, placement, all);
+    (!isRollout || maySplitData(situation, placement) ? separation : undefined) ??
+    (isRollout ? undefined : split);
   if (refusal !== undefined)
     situation.refusals.push(`${refusal}\n  To deploy it as it is, add --confirm-volumes=${name}`);
+  else situation.warnings.push(...[separation, split].filter((text) => text !== undefined));
+}
+
+/**
+ * Whether a further instance could take writes that belong to existing data. It cannot if nothing calls the service, if
+ * the service already has separate instances, or if its volumes are empty or disposable.
+ */
+function maySplitData(situation: Situation, placement: Placement): boolean {
+  const { service, sites } = placement;
+  const isCalled = (site: Site): boolean =>
+    settingsOf(site).has('cluster_ports') || site.containers.some((each) => each.isRegistered);
+  if (service.definition.ports === undefined && service.definition.network_mode !== 'host' && !sites.some(isCalled))
+    return false;
+  if (sites.filter(isActive).length > 1) return false;
+  const holdsData = (mount: Mount | ContainerMount): boolean =>
+    mount.holdsData &&
+    !disposable.test(mount.target) &&
+    !disposable.test(mount.source.replace(`${service.project}_`, ''));
+  // The preparation has yet to measure the volumes. A directory is never measured.
+  const mayBeFilled = (host: Host, source: string): boolean =>
+    host.isMeasured ? source.startsWith('/') || host.filledVolumes.has(source) : situation.phase !== 'preparation';
+  const hasData = ({ host, containers }: Site): boolean =>
+    containers.length === 0
+      ? service.mounts.some((mount) => holdsData(mount) && host.filledVolumes.has(mount.source))
+      : containers.some(({ mounts }) => mounts.some((mount) => holdsData(mount) && mayBeFilled(host, mount.source)));
+  const hasOnlyDisposableMounts = service.mounts.some((each) => each.holdsData) && !service.mounts.some(holdsData);
+  return sites.some(hasData) || (!hasOnlyDisposableMounts && unknownHostsOf(situation, placement).length > 0);
 }
 
 function changedSource({ service, targets }: Placement): string | undefined {
@@ -98,7 +147,7 @@ function keepsData(
 }
 
 /** The containers of a renamed service keep running under its former name, so two programs would write the same files. */
-function volumeInUse({ project }: Situation, { service, targets }: Placement): string | undefined {
+function volumeInUse({ request, project }: Situation, { service, targets }: Placement): string | undefined {
   const isReplaced = (old: ContainerMount): boolean =>
     old.holdsData &&
     service.mounts.some(({ source, target, holdsData }) => holdsData && source === old.source && target === old.target);
@@ -106,14 +155,20 @@ function volumeInUse({ project }: Situation, { service, targets }: Placement): s
     const former = site.host.containers.filter(
       (each) =>
         each.project === project.name &&
+        // `deploy` removes a service without replicas before it starts one that has the same volume.
         (project.services.get(each.service)?.replicas ?? 0) === 0 &&
+        (request.service !== undefined || !project.services.has(each.service)) &&
         isActive({ ...site, containers: [each] }) &&
         each.mounts.some(isReplaced),
     );
     if (former[0] === undefined) continue;
     const docker = `docker -H ssh://${site.host.name}`;
     const names = former.map(({ name }) => name).join(' ');
-    return `${service.name} on ${site.host.name} would write to ${former[0].mounts.find(isReplaced)!.source} while ${former[0].service} still does. If you have renamed the service, remove its former containers first:\n  ${docker} stop ${names} && ${docker} rm ${names}`;
+    const remedy =
+      request.service === undefined
+        ? 'add --remove-orphans'
+        : `remove its former containers first:\n  ${docker} stop ${names} && ${docker} rm ${names}`;
+    return `${service.name} on ${site.host.name} would write to ${former[0].mounts.find(isReplaced)!.source} while ${former[0].service} still does. If you have renamed the service, ${remedy}`;
   }
   return undefined;
 }
@@ -124,8 +179,7 @@ function changedHost(situation: Situation, placement: Placement): string | undef
   if (service.isJob || targets.length === 0) return undefined;
   const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
   if (abandoned.length > 0) {
-    const hosts = abandoned.map(({ host }) => host.name).join(', ');
-    return `${service.name} has a writable volume on ${hostNames(abandoned)}, which would not move to ${hostNames(targets)}. Copy the data first, or keep the service there:\n  x-hosts: [${hosts}]`;
+    return `${service.name} has a writable volume on ${hostNames(abandoned)}, which would not move to ${hostNames(targets)}. Copy the data first, or keep the service there:\n  ${hostsLine(abandoned)}`;
   }
   const named = service.mounts.filter(({ type, holdsData }) => type === 'volume' && holdsData);
   const hasVolume = ({ host }: Site): boolean => named.some(({ source }) => host.filledVolumes.has(source));
@@ -165,7 +219,7 @@ function splitVolume(
       all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
     const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
     if (apart.length === 0 || otherSites.length === 0) continue;
-    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.source}. Give both the same hosts:\n  x-hosts: [${otherSites.map(({ host }) => host.name).join(', ')}]`;
+    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.source}. Give both the same hosts:\n  ${hostsLine(otherSites)}`;
   }
   return undefined;
 }

@@ -1,8 +1,12 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { type EngineMount, isDataMount, isDrainReason } from '../../lib/index.ts';
+import { type DryRun, readDryRun } from './dry-run.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
 
-/** One line of the template in deploy/application.sh. It omits the environment, which holds secrets. */
+/** The name of the agent's container and of its image in compose/host. */
+const agentName = 'portolan';
+
+/** One line of the template in deploy/application/report.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
   readonly id: string;
   readonly name: string;
@@ -20,6 +24,8 @@ interface InspectedContainer {
     readonly Health?: { readonly Status: string } | null;
   };
   readonly mounts: readonly (EngineMount & { readonly Name?: string; readonly Destination: string })[] | null;
+  /** The keys are the container's ports, such as `80/tcp`. The script of version 0.4.0 does not report them. */
+  readonly ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>> | null;
 }
 
 /** One row of `portolan ps -format=json`. */
@@ -54,6 +60,8 @@ export interface Container {
   readonly createdMs: number;
   readonly startedMs: number;
   readonly mounts: readonly ContainerMount[];
+  /** The fixed host ports, such as `8080/tcp`. */
+  readonly hostPorts: readonly string[];
   readonly isRegistered: boolean;
   readonly isDrained: boolean;
   /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
@@ -69,6 +77,9 @@ export interface Container {
 
 interface Image {
   readonly id: string;
+  /** The time of the build and the layers. Unlike the ID, they do not depend on the host's image store. */
+  readonly content: string;
+  readonly platform: string;
   readonly volumes: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -76,6 +87,8 @@ interface Image {
 export interface Host {
   /** The SSH destination. */
   readonly name: string;
+  /** The other names under which the file `hosts` lists the same machine. */
+  readonly aliases: readonly string[];
   /** Whether its agent has listed its services. Only the hosts that take part are asked. */
   readonly hasAgent: boolean;
   /** The Compose containers of all projects, the oldest first. */
@@ -83,29 +96,25 @@ export interface Host {
   readonly volumes: ReadonlySet<string>;
   /** The volumes that are known not to be empty. Compose creates all volumes of a project on each of its hosts. */
   readonly filledVolumes: ReadonlySet<string>;
+  /** Whether {@link filledVolumes} is known. */
+  readonly isMeasured: boolean;
   /** The images of the services that are deployed to it, by reference. It is empty until they have been pulled. */
   readonly images: ReadonlyMap<string, Image>;
-}
-
-/** A host whose containers the script could not list. */
-export interface UnknownHost {
-  readonly name: string;
-  readonly cause: 'unreachable' | 'unlisted' | 'failed';
-  /** The containers with services that the cluster knows there. It is undefined if nothing is known. */
-  readonly containerNames?: readonly string[];
+  /** The services whose images could not be pulled. */
+  readonly failedPulls: ReadonlySet<string>;
+  readonly dryRun: DryRun;
+  /** Whether the Docker daemon gives its containers the agent as their resolver. It is undefined if nobody has asked. */
+  readonly hasAgentAsResolver: boolean | undefined;
 }
 
 export function readHosts(report: Report): readonly Host[] {
-  return report.all('containers').map((section) => {
+  const hosts = report.all('containers').map((section): Host => {
     const name = section.words[0]!;
     const services = report.find('services', name);
     const rows = parseJson<ServiceRow[]>(services?.text ?? '[]', `the services of ${name}`);
-    const dryRun = report
-      .all('dry-run')
-      .filter(({ words }) => words[0] === name)
-      .flatMap(linesOf)
-      .map((line) => line.trim().split(/\s+/));
-    const changed = report.all('changed-file').flatMap(({ words }) => (words[0] === name ? words[1]! : []));
+    const dryRun = readDryRun(report.of('dry-run', name).flatMap(linesOf));
+    const changed = report.of('changed-file', name).map(({ words }) => words[1]!);
+    const resolver = report.find('resolver', name);
     const containers = linesOf(section)
       .map((line) => containerOf(parseJson(line, `the containers of ${name}`), rows, dryRun, changed))
       .sort((a, b) => a.createdMs - b.createdMs);
@@ -114,20 +123,52 @@ export function readHosts(report: Report): readonly Host[] {
     const filledVolumes = new Set(sizes.filter(([, size]) => size !== '0B').map(([volume]) => volume!));
     return {
       name,
+      aliases: [],
       filledVolumes,
+      isMeasured: report.find('volume-sizes', name) !== undefined,
       hasAgent: services !== undefined,
       containers,
       volumes,
       images: imagesOf(report, name),
+      failedPulls: new Set(report.of('failed-pull', name).map(({ words }) => words[1]!)),
+      dryRun,
+      hasAgentAsResolver: resolver && usesGatewayAsResolver(resolver.text),
     };
   });
+  return withoutDuplicates(hosts);
 }
 
-/** @param dryRun The words of each line of `compose --dry-run up`, such as `Container shop-web-1 Recreate`. */
+/**
+ * The containers of a host with two names would count as a second copy. At least the agent's container reveals such a
+ * host. A cloned machine has the same IDs, but has started its containers at another time.
+ */
+function withoutDuplicates(hosts: readonly Host[]): readonly Host[] {
+  const distinct: Host[] = [];
+  const indexOfRun = new Map<string, number>();
+  for (const host of hosts) {
+    const running = host.containers.filter(({ status }) => status === 'running');
+    const runs = running.map(({ id, startedMs }) => `${id} ${startedMs}`);
+    const index = runs.map((run) => indexOfRun.get(run)).find((each) => each !== undefined) ?? distinct.length;
+    const first = distinct[index];
+    distinct[index] = first === undefined ? host : { ...first, aliases: [...first.aliases, host.name] };
+    for (const run of runs) indexOfRun.set(run, index);
+  }
+  return distinct;
+}
+
+/**
+ * The agent listens on the gateway of the default bridge.
+ * @param text The files /etc/resolv.conf and /proc/net/route of a container on that bridge.
+ */
+function usesGatewayAsResolver(text: string): boolean {
+  const gateway = /^\S+\t00000000\t([0-9A-F]{8})\t/m.exec(text)?.[1] ?? '';
+  return /^nameserver\s+(\S+)/m.exec(text)?.[1] === Buffer.from(gateway, 'hex').toReversed().join('.');
+}
+
 function containerOf(
   { state, ...inspected }: InspectedContainer,
   allRows: readonly ServiceRow[],
-  dryRun: readonly (readonly string[])[],
+  dryRun: DryRun,
   withChangedFile: readonly string[],
 ): Container {
   const name = inspected.name.replace(/^\//, '');
@@ -136,7 +177,7 @@ function containerOf(
   const maintenance = checks.filter(({ id }) => id.startsWith('_service_maintenance:'));
   const drains = maintenance.filter(({ notes }) => notes === undefined || isDrainReason(notes));
   const isRunning = state.Status === 'running';
-  const actions = dryRun.flatMap((words) => (words.includes(name) ? words.slice(words.indexOf(name) + 1) : []));
+  const actions = dryRun.containers.get(name) ?? [];
   const hasChangedFile = withChangedFile.includes(name);
   return {
     id: inspected.id,
@@ -157,6 +198,9 @@ function containerOf(
       holdsData: isDataMount(mount),
       isAnonymous: /^[0-9a-f]{64}$/.test(mount.Name ?? ''),
     })),
+    hostPorts: Object.entries(inspected.ports ?? {}).flatMap(([port, bindings]) =>
+      (bindings ?? []).flatMap(({ HostPort }) => (isFixedPort(HostPort) ? `${HostPort}/${port.split('/')[1]}` : [])),
+    ),
     isRegistered: rows.length > 0,
     isDrained: drains.length > 0,
     isInMaintenance: maintenance.length > drains.length,
@@ -171,43 +215,31 @@ function containerOf(
   };
 }
 
+/** Returns the image from which the script starts its short-lived containers on a host. */
+export function agentImageOf({ containers }: Host): string {
+  return containers.find(({ name }) => name === agentName)?.image ?? agentName;
+}
+
+export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));
+
 /** The heading lists the references in the order of the lines. */
 function imagesOf(report: Report, host: string): ReadonlyMap<string, Image> {
-  type Inspected = [id: string, config: { Volumes?: object | null; Labels?: Record<string, string> | null } | null];
+  type Config = { Volumes?: object | null; Labels?: Record<string, string> | null };
+  type Inspected = [id: string, config: Config | null, platform?: string, ...content: unknown[]];
   const section = report.find('images', host);
   return new Map(
     linesOf(section).map((line, index) => {
-      const [id, config] = parseJson<Inspected>(line, `the images of ${host}`);
+      const [id, config, platform = '', ...content] = parseJson<Inspected>(line, `the images of ${host}`);
       return [
         section!.words[index + 1]!,
-        { id, volumes: Object.keys(config?.Volumes ?? {}), labels: config?.Labels ?? {} },
+        {
+          id,
+          content: content.length > 0 ? JSON.stringify(content) : id,
+          platform,
+          volumes: Object.keys(config?.Volumes ?? {}),
+          labels: config?.Labels ?? {},
+        },
       ];
     }),
   );
-}
-
-export function readUnknownHosts(report: Report): readonly UnknownHost[] {
-  type Member = {
-    node: string;
-    reportAgeMs: number | null;
-    rows: ServiceRow[];
-    exits?: { container: string; isRemoved: boolean }[];
-  };
-  const cluster = report.find('cluster');
-  const members = cluster === undefined ? [] : parseJson<Member[]>(cluster.text, 'the containers of the cluster');
-  const unlisted = report.all('unlisted').flatMap(({ words: [name = '', status] }): UnknownHost[] => {
-    const cause = status === 'failed' ? 'failed' : 'unlisted';
-    const member = members.find(({ node }) => node === name);
-    if (member === undefined) return [{ name, cause }];
-    const stopped = (member.exits ?? []).filter(({ isRemoved }) => !isRemoved);
-    const containerNames = [...member.rows, ...stopped].flatMap(({ container }) => container ?? []);
-    // A member that reports no containers, such as a Consul server, is not one of the Docker hosts.
-    return cause === 'unlisted' && member.reportAgeMs === null && containerNames.length === 0
-      ? []
-      : [{ name, cause, containerNames }];
-  });
-  return [
-    ...report.all('unreachable').map(({ words }): UnknownHost => ({ name: words[0]!, cause: 'unreachable' })),
-    ...unlisted,
-  ];
 }

@@ -1,7 +1,7 @@
 /** Reads the output of `docker compose config`, in which Compose has merged, interpolated and normalized the files. */
 import { parse } from 'yaml';
 import { isDataMount } from '../../lib/index.ts';
-import { type Report, ReportError } from './report.ts';
+import { linesOf, type Report, ReportError } from './report.ts';
 
 type Dictionary<T> = Readonly<Record<string, T>>;
 
@@ -21,11 +21,23 @@ interface ServiceDefinition {
   readonly restart?: string;
   readonly container_name?: string;
   readonly hostname?: string;
+  readonly provider?: object;
+  readonly entrypoint?: unknown;
   readonly command?: unknown;
   readonly environment?: Dictionary<unknown>;
   readonly labels?: Dictionary<unknown>;
   readonly dns?: string | readonly string[];
-  readonly ports?: readonly { readonly published?: string | number }[];
+  readonly dns_search?: unknown;
+  readonly extra_hosts?: unknown;
+  readonly links?: readonly string[];
+  readonly external_links?: readonly string[];
+  readonly ports?: readonly {
+    readonly published?: string | number;
+    readonly target?: number;
+    readonly protocol?: string;
+    readonly host_ip?: string;
+  }[];
+  readonly expose?: readonly (string | number)[];
   readonly network_mode?: string;
   readonly networks?: Dictionary<{
     readonly ipv4_address?: string;
@@ -56,6 +68,13 @@ interface ServiceDefinition {
 
 type FileDefinitions = Dictionary<{ readonly file?: string; readonly content?: string; readonly environment?: string }>;
 
+interface Network {
+  /** The name in Docker. */
+  readonly name: string;
+  readonly internal?: boolean;
+  readonly external?: boolean;
+}
+
 interface ProjectDefinition {
   readonly name: string;
   readonly services: Dictionary<ServiceDefinition>;
@@ -64,7 +83,7 @@ interface ProjectDefinition {
     readonly external?: boolean;
     readonly driver_opts?: { readonly device?: string; readonly o?: string };
   } | null>;
-  readonly networks?: Dictionary<{ readonly internal?: boolean; readonly external?: boolean } | null>;
+  readonly networks?: Dictionary<Partial<Network> | null>;
   readonly configs?: FileDefinitions;
   readonly secrets?: FileDefinitions;
 }
@@ -103,15 +122,23 @@ export interface Service {
   readonly mounts: readonly Mount[];
   readonly copiedFiles: readonly CopiedFile[];
   readonly dependencies: readonly Dependency[];
+  readonly networks: readonly Network[];
   /** Whether another service waits for it to complete, as for a migration. */
+  readonly isAwaited: boolean;
+  /** Whether it is awaited, and Docker lets it complete. */
   readonly isJob: boolean;
-  readonly hasOnlyInternalNetworks: boolean;
+  /** The value of `x-hosts` in the first of several files, if a later one may have appended to it. */
+  readonly hostsWithoutOverrides?: unknown;
 }
 
 export interface Project {
   readonly name: string;
   /** If false, Compose has taken the name from the directory. */
   readonly isNamed: boolean;
+  /** Whether the report has the settings of only one service, because it was sent to a host that is not a server. */
+  readonly isExcerpt: boolean;
+  /** The user's home directory on the workstation. */
+  readonly homeDirectory: string | undefined;
   /** Whether it uses a network or a volume that Compose does not create. */
   readonly hasExternalResources: boolean;
   /** The services of the active profiles. Each comes after its dependencies. */
@@ -121,6 +148,8 @@ export interface Project {
 export function readProject(report: Report): Project {
   const resolved = parseDefinition(report.find('project')?.text);
   const unresolved = parseDefinition(report.find('project-with-relative-paths')?.text);
+  const base = report.find('project-without-overrides');
+  const baseServices = base === undefined ? {} : parseDefinition(base.text).services;
   const definitions = new Map(Object.entries(resolved.services));
   const awaited = new Set(
     [...definitions.values()].flatMap(({ depends_on = {} }) =>
@@ -135,7 +164,6 @@ export function readProject(report: Report): Project {
     const definition = definitions.get(name)!;
     const dependencies = dependenciesOf(definition).filter((each) => definitions.has(each.name));
     for (const each of dependencies) add(each.name);
-    const networks = Object.keys(definition.networks ?? {});
     services.set(name, {
       name,
       project: resolved.name,
@@ -145,8 +173,13 @@ export function readProject(report: Report): Project {
       mounts: [...volumesOf(name, resolved, unresolved), ...mountedFilesOf(definition, resolved, unresolved)],
       copiedFiles: copiedFilesOf(definition, resolved),
       dependencies,
-      isJob: awaited.has(name),
-      hasOnlyInternalNetworks: networks.length > 0 && networks.every((each) => resolved.networks?.[each]?.internal),
+      networks: Object.keys(definition.networks ?? {}).map((key) => ({
+        name: `${resolved.name}_${key}`,
+        ...resolved.networks?.[key],
+      })),
+      isAwaited: awaited.has(name),
+      isJob: awaited.has(name) && !['always', 'unless-stopped'].includes(restartPolicyOf({ definition })),
+      hostsWithoutOverrides: baseServices[name]?.['x-hosts'],
     });
   };
   for (const name of definitions.keys()) add(name);
@@ -154,9 +187,17 @@ export function readProject(report: Report): Project {
   return {
     name: resolved.name,
     isNamed: report.find('named') !== undefined,
+    isExcerpt: report.find('excerpt') !== undefined,
+    homeDirectory: linesOf(report.find('home'))[0],
     hasExternalResources: resources.some((each) => each?.external === true),
     services,
   };
+}
+
+/** Returns a service that has left the file. It has no replicas, so its containers are removed. */
+export function formerService(project: string, name: string): Service {
+  const nothing = { mounts: [], copiedFiles: [], dependencies: [], networks: [] };
+  return { name, project, definition: {}, image: '', replicas: 0, ...nothing, isAwaited: false, isJob: false };
 }
 
 function parseDefinition(text = ''): ProjectDefinition {
@@ -248,7 +289,7 @@ function copiedFilesOf(definition: ServiceDefinition, project: ProjectDefinition
 }
 
 /** Returns the restart policy in the terms of `restart:`. */
-export function restartPolicyOf({ definition: { restart = 'no', deploy } }: Service): string {
+export function restartPolicyOf({ definition: { restart = 'no', deploy } }: Pick<Service, 'definition'>): string {
   if (deploy?.restart_policy === undefined) return restart;
   const { condition = 'any' } = deploy.restart_policy;
   return { any: 'always', none: 'no' }[condition] ?? condition;

@@ -7,10 +7,16 @@
 export class ReportError extends Error {}
 
 const kinds = [
+  'version',
   'project',
   'project-with-relative-paths',
+  'project-without-overrides',
+  'all-services',
+  'excerpt',
   'named',
+  'home',
   'unreachable',
+  'skipped',
   'unlisted',
   'cluster',
   'containers',
@@ -18,6 +24,8 @@ const kinds = [
   'volume-sizes',
   'services',
   'images',
+  'failed-pull',
+  'resolver',
   'dry-run',
   'changed-file',
 ] as const;
@@ -46,6 +54,11 @@ export class Report {
 
   all(kind: Kind): readonly Section[] {
     return this.#sections.get(kind)!;
+  }
+
+  /** Returns the sections of a kind whose headings begin with a host. */
+  of(kind: Kind, host: string): readonly Section[] {
+    return this.all(kind).filter(({ words }) => words[0] === host);
   }
 
   /** Returns the first section of a kind, or the one of a host. */

@@ -1,11 +1,23 @@
 /** Plans the steps that give each host its images, and that ask Compose what has changed. They change no container. */
 import { groupBy } from '../../views/index.ts';
+import { type Call, needsDefaultResolver } from '../calls/calls.ts';
+import { agentImageOf } from '../input/hosts.ts';
 import type { Project, Service } from '../input/project.ts';
-import type { Placement, Site } from '../placement.ts';
+import type { Placement, Site, Situation } from '../placement.ts';
 import type { ImageStepKind, PreparationStep } from './step.ts';
 
-export function preparationSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
-  const measured = [...new Set(placements.flatMap(hostsWithUnusedVolume))];
+const imageStepKinds: ReadonlySet<string> = new Set<ImageStepKind>(['pull', 'try_pull', 'pull_or_build', 'build']);
+
+/** The verification must judge the images that were deployed, so it gets no newer ones. */
+export const changesImages = ([kind]: PreparationStep): boolean => imageStepKinds.has(kind);
+
+export function preparationSteps(
+  { request, project }: Situation,
+  placements: readonly Placement[],
+  calls: readonly Call[],
+): readonly PreparationStep[] {
+  const measured = [...new Set(placements.flatMap((each) => hostsToMeasure(each, request.service !== undefined)))];
+  const withoutResolver = new Set(calls.flatMap(({ from }) => (needsDefaultResolver(from.service) ? from.host : [])));
   // Only the hosts that take part receive the token with which their agents are asked.
   const involved = new Set(
     placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host.name)),
@@ -13,15 +25,19 @@ export function preparationSteps(project: Project, placements: readonly Placemen
   return [
     ...measured.map((host) => ['measure_volumes', host] as const),
     ...targetSteps(project, placements),
+    ...[...withoutResolver].map((host) => ['read_resolver', host.name, agentImageOf(host)] as const),
     ...[...involved].map((host) => ['list_services', host] as const),
   ];
 }
 
-/** A volume outlives its container, so a service that gets a new host may have left its data on another one. */
-function hostsWithUnusedVolume({ service, sites, targets }: Placement): string[] {
+/**
+ * A volume outlives its container, so a service that gets a new host may have left its data on another one. A rollout
+ * also accepts a new host if the volumes in use are empty.
+ */
+function hostsToMeasure({ service, sites, targets }: Placement, isRollout: boolean): string[] {
   const added = targets.filter(({ containers }) => containers.length === 0);
   return sites
-    .filter((site) => site.containers.length === 0 && added.some((other) => other !== site))
+    .filter((site) => (isRollout || site.containers.length === 0) && added.some((other) => other !== site))
     .filter(({ host }) => service.mounts.some(({ source, holdsData }) => holdsData && host.volumes.has(source)))
     .map(({ host }) => host.name);
 }
@@ -41,19 +57,37 @@ function targetSteps(project: Project, placements: readonly Placement[]): readon
       ...services.map(({ name }) => name),
     ];
     const existing = sites.filter(({ containers }) => containers.length > 0);
+    const added = sites.filter((site) => !existing.includes(site)).map(({ service }) => service.name);
+    // A new service can also make Compose recreate a network that the host's other services use.
+    const hasProject = sites[0]!.host.containers.some((each) => each.project === project.name);
     return [
       ...(['pull', 'try_pull', 'build'] as const).flatMap((kind) =>
         sources.has(kind) ? [imageStep(kind, sources.get(kind)!)] : [],
       ),
       ...(sources.get('pull_or_build') ?? []).map((service) => imageStep('pull_or_build', [service])),
       ['inspect_images', host, ...byImage.keys()],
-      ...(project.hasExternalResources
-        ? [['check_external', host, ...sites.map(({ service }) => service.name)] as const]
+      ...(added.length > 0 && (project.hasExternalResources || hasProject)
+        ? [['check_external', host, ...added] as const]
         : []),
-      ...(existing.length > 0 ? [['dry_run', host, ...existing.map(({ service }) => service.name)] as const] : []),
+      ...independentGroups(existing.map(({ service }) => service)).map((names) => ['dry_run', host, ...names] as const),
       ...existing.flatMap(fileComparisons),
     ];
   });
+}
+
+/**
+ * Before version 2.29.3, the hash of a service includes those of its dependencies that the same command selects. `up`
+ * selects one service, so a dry run must not select a service together with one of its dependencies.
+ */
+function independentGroups(services: readonly Service[]): readonly (readonly string[])[] {
+  const groups: string[][] = [];
+  // Each service comes after its dependencies.
+  for (const { name, dependencies } of services) {
+    const group = groups.find((names) => !dependencies.some((each) => names.includes(each.name)));
+    if (group === undefined) groups.push([name]);
+    else group.push(name);
+  }
+  return groups;
 }
 
 /** A worker often names the image that another service builds, and that service may run on other hosts. */

@@ -1,5 +1,5 @@
 /** Plans how the containers of one service on one host are replaced. */
-import type { Container } from '../input/hosts.ts';
+import { type Container, isFixedPort } from '../input/hosts.ts';
 import { type Project, restartPolicyOf } from '../input/project.ts';
 import { isStateful, settingsOf, type Site } from '../placement.ts';
 import { namesOf, trialNameOf } from './leftovers.ts';
@@ -9,6 +9,12 @@ import type { Condition, Step } from './step.ts';
 const uncheckedSeconds = 5;
 
 export type Method = 'overlap' | 'swap' | 'trial' | 'recreate';
+
+/** The connections that test a replacement while the old containers can still return, and after they have returned. */
+export interface Probes {
+  readonly beforeCommit: readonly Step[];
+  readonly afterReturn: readonly Step[];
+}
 
 /** The description of each method in the plan. */
 export const methodDescriptions: Readonly<Record<Method, string>> = {
@@ -38,11 +44,11 @@ export function methodOf(project: Project, site: Site): Method {
   const isAttached = [...project.services.values()].some((each) =>
     each.dependencies.some((other) => other.isAttached && (each === service || other.name === service.name)),
   );
-  if (isStateful(site) || isAttached || previousOf(site).length === 0) return 'recreate';
+  if (isStateful(site) || isAttached || hasLostNetwork(site) || previousOf(site).length === 0) return 'recreate';
   const isExclusive =
     containerName !== undefined ||
     mode === 'host' ||
-    ports.some(({ published }) => !['', '0'].includes(String(published ?? ''))) ||
+    ports.some(({ published }) => isFixedPort(published)) ||
     Object.values(networks).some((each) => each?.ipv4_address ?? each?.ipv6_address);
   const isRegistered =
     containers.some((each) => each.isRegistered && each.status === 'running') && !settingsOf(site).has('ignore');
@@ -50,6 +56,14 @@ export function methodOf(project: Project, site: Site): Method {
   // `docker compose run` does not run hooks reliably.
   if (hooks !== undefined) return 'recreate';
   return containerName === undefined && service.copiedFiles.length === 0 ? 'swap' : 'trial';
+}
+
+/** A stopped container cannot start again after its network was removed, and Compose does not notice that. */
+export function hasLostNetwork({ service, host, containers }: Site): boolean {
+  return (
+    service.networks.some(({ name }) => host.dryRun.missingNetworks.has(name)) &&
+    containers.every(({ status }) => status !== 'running')
+  );
 }
 
 /** Returns the containers to which a failed replacement returns. A program that has completed is not started again. */
@@ -87,12 +101,28 @@ export function drainSteps({ host }: Site, containers: readonly Container[], min
   return called.length > 0 ? [['drain', host.name, minimum, ...namesOf(called)]] : [];
 }
 
-/** @param isForced Whether the containers are replaced although Compose finds no change. */
-export function replacementSteps(site: Site, method: Method, isForced: boolean): readonly Step[] {
+/** After a return, the old containers must be as healthy as they were before. */
+export function healthAfterReturn({ host }: Site, containers: readonly Container[]): Step[] {
+  const serving = containers.filter(({ isServing }) => isServing);
+  const condition = serving.every(({ isRegistered }) => isRegistered) ? 'registered' : 'running';
+  return serving.length > 0 ? [['on_return', 'await_previous', host.name, condition, ...namesOf(serving)]] : [];
+}
+
+/** Proxies on the same host look up the short names again. This follows each start or stop that changes an address. */
+export function reloadSteps({ service }: Site): Step[] {
+  return service.networks.length > 0 && !service.isJob ? [['reload_proxies']] : [];
+}
+
+/**
+ * @param isForced Whether the containers are replaced although Compose finds no change.
+ */
+export function replacementSteps(site: Site, method: Method, isForced: boolean, probes: Probes): Step[] {
   const { service, containers } = site;
   const host = site.host.name;
-  const gate = awaitStep(site);
-  const recreate: Step[] = [['advise', returnAdvice(site)], isForced ? ['up', '--force-recreate'] : ['up'], gate];
+  const reload = reloadSteps(site);
+  const gate = [awaitStep(site), ...probes.beforeCommit];
+  const up: Step = isForced ? ['up', '--force-recreate'] : ['up'];
+  const recreate: Step[] = [['advise', returnAdvice(site)], up, ...reload, awaitStep(site)];
   // A container that Compose leaves running would stay drained.
   const replaced = containers.filter(({ isOutdated, isSurplus }) => isForced || isOutdated || isSurplus);
   if (method === 'recreate') return [...drainSteps(site, replaced, 1), ...recreate];
@@ -100,17 +130,36 @@ export function replacementSteps(site: Site, method: Method, isForced: boolean):
   const previous = previousOf(site);
   const names = namesOf(previous);
   const unused = namesOf(containers.filter((each) => !previous.includes(each)));
-  const keep: Step[] = [...(unused.length > 0 ? [['remove', host, ...unused] as const] : []), ['keep', host, ...names]];
+  const keep: Step[] = [
+    ...(unused.length > 0 ? [['remove', host, ...unused] as const] : []),
+    ['keep', host, ...names],
+    ...healthAfterReturn(site, previous),
+    ...probes.afterReturn,
+  ];
   const beside = ['--no-recreate', `--scale=${service.name}=${previous.length + service.replicas}`];
   const stop: Step[] = [...drainSteps(site, previous, 1), ['stop', host, ...names]];
   const remove: Step = ['remove', host, ...names];
-  if (method === 'overlap')
-    return [...keep, ['up', ...beside], gate, ['commit'], ...drainSteps(site, previous, 0), remove];
+  if (method === 'overlap') {
+    // The old containers are removed after the last reload, so that a repeated command finds an interruption before it.
+    const withdraw: Step[] = reload.length > 0 ? [['stop', host, ...names], ...reload] : [];
+    const retire = [...reload, ...drainSteps(site, previous, 0), ...withdraw, remove];
+    return [...keep, ['up', ...beside], ...gate, ['commit'], ...retire];
+  }
   if (method === 'swap')
-    return [...keep, ['up', '--no-start', ...beside], ...stop, ['start_new'], gate, ['commit'], remove];
+    return [...keep, ['up', '--no-start', ...beside], ...stop, ['start_new'], ...reload, ...gate, ['commit'], remove];
   const trial = trialNameOf(site);
   const endTrial: Step[] = previous.some((each) => each.isRegistered) ? [['drain', host, 1, trial]] : [];
-  return [...keep, ...stop, ['trial', trial], gate, ...endTrial, ['remove', host, trial], ['commit'], ...recreate];
+  return [
+    ...keep,
+    ...stop,
+    ['trial', trial],
+    ...reload,
+    ...gate,
+    ...endTrial,
+    ['remove', host, trial],
+    ['commit'],
+    ...recreate,
+  ];
 }
 
 function returnAdvice(site: Site): string {

@@ -12,11 +12,33 @@ export type PreparationStep =
   | readonly [ImageStepKind, host: string, images: string, ...services: Names]
   | readonly ['inspect_images', host: string, ...images: Names]
   | readonly ['measure_volumes' | 'list_services', host: string]
+  | readonly ['read_resolver', host: string, agentImage: string]
   | readonly ['check_external' | 'dry_run', host: string, ...services: Names]
   | readonly ['compare_content', host: string, container: string, path: string, content: string]
   | readonly ['compare_variable', host: string, container: string, path: string, variable: string];
 
+/**
+ * Connects from a service's container to each target. `portolan deployment-probe` describes their form. A failure ends the
+ * command, or is only a warning.
+ */
+export type ConnectStep = readonly [
+  'connect',
+  host: string,
+  service: string,
+  agentImage: string,
+  failure: 'error' | 'warning',
+  ...targets: Names,
+];
+
 export type Step =
+  | ConnectStep
+  /** Names a step that checks the old containers after a return to them. */
+  | readonly ['on_return', ...ConnectStep]
+  | readonly ['on_return', 'await_previous', host: string, condition: Condition, ...containers: Names]
+  /** Names the networks on which `reload_proxies` looks for nginx and HAProxy. A return to the old containers also reloads them. */
+  | readonly ['set_networks', agentImage: string, ...networks: Names]
+  | readonly ['reload_proxies']
+  | readonly ['remove_networks', host: string]
   /** Selects the host and the service of the next steps. An interrupted deployment ends here. */
   | readonly ['begin', host: string, project: string, service: string, message: string]
   /** Until `commit`, a failure removes the service's other containers and puts these into service again. */
@@ -34,6 +56,15 @@ export type Step =
   | readonly ['drain', host: string, minimum: 0 | 1, ...containers: Names]
   | readonly ['stop' | 'remove' | 'resume', host: string, ...containers: Names]
   | readonly ['rename', host: string, from: string, to: string];
+
+/** The script of version 0.4.0 lacks these steps. They only add checks, so it gets a plan without them. */
+export const newerStepKinds: ReadonlySet<string> = new Set([
+  'read_resolver',
+  'connect',
+  'on_return',
+  'set_networks',
+  'reload_proxies',
+]);
 
 /** The words are escaped for `printf %b`, so that the script can split a line at spaces and expands nothing else. */
 export function formatStep(step: Step | PreparationStep): string {

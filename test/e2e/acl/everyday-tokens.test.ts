@@ -60,6 +60,27 @@ describe('a new cluster', () => {
     expect(await runAs('deploy', 'wait -container=shop')).toMatchObject({ code: 0 });
   });
 
+  test('the deployment token can lock a project, and take a lock that is not renewed', async () => {
+    const lock = async (options: string, kind = 'deploy'): Promise<string> =>
+      (await runAs(kind, `deployment-lock ${options} shop`)).stdout.trim();
+    const results = await Promise.all([lock('-id=1 -holder=1'), lock('-id=2 -holder=2')]);
+    const [owner, other] = results[0] === 'locked' ? [1, 2] : [2, 1];
+    const [, first] = results[other - 1]!.split(' ');
+    expect(results.toSorted()).toEqual([`busy ${first} ${owner}`, 'locked']);
+
+    expect(await lock(`-id=${owner} -renew`)).toBe('locked');
+    const [state, renewed] = (await lock(`-id=${other} -expired=${first}`)).split(' ');
+    expect([state, await lock(`-id=${other} -expired=${renewed}`)]).toEqual(['busy', 'locked']);
+    const entries = async (): Promise<unknown> =>
+      (await host.agent.get('/v1/config/service-defaults', secrets.adminToken)).json;
+    await lock(`-id=${owner} -release`);
+    expect(await entries()).toHaveLength(1);
+    await lock(`-id=${other} -release`);
+    // A renewal that arrives late must not leave a lock behind.
+    expect([await lock(`-id=${other} -renew`), await entries()]).toEqual([expect.stringMatching(/^busy/), []]);
+    expect(await lock('-id=3', 'viewer')).toMatch(/^unavailable .*Permission denied/);
+  });
+
   test.each(['viewer', 'deploy'])('%s.token reads no secrets and cannot operate the cluster', async (kind) => {
     const token = read(`secrets/${kind}.token`);
     for (const request of [

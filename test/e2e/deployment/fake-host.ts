@@ -1,9 +1,11 @@
 /** Simulates Docker, Compose and the agent of one host for deploy/cluster.sh. The planner is the real one. */
-import { formatStep, planDeployment, planPreparation } from '../../../src/deployment/index.ts';
+import { parse, stringify } from 'yaml';
+import * as planner from '../../../src/deployment/index.ts';
 import { dryRunOutput, inspectedLine, type SampleContainer, serviceRows } from '../../helpers/deployment-report.ts';
 
 export interface Definition {
   readonly container_name?: string;
+  readonly networks?: object;
   readonly labels?: object;
   readonly ports?: readonly object[];
   readonly volumes?: readonly object[];
@@ -20,8 +22,15 @@ export class FakeHost {
   runningMax = 0;
   /** Is called before each command that follows the plan, and between the requests of one Compose command. It may throw. */
   beforeStep: () => void = () => {};
+  /** The other services of the Compose file, and its other top-level keys. */
+  otherServices: object = {};
+  topLevel: object = {};
+  /** The ID of the deployment that holds the project's lock. */
+  lockId: string | undefined;
   readonly #definition: Definition;
   #hasPlanned = false;
+  /** The image in the file that Compose has last received. */
+  #requestedImage = this.image;
   #clock = 0;
 
   constructor(definition: Definition) {
@@ -47,12 +56,14 @@ export class FakeHost {
   /** Runs a Docker command, and returns its output. */
   docker(words: readonly string[], input: string): string {
     if (words[0] === 'compose') return this.#config(words);
-    if (this.#hasPlanned) this.beforeStep();
+    // The verification begins with a list of all containers, and changes none.
+    if (words.includes('--quiet')) this.#hasPlanned = false;
+    if (this.#hasPlanned && !words.includes('deployment-lock')) this.beforeStep();
     const [command, ...args] = words.slice(2);
     const named = this.containers.filter(({ name }) => args.includes(name));
     switch (command) {
       case 'compose':
-        return this.#compose(args);
+        return this.#compose(args, parse(input).services.web.image);
       case 'exec':
         return this.#portolan(args.slice(args.lastIndexOf('portolan') + 1), input);
       case 'ps':
@@ -82,6 +93,7 @@ export class FakeHost {
         named[0]!.name = args[1]!;
         return '';
       case 'volume':
+      case 'network':
       case 'version':
       case 'logs':
         return '';
@@ -92,9 +104,10 @@ export class FakeHost {
 
   #config(words: readonly string[]): string {
     this.#hasPlanned = false;
-    if (words.includes('--no-interpolate')) return 'name: shop';
+    if (words.includes('json')) return '{}';
+    if (words.includes('--services')) return ['web', ...Object.keys(this.otherServices)].join('\n');
     const web = { 'x-hosts': ['a'], image: this.image, restart: 'always', ...this.#definition };
-    return JSON.stringify({ name: 'shop', services: { web } });
+    return stringify({ name: 'shop', services: { web, ...this.otherServices }, ...this.topLevel });
   }
 
   #portolan([command, ...args]: readonly string[], input: string): string {
@@ -102,8 +115,8 @@ export class FakeHost {
     if (command === 'health') return 'Leader: 10.0.0.11:8300';
     if (command === 'members') return 'Node\nnode-a 10.0.0.11:8301 alive server';
     if (command === 'ps') return serviceRows(this.containers);
-    if (command === 'deployment-plan')
-      return args.includes('-help') ? '-prepare' : this.#plan(args.includes('-prepare'), input);
+    if (command === 'deployment-lock') return this.#lock(args);
+    if (command === 'deployment-plan') return args.includes('-help') ? '-prepare -verify' : this.#plan(args, input);
     if (command === 'wait') {
       if (named.every(({ check }) => check === 'passing')) return 'Passing';
       const reason = named[0]!.check === undefined ? 'the container is not in service' : 'the check is critical';
@@ -115,25 +128,48 @@ export class FakeHost {
     return `Drained ${named.map(({ name }) => name).join(', ')}`;
   }
 
-  #plan(isPreparation: boolean, report: string): string {
-    const request = { service: undefined, hosts: [], confirmedVolumes: [], forcesRecreation: false };
-    const { steps, refusals } = (isPreparation ? planPreparation : planDeployment)(report, request);
-    if (refusals.length > 0) throw new Error(refusals.join());
-    this.#hasPlanned = !isPreparation;
-    // A simulated container shows at once whether it works.
-    return [...steps.map((step) => formatStep(step[0] === 'await' ? ['await', step[1], 0] : step)), 'end'].join('\n');
+  #lock(args: readonly string[]): string {
+    const id = args.find((each) => each.startsWith('-id='));
+    if (args.includes('-release')) {
+      if (this.lockId === id) this.lockId = undefined;
+      return 'released';
+    }
+    this.lockId ??= id;
+    return this.lockId === id ? 'locked' : `busy 7 ${this.lockId}`;
   }
 
-  #compose(args: readonly string[]): string {
+  #plan(args: readonly string[], report: string): string {
+    const values = (flag: string): string[] =>
+      args.flatMap((each) => (each.startsWith(`${flag}=`) ? each.slice(flag.length + 1) : []));
+    const request = {
+      service: values('-service')[0],
+      hosts: values('-host'),
+      confirmedVolumes: [],
+      forcesRecreation: args.includes('-force-recreate'),
+      removal: args.includes('-remove') ? ('application' as const) : undefined,
+    };
+    const [prepare, plan] = args.includes('-verify')
+      ? [planner.planVerificationPreparation, planner.planVerification]
+      : [planner.planPreparation, planner.planDeployment];
+    const { steps, refusals } = (args.includes('-prepare') ? prepare : plan)(report, request);
+    if (refusals.length > 0) throw new Error(refusals.join());
+    this.#hasPlanned = !args.includes('-prepare') && !args.includes('-verify');
+    // A simulated container shows at once whether it works.
+    const lines = steps.map((step) => planner.formatStep(step[0] === 'await' ? ['await', step[1], 0] : step));
+    return [...lines, 'end'].join('\n');
+  }
+
+  #compose(args: readonly string[], image: string): string {
+    this.#requestedImage = image;
     const own = (): Container[] => this.containers.filter(({ isOneOff }) => !isOneOff);
     if (args.includes('--dry-run'))
-      return dryRunOutput(own().map((each) => ({ ...each, isOutdated: each.image !== this.image })));
+      return dryRunOutput(own().map((each) => ({ ...each, isOutdated: each.image !== image })));
     if (args.includes('run'))
       this.#start(Object.assign(this.#create(args[args.indexOf('--name') + 1]), { isOneOff: true }));
     if (!args.includes('up')) return '';
     const scale = Number(/--scale=web=(\d+)/.exec(args.join(' '))?.[1] ?? 1);
     if (own().length > scale) throw new Error('Compose would choose the container to remove');
-    for (const old of args.includes('--no-recreate') ? [] : own().filter(({ image }) => image !== this.image)) {
+    for (const old of args.includes('--no-recreate') ? [] : own().filter((each) => each.image !== image)) {
       const next = this.#create(`0123456789ab_${old.name}`);
       for (const request of [() => this.#stop(old), () => this.#remove(old), () => (next.name = old.name)]) {
         this.beforeStep();
@@ -150,7 +186,14 @@ export class FakeHost {
   #create(name = this.#definition.container_name ?? `shop-web-${this.#clock + 1}`): Container {
     if (this.containers.some((each) => each.name === name)) throw new Error(`the name ${name} is in use`);
     const mounts = this.#definition.volumes === undefined ? {} : { '/data': 'data' };
-    const container = { name, service: 'web', image: this.image, status: 'created', at: ++this.#clock, mounts };
+    const container = {
+      name,
+      service: 'web',
+      image: this.#requestedImage,
+      status: 'created',
+      at: ++this.#clock,
+      mounts,
+    };
     this.containers.push(container);
     return container;
   }

@@ -9,16 +9,18 @@ import { join } from 'node:path';
 const script = join(import.meta.dirname, '../../../deploy/cluster.sh');
 
 /** Sends the input and the arguments, and receives the exit code and the output. Each ends with a control character. */
-const docker = String.raw`#!/usr/bin/env bash
-exec 9<>"/dev/tcp/127.0.0.1/$FAKE_PORT"
+const docker = String.raw`exec 9<>"/dev/tcp/127.0.0.1/$FAKE_PORT"
 input=''
-[[ "$*" != *'exec -i'* && "$*" != run* ]] || input=$(cat)
+[[ "$*" != *'exec -i'* && "$*" != run* && "$*" != *' -f - '* ]] || input=$(</dev/stdin)
 printf -v request '%s\001' "$input" "$@"
 printf '%s\002' "$request" >&9
-{ read -r code && IFS= read -r -d '' output; } <&9
+{ read -r code && IFS= read -r -d '' output || true; } <&9
 if [ "$code" = 0 ]; then printf %s "$output"; else echo "$output" >&2; fi
 exit "$code"
 `;
+
+/** The host `dead` does not respond. */
+const ssh = '#!/bin/sh\ncase "$*" in *" dead "*) exit 255 ;; esac\n';
 
 export class FakeWorkstation {
   readonly directory = mkdtempSync(join(tmpdir(), 'portolan-workstation-'));
@@ -46,7 +48,7 @@ export class FakeWorkstation {
     mkdirSync(join(this.directory, 'secrets'));
     writeFileSync(join(this.directory, 'hosts'), 'a server\n');
     writeFileSync(join(this.directory, 'secrets/deploy.token'), 'token\n');
-    for (const [name, text] of Object.entries({ docker, ssh: '#!/bin/sh\n' })) {
+    for (const [name, text] of Object.entries({ docker: `#!/usr/bin/env bash\n${docker}`, ssh })) {
       writeFileSync(join(this.directory, name), text, { mode: 0o755 });
     }
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
@@ -58,6 +60,8 @@ export class FakeWorkstation {
       FAKE_PORT: String((this.#server.address() as AddressInfo).port),
       PORTOLAN_CLUSTER_DIR: this.directory,
       PORTOLAN_TIMEOUT: '0',
+      // A function saves the start of a program for each of the many Docker commands.
+      'BASH_FUNC_docker%%': `() { (${docker}) }`,
       ...variables,
     };
     const child = spawn(script, command.split(' '), {
@@ -78,6 +82,11 @@ export class FakeWorkstation {
     this.#child!.stdout!.destroy();
     this.#child!.stderr!.destroy();
     process.kill(-this.#child!.pid!, signal);
+  }
+
+  /** Ends the script's own process, and leaves those that it has started. */
+  kill(): void {
+    this.#child!.kill('SIGKILL');
   }
 
   close(): void {

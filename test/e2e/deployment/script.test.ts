@@ -135,21 +135,22 @@ describe('the script', { timeout }, () => {
     ['deploy compose.yaml', { dotenv: 'COMPOSE_PATH_SEPARATOR=;\nCOMPOSE_FILE=compose.yaml;other.yaml' }, ''],
     ['deploy --profile=jobs -p shop', {}, '--profile jobs -p shop'],
   ])('%s with %j passes "%s" to Compose', async (command, variables, options) => {
-    const files = ['compose.yaml', 'other.yaml'].map((file) => join(workstation.directory, file));
+    const files = ['compose.yaml', 'other.yaml', '.env'].map((file) => join(workstation.directory, file));
     for (const file of files) writeFileSync(file, '');
     const { dotenv, ...inShell } = variables as NodeJS.ProcessEnv;
     const respond = (call: string) => (call.endsWith('config --environment') ? (dotenv ?? '') : undefined);
     const { code, calls } = await record(command, inShell, respond);
     for (const file of files) rmSync(file);
-    const passed = calls
-      .filter((call) => respond(call) === undefined)
-      .flatMap((call) => /compose (.*?) ?(?:config|pull|--dry-run|--progress)/.exec(call)?.[1] ?? []);
+    const passed = calls.flatMap(
+      (call) =>
+        /^compose (?!.*portolan-unnamed)(.*?) ?config(?: --no-path-resolution)?(?: web)?$/.exec(call)?.[1] ?? [],
+    );
     expect([code, [...new Set(passed)]]).toEqual([0, [options]]);
   });
 
   test('with agents of 0.3.0, the workstation plans the deployment, or refuses if it has no Docker', async () => {
     const withOldAgents = (version: () => string) => (call: string) => {
-      if (call.endsWith('deployment-plan -help')) throw new Error('unknown command');
+      if (/^-H .* deployment-/.test(call)) throw new Error('Available commands are:');
       return call === 'version' ? version() : undefined;
     };
     const local = await record(

@@ -34,7 +34,8 @@ describe('relative paths', () => {
     const running = { a: [{ ...db, mounts: { '/data': '/home/me/shop/postgres' } }] };
     const services = { db: volume('./postgres') };
     expect(refusalOf({ services, running, rollout: 'db' })).toBe('');
-    expect(refusalOf({ services, running, rollout: 'db a b', confirm: ['db'] })).toContain('is not copied to b.');
+    const added = { services: { db: { ...services.db, ...on('a', 'b') } }, running, confirm: ['db'] };
+    expect(refusalOf(added)).toContain('is not copied to b.');
   });
 
   test.each([
@@ -52,7 +53,7 @@ describe('writable volumes', () => {
   test.each<[string, Partial<Sample>, object, RegExp]>([
     ['a further host', { rollout: 'db b', running: { a: [db] } }, {}, /on b would be separate from that on a/],
     ['two hosts at once', {}, on('a', 'b'), /SERVICE_SEPARATE_VOLUMES/],
-    ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: \[a\]/],
+    ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: a\n/],
     ['a move while it is stopped', { running: { a: [stopped] } }, on('b'), /separate from that on a/],
     ['a return to a stopped copy', { rollout: 'db a', running: { a: [stopped], b: [db] } }, {}, /from that on b/],
     ['a choice between stopped copies', { rollout: 'db', running: { a: [stopped], b: [stopped] } }, {}, /separate/],
@@ -119,10 +120,11 @@ describe('writable volumes', () => {
     const postgres = { ...database, ...on('a') };
     const running = { a: [db] };
     for (const services of [{ postgres }, { postgres, db: { ...database, scale: 0 } }]) {
-      expect(refusalOf({ services, running })).toMatch(
+      expect(refusalOf({ services, running, rollout: 'postgres a' })).toMatch(
         /postgres on a would write to shop_data while db still does.*\n {2}docker -H ssh:\/\/a stop shop-db-1 /,
       );
     }
+    expect(refusalOf({ services: { postgres }, running })).toMatch(/while db still does.*--remove-orphans/);
     expect(refusalOf({ services: { postgres }, running, confirm: ['postgres'] })).toBe('');
     expect(refusalOf({ services: { postgres }, running: { a: [{ ...db, status: 'exited' }] } })).toBe('');
     expect(refusalOf({ services: { postgres, db: postgres }, running })).toBe('');
@@ -131,9 +133,7 @@ describe('writable volumes', () => {
   test('services that share a volume must share a host', () => {
     const reader = { volumes: [{ type: 'volume', source: 'data', target: '/static', read_only: true }] };
     const services = { app: { ...on('a'), ...volume('data') }, proxy: { ...on('b'), ...reader } };
-    expect(refusalOf({ services })).toMatch(
-      /proxy on b would not see the files that app has on a.*\n {2}x-hosts: \[a\]/,
-    );
+    expect(refusalOf({ services })).toMatch(/proxy on b would not see the files that app has on a.*\n {2}x-hosts: a\n/);
   });
 
   test('services that write to the same directory must share a host, unless it is a socket or read-only', () => {
@@ -162,7 +162,7 @@ describe('a dependency on another host', () => {
     [{}, { labels: {} }, 'SERVICE_CLUSTER_PORTS'],
     [{}, { networks: { back: null } }, 'all networks of db are internal'],
     [{ network_mode: 'host' }, {}, "short names do not work in the host's network"],
-    [{ network_mode: 'service:db' }, {}, 'x-hosts: [b]'],
+    [{ network_mode: 'service:db' }, {}, 'x-hosts: b'],
     [url('postgres'), { container_name: 'postgres' }, 'the name postgres resolves only on its own host'],
     [url('db'), { labels: { SERVICE_CLUSTER_PORTS: '5432', SERVICE_NAME: 'pg' } }, 'SERVICE_ALIAS: pg'],
   ])('%j calling %j is refused', (caller, callee, line) => {
@@ -186,37 +186,89 @@ describe('a dependency on another host', () => {
     expect(warning).not.toContain('required: false');
   });
 
-  test('a service that only a URL names gets a warning if it cannot be reached', () => {
-    const undeclared = (host: string, callee: object) => plan(sample({ depends_on: {}, ...url(host) }, callee));
-    expect(undeclared('db', { labels: {} })).toMatchObject({
-      refusal: '',
-      warning: expect.stringContaining('db has no cluster port'),
-    });
-    expect(undeclared('db', {}).warning).toBe('');
-    expect(undeclared('db.example.com', { labels: {} }).warning).toBe('');
+  test.each<[object, boolean]>([
+    [url('db'), true],
+    [{ environment: { WORDPRESS_DB_HOST: 'db' } }, true],
+    [{ environment: { GITEA__database__HOST: 'db:3306' } }, true],
+    [{ environment: { CONNECTION: 'Server=db;Database=app' } }, true],
+    [{ command: ['psql', '-h', 'db'] }, true],
+    [{ entrypoint: ['wait-for', 'db:5432'] }, true],
+    [url('db.example.com'), false],
+    [{ environment: { POSTGRES_DB: 'db', MAIL: 'admin@db.example', URL: 'postgres://db:123@other/db' } }, false],
+    [{ environment: { BASE_IMAGE: 'db:2024', TOOL: 'db:17', VIRTUAL_HOST: 'db', STATS: 'udp://db:8125' } }, false],
+  ])('without depends_on, %j needs the service: %s', (caller, isNeeded) => {
+    const { refusal, warning } = plan(sample({ depends_on: {}, ...caller }, { labels: {} }));
+    expect([refusal.includes('db has no cluster port'), warning]).toEqual([isNeeded, '']);
   });
 
-  test('a rollout only warns where the service already runs', () => {
-    const rollout = { ...sample({ dns: undefined }, {}), running: { a: [web], b: [{ ...db, mounts: {} }] } };
-    expect(plan({ ...rollout, rollout: 'web' })).toMatchObject({
-      refusal: '',
-      warning: expect.stringContaining('dns:'),
-    });
-    expect(refusalOf({ ...rollout, rollout: 'web c' })).toContain('dns:');
+  test.each<[object]>([[{ extra_hosts: ['db=192.0.2.1'] }], [{ dns_search: ['example.com'] }]])(
+    'with %j, the name in a URL may be another host, so a connection decides',
+    (caller) => {
+      const named = sample({ depends_on: {}, ...url('db'), ...caller }, { labels: {} });
+      expect(plan(named)).toMatchObject({ refusal: '', warning: expect.stringContaining('db has no cluster port') });
+      const running = { a: [web], b: [{ name: 'shop-db-1' }] };
+      expect(plan({ ...named, running }).connections).toEqual(['a web portolan error db:5432']);
+    },
+  );
+
+  test('services that already run apart are refused only if one of them changes', () => {
+    const named = sample({ depends_on: {}, ...url('db') }, { labels: {} });
+    const running = (isOutdated: boolean) => ({ a: [web], b: [{ name: 'shop-db-1', isOutdated }] });
+    expect(plan({ ...named, running: running(false) }).connections).toEqual(['a web portolan error db:5432']);
+    expect(refusalOf({ ...named, running: running(true) })).toContain('db has no cluster port');
+  });
+
+  test('a port that a service with several cluster ports lacks is refused', () => {
+    const labels = { SERVICE_CLUSTER_PORTS: '5433,9187' };
+    expect(refusalOf(sample(url('db'), { labels }))).toContain('SERVICE_CLUSTER_PORTS: "5433,9187,5432"');
+  });
+
+  test.each([
+    ['172.17.0.1', ''],
+    ['10.0.0.1', expect.stringContaining('dns: 172.17.0.1')],
+  ])("a caller without dns is judged by its daemon's resolver %s", (address, refusal) => {
+    const withoutDns = sample({ dns: undefined }, {});
+    expect(prepare(withoutDns)).toContain('read_resolver a portolan');
+    const files = `nameserver ${address}\nIface\tDestination\tGateway\neth0\t00000000\t010011AC\t0003\n`;
+    expect(refusalOf({ ...withoutDns, sections: { 'resolver a': files } })).toEqual(refusal);
   });
 });
 
 describe('the project and its hosts', () => {
-  test('deploy needs a name, and a rollout only if it would start a second copy', () => {
+  test("deploy needs a name, and does not advise another application's", () => {
     const sample = { services: { web: on('a') }, isNamed: false };
     expect(refusalOf(sample)).toMatch(/\n {2}name: shop$/);
-    expect(refusalOf({ ...sample, rollout: 'web a' })).toBe('');
-    const running = { a: [{ name: 'site-web-1', project: 'site' }] };
-    expect(refusalOf({ ...sample, rollout: 'web a', running })).toMatch(/beside site-web-1[^]*name: site$/);
+    const refusal = refusalOf({ ...sample, running: { a: [{ name: 'site-web-1', project: 'site' }] } });
+    expect([refusal.endsWith('name: shop'), refusal.includes('site')]).toEqual([true, false]);
+  });
+
+  test.each<[unknown]>([['a, b'], ['A,admin@b'], [[['a'], [['b', 'a']]]], [['a,b']]])(
+    'x-hosts: %j names two hosts',
+    (hosts) => {
+      expect(plan({ services: { web: { 'x-hosts': hosts } } }).actions).toEqual(['web a create', 'web b create']);
+    },
+  );
+
+  test('a list that an override file has appended to does not add hosts', () => {
+    const sections = { 'project-without-overrides': JSON.stringify({ name: 'shop', services: { web: on('a') } }) };
+    const appended = { services: { web: on('a', 'b') }, sections };
+    expect(refusalOf(appended)).toMatch(/would run on a and b[^]*x-hosts: b$/);
+    expect(refusalOf({ ...appended, running: { a: [web], b: [web] } })).toBe('');
+    for (const replaced of [on('b'), on('a'), { 'x-hosts': 'a, b' }])
+      expect(refusalOf({ services: { web: replaced }, sections })).toBe('');
+  });
+
+  test('a service with a provider is refused with that cause', () => {
+    expect(refusalOf({ services: { model: { provider: { type: 'model' } } } })).toContain('has a provider');
+  });
+
+  test("a path in the workstation's home directory gets a warning", () => {
+    const sample = { services: { db: { ...on('a'), ...volume('/home/me/data') } }, sections: { home: '/home/me' } };
+    expect(plan(sample)).toMatchObject({ refusal: '', warning: expect.stringContaining('no file is copied') });
   });
 
   test.each([{}, on(), { 'x-hosts': { a: 1 } }])('a service with %j is refused with its current hosts', (hosts) => {
-    expect(refusalOf({ services: { web: hosts }, running: { b: [web], c: [web] } })).toContain('x-hosts: [b, c]');
+    expect(refusalOf({ services: { web: hosts }, running: { b: [web], c: [web] } })).toContain('x-hosts: b, c');
   });
 
   test('a host may be one string, and may name a user, but must be listed', () => {
@@ -246,9 +298,10 @@ describe('the project and its hosts', () => {
   ])('a host that %s', (_, sections, service, isRefused) => {
     const sample = { services: { web: { ...on('a'), ...service } }, running: { a: [web] }, sections };
     expect(refusalOf(sample).includes('may run a previous version of web')).toBe(isRefused);
-    expect(refusalOf({ ...sample, rollout: 'web' }) !== '').toBe(isRefused);
-    const named = plan({ ...sample, rollout: 'web a' });
-    expect([named.refusal, named.warning !== '']).toEqual(['', isRefused]);
+    for (const rollout of ['web', 'web a']) {
+      const { refusal, warning } = plan({ ...sample, rollout });
+      expect([refusal, warning !== '']).toEqual(['', isRefused]);
+    }
   });
 });
 

@@ -1,5 +1,5 @@
 /** Plans a deployment of the project `shop` to the hosts a, b and c. */
-import { formatStep, planDeployment, planPreparation } from '../../../src/deployment/index.ts';
+import { formatStep, planDeployment, planPreparation, planVerification } from '../../../src/deployment/index.ts';
 import { dryRunOutput, inspectedLine, type SampleContainer, serviceRows } from '../../helpers/deployment-report.ts';
 
 export interface Sample {
@@ -11,6 +11,7 @@ export interface Sample {
   rollout?: string;
   confirm?: string[];
   force?: boolean;
+  removal?: 'orphans' | 'application';
   isNamed?: boolean;
   imageVolumes?: string[];
   /** Further sections, by their headings. They take precedence. */
@@ -34,15 +35,16 @@ export function reportOf({
   ]);
   const all = [
     ...Object.entries(sections),
+    ['version', '2'],
     ['project', project.replaceAll(/"[.~]\//g, '"/home/me/shop/')],
     ['project-with-relative-paths', project],
     ...(isNamed ? [['named', '']] : []),
     ...['a', 'b', 'c']
-      .filter((host) => !(`unreachable ${host}` in sections))
+      .filter((host) => !(`unreachable ${host}` in sections || `skipped ${host}` in sections))
       .flatMap((host) => [
         [`containers ${host}`, (running[host] ?? []).map(inspectedLine).join('\n')],
         [`services ${host}`, serviceRows(running[host] ?? [])],
-        [`dry-run ${host}`, dryRunOutput(running[host] ?? [])],
+        [`dry-run ${host}`, `dry-run ${host}` in sections ? '' : dryRunOutput(running[host] ?? [])],
         [`images ${host} app:2`, image],
       ]),
     ['end', ''],
@@ -50,22 +52,28 @@ export function reportOf({
   return all.map(([heading, text]) => `### ${heading}\n${text}\n`).join('');
 }
 
-export function requestOf({ rollout, confirm = [], force = false }: Sample) {
+export function requestOf({ rollout, confirm = [], force = false, removal }: Sample) {
   const [service, ...hosts] = rollout?.split(' ') ?? [];
-  return { service, hosts, confirmedVolumes: confirm, forcesRecreation: force };
+  return { service, hosts, confirmedVolumes: confirm, forcesRecreation: force, removal };
 }
 
-export function plan(sample: Sample) {
-  const { refusals, warnings, rows, steps } = planDeployment(reportOf(sample), requestOf(sample));
+export function plan(sample: Sample, planner = planDeployment) {
+  const { refusals, warnings, rows, steps } = planner(reportOf(sample), requestOf(sample));
   return {
     refusal: refusals.join('\n'),
     warning: warnings.join('\n'),
     rows,
     actions: rows.map((row) => row.slice(0, 3).join(' ')),
-    steps: steps.filter(([name]) => name !== 'begin' && name !== 'advise').map((step) => step.join(' ')),
+    steps: steps
+      .filter(([name]) => !['begin', 'advise', 'on_return', 'connect'].includes(name))
+      .map((step) => step.join(' ')),
+    allSteps: steps.map((step) => step.join(' ')),
+    connections: steps.filter(([name]) => name === 'connect').map((step) => step.slice(1).join(' ')),
     advice: steps.find(([name]) => name === 'advise')?.[1],
   };
 }
+
+export const verify = (sample: Sample) => plan(sample, planVerification);
 
 export const prepare = (sample: Sample): string[] =>
   planPreparation(reportOf(sample), requestOf(sample)).steps.map(formatStep);

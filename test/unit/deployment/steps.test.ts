@@ -69,7 +69,9 @@ describe('the replacement of a container', () => {
   });
 
   test('only the replica that Compose removes is drained', () => {
-    const sections = { 'dry-run a': ' Container shop-db-2 Stopping\n Container shop-db-2 Removing' };
+    const sections = {
+      'dry-run a': ' Container shop-db-1 Running\n Container shop-db-2 Stopping\n Container shop-db-2 Removing',
+    };
     const running = { a: [db, { ...db, name: 'shop-db-2' }] };
     const { steps } = plan({ services: { db: database }, running, rollout: 'db', sections });
     expect(steps).toEqual(['drain a 1 shop-db-2', 'up', 'await registered 0']);
@@ -126,10 +128,31 @@ describe('the replacement of a container', () => {
     expect(steps.slice(0, 3)).toEqual(['remove a shop-web-2', 'resume a shop-web-1', 'keep a shop-web-1']);
   });
 
-  test('nginx on the same host gets a warning, because it remembers the address', () => {
-    const services = { web: called, proxy: { image: 'nginx', ...needs('web') } };
-    const { warning } = plan({ services, running: { a: [outdated, { name: 'shop-proxy-1' }] }, rollout: 'web' });
-    expect(warning).toContain('let it call shop-web.virtual.consul');
+  test('proxies reload while both containers run, and again before the old one is removed', () => {
+    const networks = { default: null };
+    expect(replace({ ...called, networks }).steps).toEqual([
+      'set_networks portolan shop_default',
+      'keep a shop-web-1',
+      'up --no-recreate --scale=web=2',
+      'await registered 0',
+      'commit',
+      'reload_proxies',
+      'drain a 0 shop-web-1',
+      'stop a shop-web-1',
+      'reload_proxies',
+      'remove a shop-web-1',
+    ]);
+    for (const service of [fixedPort, database, { ...called, container_name: 'web' }])
+      expect(replace({ ...service, networks }).steps.join()).toMatch(/(?:,up|start_new),reload_proxies,await/);
+  });
+
+  test('proxies reload after a service has left their host', () => {
+    const services = { web: { ...on('b'), ...called, networks: { default: null } } };
+    expect(plan({ services, running: { a: [web] } }).steps.slice(-3)).toEqual([
+      'stop a shop-web-1',
+      'reload_proxies',
+      'remove a shop-web-1',
+    ]);
   });
 });
 
@@ -280,9 +303,15 @@ describe('the preparation', () => {
     const services = { web: on('a', 'b'), worker: on('b') };
     const checks = (external: boolean): string[] =>
       prepare({ services, topLevel: { [section]: { shared: { external } } }, running: { a: [web] } }).filter((each) =>
-        each.startsWith('check_external'),
+        /^(?:check_external|dry_run)/.test(each),
       );
-    expect([checks(true), checks(false)]).toEqual([['check_external a web', 'check_external b web worker'], []]);
+    expect(checks(true)).toEqual(['dry_run a web', 'check_external b web worker']);
+    expect(checks(false)).toEqual(['dry_run a web']);
+  });
+
+  test('Compose is asked about a new service beside existing ones, because it may change their network', () => {
+    const services = { web: on('a'), worker: on('a') };
+    expect(prepare({ services, running: { a: [web] } })).toContain('check_external a worker');
   });
 
   test('the files that Compose copies into a container are compared', () => {

@@ -1,0 +1,116 @@
+# shellcheck shell=bash disable=SC2154,SC2034
+# Connects to the hosts, and reports their state to the planner. Each function that reports prints its sections.
+
+# The hosts that respond, and those of them whose agents have a leader, starting with the servers.
+reachable=() agents=()
+# The sections of the hosts that are not examined.
+absent_sections=''
+
+# Each container is one line of JSON. Its environment and other labels are omitted, because they can hold secrets.
+container_format='{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Config.Image}},"imageId":{{json .Image}}'
+container_format+=',"project":{{json (index .Config.Labels "com.docker.compose.project")}}'
+container_format+=',"service":{{json (index .Config.Labels "com.docker.compose.service")}}'
+container_format+=',"oneOff":{{json (index .Config.Labels "com.docker.compose.oneoff")}}'
+container_format+=',"created":{{json .Created}},"restartCount":{{json .RestartCount}},"state":{{json .State}}'
+container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBindings}}}'
+
+# Docker opens several SSH connections for each command. This puts an `ssh` on the PATH that shares one connection to each
+# host, which makes a deployment several times faster.
+# shellcheck disable=SC2016
+share_connections() {
+  printf '#!/bin/sh\nexec "$PORTOLAN_SSH" %s "$@"\n' \
+    "-o ControlMaster=auto -o ControlPersist=60 -o ServerAliveInterval=10 -o ConnectTimeout=30 -o ControlPath=$scratch/%C.socket" >"$scratch/ssh"
+  chmod +x "$scratch/ssh"
+  PORTOLAN_SSH=$(command -v ssh) || die 'ssh is not installed'
+  export PORTOLAN_SSH PATH=$scratch:$PATH
+}
+
+close_connections() {
+  local socket
+  for socket in "$scratch"/*.socket; do [ ! -e "$socket" ] || ssh -S "$socket" -O exit host 2>/dev/null || true; done
+}
+
+# Calls a function once for each argument, all at the same time, and prints their output in order.
+# Usage: in_parallel FUNCTION [ARGUMENT...]
+in_parallel() {
+  [ $# -gt 1 ] || return 0
+  (set -e && "$1" "$2") </dev/null | {
+    rest=$(set -e && in_parallel "$1" "${@:3}")
+    cat
+    [ -z "$rest" ] || printf '%s\n' "$rest"
+  }
+}
+
+# Usage: section HEADING [TEXT]
+section() { printf '### %s\n%s\n' "$1" "${2:-}"; }
+
+# Runs a short-lived container of the agent's image, which the agent does not register.
+# Usage: run_helper HOST DOCKER_OPTION... IMAGE ARGUMENT...
+run_helper() {
+  on "$1" run --rm --pull never --label SERVICE_IGNORE=true --no-healthcheck --log-driver none --read-only \
+    --tmpfs /portolan/data --user 0 --cap-drop ALL --entrypoint tini "${@:2}"
+}
+
+# The exit code 255 is an error of SSH itself.
+print_state() {
+  local status=0 name
+  for name in $skipped_hosts; do [ "${name#*@}" != "${1#*@}" ] || { echo "skipped $1" && return; }; done
+  ssh -n "$1" true >/dev/null || status=$?
+  if [ "$status" = 255 ]; then echo "unreachable $1"; elif has_leader "$1"; then echo "agent $1"; else echo "reachable $1"; fi
+}
+
+find_hosts() {
+  local states state name servers=() clients=()
+  for name in $skipped_hosts; do
+    hosts | sed 's/.*@//' | grep -xF -e "${name#*@}" >/dev/null || die "$name is not listed in $inventory"
+  done
+  # shellcheck disable=SC2046
+  states=$(set -e && in_parallel print_state $(hosts))
+  while read -r state name; do
+    case $state in
+      agent) if is_server "$name"; then servers+=("$name"); else clients+=("$name"); fi ;;
+      skipped | unreachable) absent_sections+=$(section "$state $name")$'\n' && continue ;;
+    esac
+    reachable+=("$name")
+  done <<<"$states"
+  agents=(${servers[@]+"${servers[@]}"} ${clients[@]+"${clients[@]}"})
+  [ ${#agents[@]} != 0 ] || die "no host in $inventory has an agent with a leader"
+}
+
+# shellcheck disable=SC2086
+report_host() {
+  local ids failed_ids='' containers volumes
+  # A container of any project can be removed between the two commands, so a failure counts only if the list is unchanged.
+  while :; do
+    if ! ids=$(on "$1" ps --all --quiet --filter label=com.docker.compose.config-hash); then
+      section "unreachable $1"
+      return
+    fi
+    containers=''
+    if [ -z "$ids" ] || containers=$(on "$1" inspect --format "$container_format" $ids); then break; fi
+    [ "$ids" != "$failed_ids" ] || die "the containers of $1 cannot be inspected, so $outcome"
+    failed_ids=$ids
+  done
+  volumes=$(on "$1" volume ls --quiet)
+  section "containers $1" "$containers"
+  section "volumes $1" "$volumes"
+}
+
+print_node_name() { node_name "$1" deploy 2>/dev/null || true; }
+
+# Reports the members that are not among the examined hosts, and what the cluster knows of their containers.
+report_members() {
+  local all names='' unlisted cluster
+  [ -z "$ignores_unlisted" ] || return 0
+  all=$(members "${agents[0]}" deploy)
+  [ "$(grep -c ' alive ' <<<"$all")" = ${#agents[@]} ] || names=" $(in_parallel print_node_name "${reachable[@]}" | xargs) "
+  unlisted=$(awk -v names="$names" '$3 == "failed" || $3 == "alive" && names != "" && !index(names, " " $1 " ") {
+    sub(/:[0-9]+$/, "", $2); print "### unlisted", $1, $3, $2 }' <<<"$all")
+  [ -n "$unlisted" ] || return 0
+  echo "$unlisted"
+  cluster=$(agent "${agents[0]}" deploy ps -cluster -format=json 2>/dev/null) || true
+  [[ $cluster != '['*']' ]] || section cluster "$cluster"
+}
+
+# Usage: report_part HOST|-members
+report_part() { if [ "$1" = -members ]; then report_members; else report_host "$1"; fi; }

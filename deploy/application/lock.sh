@@ -1,0 +1,82 @@
+# shellcheck shell=bash disable=SC2154,SC2034
+# Lets one deployment of a project run at a time. The lock is in the cluster (`portolan deployment-lock`), and a process
+# of this workstation renews it. If that process dies too, the next deployment takes the lock after it has expired.
+
+# The lock outlasts a leader election and several failed renewals. These times are in seconds.
+lock_expiry_s=30
+lock_renewal_s=5
+lock_poll_s=2
+
+lock_id=$(od -An -N12 -tx1 /dev/urandom | tr -d ' \n')
+lock_holder='' lock_keeper=''
+# The agents that may be asked, and the one that has responded.
+lock_hosts=() lock_host=''
+
+# Prints a host and the response of its agent. That is "outdated" if no agent has the command. Usage: ask_lock [OPTION]
+ask_lock() {
+  local candidate output failure=''
+  for candidate in "${lock_hosts[@]}"; do
+    output=$(agent "$candidate" deploy deployment-lock "-id=$lock_id" "-holder=$lock_holder" "$@" "$project" 2>&1) || true
+    case ${output##*$'\n'} in
+      locked | released | 'busy '* | 'unavailable '*) echo "$candidate ${output##*$'\n'}" && return ;;
+    esac
+    [[ $output == *'Available commands are'* ]] || failure="$candidate: $output"
+  done
+  [ -n "$failure" ] || { echo '- outdated' && return; }
+  echo "$failure"
+  return 1
+}
+
+acquire_lock() {
+  local response state detail seen='' since holder='' expired=() deadline=$((SECONDS + timeout_s))
+  lock_holder="$command by ${USER:-$(id -u)} on $(uname -n), process $$, started at $(date -u '+%Y-%m-%d %H:%M:%S UTC')"
+  while :; do
+    if response=$(ask_lock ${expired[@]+"${expired[@]}"}); then
+      read -r lock_host state detail <<<"$response"
+      [ "$state" = busy ] || break
+      [ "${detail#* }" = "$holder" ] || say "waiting for the lock of $project, which this command holds: ${detail#* }"
+      [ "${detail%% *}" = "$seen" ] || since=$SECONDS
+      seen=${detail%% *} holder=${detail#* } deadline=$((SECONDS + timeout_s))
+      [ $((SECONDS - since)) -lt "$lock_expiry_s" ] || expired=("-expired=$seen")
+    else
+      # The holder may have been unable to renew the lock too.
+      seen='' expired=()
+      [ "$SECONDS" -lt "$deadline" ] || die "cannot lock $project, so $outcome. $response"
+    fi
+    sleep "$lock_poll_s"
+  done
+  case $state in
+    locked) start_lock_keeper && return ;;
+    outdated) detail="the agents are older than this script. Run 'cluster.sh upgrade'." ;;
+  esac
+  lock_holder=''
+  say "Warning: $project is not locked, so make sure that nobody else deploys it. The cause: $detail"
+}
+
+# The steps of a command that was killed continue until their next safe point, so the keeper has its own process group.
+start_lock_keeper() {
+  set -m
+  keep_lock </dev/null >/dev/null 2>&1 &
+  lock_keeper=$!
+  set +m
+  disown "$lock_keeper"
+}
+
+keep_lock() {
+  local due=$((SECONDS + lock_renewal_s))
+  set +me
+  while kill -0 $$ || kill -0 "$(cat "$scratch/worker")"; do
+    sleep 1
+    [ "$SECONDS" -ge "$due" ] || continue
+    [[ $(ask_lock -renew) != *' busy '* ]] || : >"$scratch/lock-lost"
+    due=$((SECONDS + lock_renewal_s))
+  done
+  clean_up
+}
+
+require_lock() { [ ! -e "$scratch/lock-lost" ] || die "the lock of $project has expired, and another command has taken it"; }
+
+release_lock() {
+  [ -z "$lock_keeper" ] || kill -- "-$lock_keeper" 2>/dev/null || true
+  [ -z "$lock_holder" ] || ask_lock -release >/dev/null || true
+}

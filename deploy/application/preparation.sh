@@ -1,0 +1,118 @@
+# shellcheck shell=bash disable=SC2154
+# The steps that complete the report. They change no container, and print their sections. Their first argument is the host.
+
+image_format='[{{json .Id}},{{json .Config}},"{{.Os}}/{{.Architecture}}",{{json .Created}},{{json .RootFS.Layers}}]'
+
+# Usage of the next four: step_NAME HOST IMAGES SERVICE...
+step_pull() {
+  say "$1: pulling $2"
+  compose_on "$1" pull --quiet "${@:3}" >&2
+}
+
+step_try_pull() {
+  local output service
+  say "$1: pulling $2"
+  if [ $# -gt 3 ] && compose_on "$1" pull --quiet "${@:3}" >/dev/null 2>&1; then return; fi
+  # The first failure has cancelled the other pulls.
+  for service in "${@:3}"; do
+    if output=$(compose_on "$1" pull --quiet "$service" 2>&1); then continue; fi
+    say "$1: the pull for $service failed, so its image is used as the host has it: ${output##*$'\n'}"
+    section "failed-pull $1 $service"
+  done
+}
+
+step_pull_or_build() {
+  if step_pull "$@" 2>/dev/null; then return; fi
+  section "failed-pull $1 $3"
+  step_build "$@"
+}
+
+# An attestation has a timestamp, which would give an unchanged image a new ID. The hosts build at the same time, so they
+# cannot redraw the terminal.
+step_build() {
+  local progress=plain
+  [ "${COMPOSE_PROGRESS:-}" != quiet ] || progress=quiet
+  say "$1: building $2"
+  BUILDX_NO_DEFAULT_ATTESTATIONS=1 compose_on "$1" --progress "$progress" build "${@:3}" >&2
+}
+
+step_inspect_images() {
+  local images
+  images=$(on "$1" image inspect --format "$image_format" "${@:2}") || die "$1 lacks an image, so $outcome"
+  section "images $*" "$images"
+}
+
+# The exit code of `ps` is 1 if a service is unhealthy. On an overloaded host, a request can time out.
+step_list_services() {
+  local services
+  for _ in 1 2 3; do
+    services=$(agent "$1" deploy ps -format=json) || true
+    [[ $services != '['*']' ]] || { section "services $1" "$services" && return; }
+  done
+}
+
+# Usage: step_read_resolver HOST AGENT_IMAGE
+step_read_resolver() {
+  local files
+  files=$(run_helper "$1" "$2" -- cat /etc/resolv.conf /proc/net/route 2>/dev/null) || true
+  section "resolver $1" "$files"
+}
+
+step_measure_volumes() {
+  local sizes
+  sizes=$(on "$1" system df --verbose --format '{{range .Volumes}}{{println .Name .Size}}{{end}}')
+  section "volume-sizes $1" "$sizes"
+}
+
+compose_dry_run() {
+  compose_on "$1" --dry-run --ansi never --progress plain up --no-start --no-deps --no-build --pull never "${@:2}" 2>&1
+}
+
+# Usage: require_external_resources HOST DRY_RUN_OUTPUT
+require_external_resources() {
+  local missing
+  missing=$(printf '%s\n' "$2" | grep -E 'declared as external|external volume') || return 0
+  die "$1: $missing. Create it there, also if only a dependency of that host's services uses it. No container was changed."
+}
+
+# Compose deals with networks and volumes first. Later errors are ignored, because a dry run can fail for a new service
+# that needs a container of the same deployment.
+step_check_external() {
+  local output
+  output=$(compose_dry_run "$@") || require_external_resources "$1" "$output"
+  section "dry-run $1" "$output"
+}
+
+# Older versions of Compose fail after they have reported a change to a service with an inline config. A dry run can also
+# fail after it has reported the removal of a network.
+step_dry_run() {
+  local output service
+  if output=$(compose_dry_run "$@") || [[ $# = 2 && $output =~ Recreate|Network\ [^\ ]+\ +Remov ]]; then
+    section "dry-run $1" "$output"
+  else
+    require_external_resources "$1" "$output"
+    [ $# -gt 2 ] || die "Compose cannot compare $2 with its containers on $1: $output"
+    for service in "${@:2}"; do step_dry_run "$1" "$service"; done
+  fi
+}
+
+# Prints a file of a container, and a dot that keeps its last line break. Usage: container_file HOST CONTAINER PATH
+container_file() {
+  { on "$1" cp --follow-link "$2:$3" - | tar -xOf -; } 2>/dev/null || on "$1" version >/dev/null || return
+  echo .
+}
+
+# Usage: step_compare_content HOST CONTAINER PATH CONTENT
+step_compare_content() {
+  local content
+  content=$(container_file "$@")
+  [ "$content" = "$4." ] || section "changed-file $1 $2"
+}
+
+# Usage: step_compare_variable HOST CONTAINER PATH VARIABLE
+step_compare_variable() {
+  local entry
+  for entry in ${variables[@]+"${variables[@]}"}; do
+    [ "${entry%%=*}" != "$4" ] || step_compare_content "$1" "$2" "$3" "${entry#*=}"
+  done
+}

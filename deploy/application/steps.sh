@@ -1,0 +1,210 @@
+# shellcheck shell=bash disable=SC2154,SC2086,SC2034
+# The steps that change containers. Names of containers contain no spaces, and are split into words on purpose.
+
+# The shortest and the longest time for one question to an agent about a container's health, in seconds.
+attempt_s_min=2
+attempt_s_max=64
+
+# The service and the host that the steps work on, and the one-off container that tries its new version.
+host='' service='' trial=''
+# Each holds a host and the names of containers.
+kept='' drained=''
+# What is printed after a failure, and the steps that follow a return to the kept containers.
+advice='' return_checks=''
+is_interrupted=''
+
+state_format='{{.Name}} is {{.State.Status}}{{if not .State.Running}} with code {{.State.ExitCode}}{{end}}'
+state_format+=', {{.RestartCount}} restarts{{with index .State "Health"}}, {{.Status}}{{end}}'
+
+stop_if_interrupted() { if [ -n "$is_interrupted" ] || ! kill -0 $$ 2>/dev/null; then exit 130; fi; }
+
+# Prints the service's containers on the host, except those that are kept.
+new_containers() {
+  local label=--filter=label=com.docker.compose except=''
+  [ -z "$trial" ] || { echo "$trial" && return 0; }
+  [ "${kept%% *}" != "$host" ] || except=$kept
+  on "$host" ps --all --format '{{.Names}}' "$label.project=$project" "$label.service=$service" "$label.oneoff=False" |
+    awk -v except=" $except " '!index(except, " " $0 " ")'
+}
+
+step_begin() {
+  stop_if_interrupted
+  require_lock
+  host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies=''
+  say "$host: $service: $4"
+}
+
+step_keep() { kept=$*; }
+step_commit() { kept='' trial=''; }
+step_advise() { advice=$1; }
+# The variable `line` of run_steps has the words that are still escaped.
+step_on_return() { return_checks+=${line#* }$'\n'; }
+step_up() { compose_on "$host" --progress quiet up --detach --no-deps --no-build --pull never "$@" "$service"; }
+step_rename() { on "$1" rename "$2" "$3"; }
+step_stop() { on "$1" stop "${@:2}" >/dev/null; }
+step_remove() { step_stop "$@" && on "$1" rm "${@:2}" >/dev/null; }
+
+# A network stays if a container of another project, or of `docker compose run`, still uses it.
+step_remove_networks() {
+  local names name
+  require_lock
+  host=$1 service='the networks'
+  names=$(on "$1" network ls --format '{{.Name}}' "--filter=label=com.docker.compose.project=$project")
+  for name in $names; do on "$1" network rm "$name" >/dev/null || say "Warning: $1 keeps the network $name."; done
+}
+
+step_resume() {
+  [ $# -gt 1 ] || return 0
+  on "$1" start "${@:2}" >/dev/null || return 1
+  # The agent may not know a container that has no services.
+  agent "$1" deploy drain -undo "${@:2}" >/dev/null 2>&1 || true
+}
+
+step_start_new() {
+  local new
+  new=$(new_containers)
+  on "$host" start $new >/dev/null
+}
+
+step_trial() {
+  trial=$1
+  compose_on "$host" --progress quiet run --detach --no-deps --service-ports --use-aliases --name "$trial" \
+    --label SERVICE_REGISTER=true "$service" >/dev/null
+}
+
+# Usage: step_drain HOST MINIMUM CONTAINER...
+step_drain() {
+  local output
+  drained="$1 ${*:3}"
+  output=$(agent "$1" deploy drain "-min-healthy=$2" "-wait=${drain_wait_s}s" "${@:3}" 2>&1) || true
+  case $output in
+    *'Refusing to drain'*) say "$1: no other instance is healthy, so nothing is drained" ;;
+    *"Drained $3"*) echo "$output" ;;
+    *) die "$output" ;;
+  esac
+  [ -z "$kept" ] || stop_if_interrupted
+}
+
+# Waits until the new containers meet a condition, and have not changed their state for some seconds. After a failure,
+# it prints their logs. Usage: step_await CONDITION STABLE_SECONDS
+step_await() {
+  local new name
+  new=$(new_containers)
+  [ -n "$new" ] || die "$service has no new container on $host"
+  if await_condition "$@" $new; then return; fi
+  for name in $new; do on "$host" logs --tail=20 "$name" || true; done
+  exit 1
+}
+
+# Usage: step_await_previous HOST CONDITION CONTAINER...
+step_await_previous() { host=$1 await_condition "$2" 0 "${@:3}" || exit 1; }
+
+# Usage: await_condition CONDITION STABLE_SECONDS CONTAINER...
+await_condition() {
+  local condition=$1 stable_s=$2 states previous='' since reason attempt_s=$attempt_s_min deadline=$((SECONDS + timeout_s + $2))
+  shift 2
+  while stop_if_interrupted; do
+    states=$(on "$host" inspect --format "$state_format" "$@") || return
+    [ "$states" = "$previous" ] || since=$SECONDS previous=$states
+    reason=$states
+    if [[ $condition == *completed ]] && all_match 'is exited with code 0' "$states"; then
+      return
+    elif [[ $states =~ is\ exited\ with\ code\ [1-9] ]]; then
+      break
+    elif [ "$condition" != completed ] && all_match 'is running.* restarts(, healthy)?$' "$states"; then
+      reason=$(agent "$host" deploy wait "-timeout=${attempt_s}s" "${@/#/-container=}" 2>&1) || true
+      reason=${reason#Timed out after *: }
+      if [[ $reason == Passing* ]] || [[ $condition != registered && $reason == *'is not in service'* ]]; then
+        [ $((SECONDS - since)) -lt "$stable_s" ] || return 0
+        reason=$states
+      elif [[ $reason =~ did\ not\ respond\ in\ time|context\ canceled && $attempt_s -lt $attempt_s_max ]]; then
+        # A slow agent says nothing about the containers, so this attempt does not count.
+        attempt_s=$((attempt_s * 2))
+        continue
+      fi
+    fi
+    # A migration may take any time, unless it has failed and Docker keeps restarting it.
+    if [[ $condition != completed || $states != *', 0 restarts'* ]] && [ "$SECONDS" -ge "$deadline" ]; then
+      reason="Timed out after ${timeout_s}s (PORTOLAN_TIMEOUT): $reason"
+      break
+    fi
+    sleep 0.5
+  done
+  echo "$reason"
+  return 1
+}
+
+all_match() { ! grep -qvE "$1" <<<"$2"; }
+
+# The new containers are removed last, so that a repeated command finds that this one was interrupted.
+return_to_kept() {
+  local new
+  say "$host: undoing the change to $service"
+  new=$(new_containers) || return 1
+  # A trial may have failed before its container existed.
+  [ -z "$new" ] || step_stop "$host" $new || [ -n "$trial" ] || return 1
+  step_resume $kept || return 1
+  step_reload_proxies
+  [ -z "$new" ] || on "$host" rm $new >/dev/null || true
+}
+
+# These checks also run after an interruption.
+check_return() (is_interrupted='' kept='' trial='' run_steps "$return_checks")
+
+# Runs when the steps end early, and waits for a lost connection to return. In a trap, `return` needs an explicit code.
+recover() {
+  set +e
+  [ -n "$host" ] || die 'no container was changed'
+  if [ -n "$kept$drained" ] && ! await on "$host" version; then
+    say "$host does not respond, so $service may be out of service there."
+  elif [ -z "$kept" ]; then
+    [ -z "$drained" ] || agent "${drained%% *}" deploy drain -undo ${drained#* } >/dev/null 2>&1
+    [ -z "$advice" ] || echo "$advice"
+  elif [ "$kept" = "$host" ]; then
+    return_to_kept && say "$host has no container of $service, as before."
+  elif ! return_to_kept; then
+    say "The previous containers of $service could not be started."
+  elif check_return; then
+    say "${kept%% *} keeps its previous containers of $service."
+  else
+    say "The previous containers of $service were started on ${kept%% *}, but they do not work."
+  fi
+  die "the $command stopped at $host. The rows of the plan before $service on that host are complete."
+}
+
+# Runs the steps in their own process group, and with their output in a file. Neither Ctrl-C nor a closed terminal or
+# pipe can therefore end a Docker command halfway. A signal only makes the steps stop at the next safe point.
+run_protected() {
+  local log worker status=0 is_signalled=''
+  log=$scratch/log
+  # shellcheck disable=SC2094
+  exec 4>>"$log" 3<"$log"
+  rm "$log"
+  # A signal that arrives before the worker's ID is known must not end this process and leave the worker running.
+  trap 'is_signalled=1' HUP INT TERM
+  set -m
+  (
+    set +m
+    trap 'is_interrupted=1' HUP INT TERM
+    trap recover EXIT
+    run_steps "$1"
+    trap - EXIT
+    reload_outdated_proxies
+  ) </dev/null >&4 2>&4 &
+  worker=$!
+  set +m
+  trap '' PIPE
+  trap 'is_signalled=1; kill "$worker" 2>/dev/null || true; say "stopping at the next safe point" || true' HUP INT TERM
+  [ -z "$is_signalled" ] || kill "$worker" 2>/dev/null || true
+  echo "$worker" >"$scratch/worker"
+  while kill -0 "$worker" 2>/dev/null; do
+    cat <&3 >&2 || true
+    sleep 0.1 || true
+  done
+  cat <&3 >&2 || true
+  wait "$worker" || status=$?
+  [ "$status" = 0 ] || exit "$status"
+  [ -z "$is_signalled" ] || die "the $command was interrupted before its result was checked. Run it again."
+  trap - HUP TERM
+  trap 'exit 130' INT
+}

@@ -1,0 +1,35 @@
+/** Checks the containers whose service the active profiles of the file do not have. */
+import { formatList } from '../../views/index.ts';
+import type { Container, Host } from '../input/hosts.ts';
+import type { Project } from '../input/project.ts';
+import type { Placement, Situation } from '../placement.ts';
+import { conflictOf } from '../steps/removal.ts';
+
+const orphansOn = ({ containers }: Host, { name, services }: Project): readonly Container[] =>
+  containers.filter((each) => each.project === name && !services.has(each.service));
+
+/** They are removed only on request, because another file or profile may have deployed them. */
+export function checkOrphans(
+  { request, project, hosts, refusals, warnings }: Situation,
+  all: readonly Placement[],
+): void {
+  if (request.service !== undefined) return;
+  const remedy =
+    request.removal === undefined ? ' To remove the services that have left the file, add --remove-orphans' : '';
+  for (const site of all.flatMap(({ targets }) => targets)) {
+    for (const orphan of orphansOn(site.host, project)) {
+      const conflict = conflictOf(site, orphan);
+      // Two services can have one port on different addresses, which a running container shows.
+      if (conflict === undefined || site.containers.length > 0) continue;
+      refusals.push(
+        `${site.service.name} needs ${conflict} on ${site.host.name}, which ${orphan.service} has.${remedy}`,
+      );
+    }
+  }
+  for (const host of hosts) {
+    const running = orphansOn(host, project).filter(({ status }) => status === 'running');
+    if (running.length === 0) continue;
+    const names = formatList([...new Set(running.map(({ service }) => service))]);
+    warnings.push(`${host.name} keeps running ${names}, which the active profiles of the file do not have.${remedy}`);
+  }
+}

@@ -1,0 +1,107 @@
+/** Decides what one service needs on one host. */
+import type { Container } from '../input/hosts.ts';
+import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts';
+import { type Action, action, type Effect } from './action.ts';
+import { recover } from './leftovers.ts';
+import {
+  awaitStep,
+  hasLostNetwork,
+  mayComplete,
+  methodDescriptions,
+  methodOf,
+  type Probes,
+  reloadSteps,
+  replacementSteps,
+} from './replacement.ts';
+import type { Step } from './step.ts';
+
+export const verification = 'unchanged, wait until it is healthy';
+
+export function converge(situation: Situation, found: Site, earlier: readonly Action[], probes: Probes): Action {
+  const recovery = recover(found);
+  const site = { ...found, containers: recovery.containers };
+  const { service, containers } = site;
+  const result = (description: string, effect: Effect, ...steps: readonly Step[]): Action =>
+    action(site, description, effect, [...recovery.steps, ...steps]);
+  const gate = awaitStep(site);
+  const start: Step[] = [['up'], ...reloadSteps(site), gate];
+  if (containers.length === 0) {
+    // A broken version is removed again, unless it may have written data.
+    const isRemovable = !service.isJob && !isStateful(site);
+    const steps: Step[] = isRemovable ? [['keep', site.host.name], ...start, ['commit']] : start;
+    return result(service.isJob ? 'run' : 'create', 'update', ...steps);
+  }
+
+  const isForced = containers.some((each) => each.hasChangedFile) || isReplacedAnyway(situation, site, earlier);
+  const mustRecreate = isForced || hasLostNetwork(site);
+  // If there were too many containers, Compose has compared only some of them.
+  const isChanged =
+    isForced || found.containers.length > service.replicas || containers.some((each) => each.isOutdated);
+  const isCompleted = (each: Container): boolean => each.status === 'exited' && each.exitCode === 0;
+  if (service.isJob) {
+    if (!isChanged && containers.every(isCompleted)) return result('unchanged, has completed', 'none');
+    if (!isChanged && containers.every(({ status }) => status === 'running'))
+      return result('wait until it completes', 'update', gate);
+    return result('run', 'update', mustRecreate ? ['up', '--force-recreate'] : ['up'], gate);
+  }
+  if (isChanged || mustRecreate) {
+    const method = methodOf(situation.project, site);
+    if (method !== 'recreate' && service.definition.pre_stop !== undefined) {
+      situation.warnings.push(
+        `The pre_stop hooks of ${service.name} do not run, because Docker stops its previous containers.`,
+      );
+    }
+    const steps = replacementSteps(site, method, mustRecreate, probes);
+    return result(methodDescriptions[method], 'update', ...steps);
+  }
+  if (containers.length < service.replicas) return result('add replicas', 'repair', ...start);
+  if (containers.some(({ status }) => status !== 'running' && status !== 'restarting')) {
+    return mayComplete(site) && containers.every(isCompleted)
+      ? result('run again', 'repeat', ['up'], gate)
+      : result('start', 'repair', ...start);
+  }
+  if (containers.some((each) => each.isInMaintenance)) {
+    situation.warnings.push(
+      `${service.name} is in maintenance mode on ${site.host.name}, so its health is not checked there.`,
+    );
+    return result('unchanged, in maintenance mode', 'none');
+  }
+  if (recovery.steps.length > 0) return result('put back into service', 'repair', gate);
+  // A container in a restart loop is running between its crashes.
+  const isSteady = (each: Container): boolean => each.isServing && (each.restartCount === 0 || each.isRegistered);
+  const isRegisteredIfNeeded = gate[1] !== 'registered' || containers.every((each) => each.isRegistered);
+  return containers.every(isSteady) && isRegisteredIfNeeded
+    ? result('unchanged', 'none')
+    : result(verification, 'wait', gate);
+}
+
+/** The reasons to replace unchanged containers still hold afterwards, so the verification ignores them. */
+function isReplacedAnyway(situation: Situation, site: Site, earlier: readonly Action[]): boolean {
+  const { request, phase } = situation;
+  if (phase === 'verification') return false;
+  // A user who names a service may have changed the files that it mounts.
+  const mayHaveNewFiles = request.service !== undefined && site.service.mounts.some(({ type }) => type === 'bind');
+  return request.forcesRecreation || mayHaveNewFiles || hasNewerDependency(situation, site, earlier);
+}
+
+/**
+ * A job runs again after its dependency has been updated, and so does a service with `restart: true` in `depends_on`.
+ * The times of the containers show an update that an interrupted deployment has made.
+ */
+function hasNewerDependency(
+  situation: Situation,
+  { service, host, containers }: Site,
+  earlier: readonly Action[],
+): boolean {
+  const startedMs = Math.max(...containers.map((each) => Math.max(each.startedMs, each.createdMs)));
+  return service.dependencies
+    .filter(({ restarts, isAttached }) => service.isJob || restarts || isAttached)
+    .some(({ name, isAttached }) => {
+      const matters = (site: Site): boolean => site.service.name === name && (!isAttached || site.host === host);
+      const existing = sitesOf(situation, situation.project.services.get(name)!).filter(matters);
+      return (
+        earlier.some(({ site, effect }) => effect === 'update' && matters(site)) ||
+        existing.some((site) => site.containers.some(({ createdMs }) => createdMs > startedMs))
+      );
+    });
+}

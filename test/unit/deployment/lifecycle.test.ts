@@ -1,0 +1,106 @@
+// Renames and removes services, removes the application, and deploys beside a dead host.
+import { describe, expect, test } from 'vitest';
+import { called, database, db, needs, on, plan, verify, web } from './sample.ts';
+
+const site = { ...on('a'), ...called, ports: [{ published: '80' }] };
+const withPort = { a: [{ ...web, port: 80 }] };
+
+describe('a renamed service', () => {
+  test.each([[{ services: { site, web: { scale: 0 } } }], [{ services: { site }, removal: 'orphans' as const }]])(
+    'takes over its fixed port, and returns to the former container if it fails: %j',
+    (sample) => {
+      expect(plan({ ...sample, running: withPort })).toMatchObject({
+        actions: ['site a stop and replace web'],
+        steps: [
+          'keep a shop-web-1',
+          'drain a 1 shop-web-1',
+          'stop a shop-web-1',
+          'up',
+          'await registered 0',
+          'commit',
+          'remove a shop-web-1',
+        ],
+      });
+    },
+  );
+
+  test('is refused before any change if its former containers would keep the port', () => {
+    expect(plan({ services: { site }, running: withPort }).refusal).toMatch(
+      /port 80\/tcp on a, which web has.*--remove-orphans/,
+    );
+  });
+
+  test.each<[object, object]>([
+    [database, db],
+    [{ container_name: 'store' }, { name: 'store', service: 'db', status: 'exited' }],
+  ])('starts after the removal of what had its volume or its name: %j', (service, container) => {
+    const running = { a: [{ name: 'shop-db-1', ...container }] };
+    const { actions } = plan({ services: { postgres: { ...on('a'), ...service } }, running, removal: 'orphans' });
+    expect(actions).toEqual([expect.stringMatching(/^db a remove/), 'postgres a create']);
+  });
+
+  test('does not run beside its former self if it is a worker', () => {
+    const { steps } = plan({
+      services: { cron: on('a') },
+      running: { a: [{ name: 'shop-timer-1' }] },
+      removal: 'orphans',
+    });
+    expect(steps.slice(0, 3)).toEqual(['keep a shop-timer-1', 'stop a shop-timer-1', 'up']);
+  });
+});
+
+test('--remove-orphans keeps other projects and the services of inactive profiles', () => {
+  const others = [{ name: 'shop-debug-1' }, { name: 'blog-db-1', project: 'blog' }];
+  const { actions } = plan({
+    services: { web: { ...on('a'), ...called } },
+    running: { a: [web, db, ...others] },
+    removal: 'orphans',
+    sections: { 'all-services': 'web\ndebug' },
+  });
+  expect(actions).toEqual(['web a unchanged', 'db a remove, and keep its volumes']);
+});
+
+describe('the removal of an application', () => {
+  const running = { a: [db, { name: 'shop-api-1' }], b: [web, { name: 'shop-former-1' }] };
+  const services = { web: needs('api'), api: needs('db'), db: {} };
+
+  test('removes callers first, and then the networks', () => {
+    const { actions, steps } = plan({ services, running, removal: 'application' });
+    expect(actions.map((each) => each.split(' ')[0])).toEqual(['former', 'web', 'api', 'db']);
+    expect(steps.slice(-3)).toEqual(['remove_networks a', 'remove_networks b', 'remove_networks c']);
+  });
+
+  test('is complete only without containers', () => {
+    expect(verify({ services: {}, running, removal: 'application' }).refusal).toContain('db on a');
+    expect(verify({ services: {}, removal: 'application' })).toMatchObject({ refusal: '', steps: [] });
+  });
+
+  test('is refused while a host does not respond, and warns of an unknown project', () => {
+    const sample = { services: {}, removal: 'application' as const };
+    expect(plan({ ...sample, sections: { 'unreachable c': '' } }).refusal).toContain('--skip-host=c');
+    expect(plan(sample).warning).toContain('No host has a container of the project shop');
+  });
+});
+
+describe('a dead host', () => {
+  const services = { web: { ...on('a', 'c'), ...called, ...needs('db') }, db: { ...on('c'), ...database } };
+  const running = { a: [{ ...web, isOutdated: true }] };
+
+  test('is refused with the option that skips it', () => {
+    expect(plan({ services, running, sections: { 'unreachable c': '' } }).refusal).toContain('add --skip-host=c');
+  });
+
+  test('can be skipped, even if it has the database', () => {
+    const sections = { 'skipped c': '', 'unlisted node-c failed c': '' };
+    expect(plan({ services, running, sections })).toMatchObject({
+      refusal: '',
+      actions: ['web a replace without downtime'],
+      warning: expect.stringContaining('c is skipped, and may run a previous version of db and web'),
+    });
+  });
+
+  test('does not let its database start empty elsewhere', () => {
+    const moved = { db: { ...on('b'), ...database } };
+    expect(plan({ services: moved, sections: { 'skipped c': '' } }).refusal).toContain('its data may be on c');
+  });
+});

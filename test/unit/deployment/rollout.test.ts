@@ -1,0 +1,82 @@
+// A rollout refuses only what could lose data.
+import { describe, expect, test } from 'vitest';
+import { called, database, db, needs, on, plan, prepare, type Sample, volume, web } from './sample.ts';
+
+const sizes = (size: string, name = 'shop_data') => ({ 'volume-sizes a': `${name} ${size}` });
+const completed = { condition: 'service_completed_successfully' };
+const agent = { id: 'same', name: 'portolan', project: 'agent', service: 'portolan' };
+
+describe('a rollout only warns of', () => {
+  test.each<[string, Sample, string]>([
+    [
+      "a project without a name beside another one's service with the same image",
+      { services: { web: {} }, isNamed: false, running: { a: [{ name: 'site-web-1', project: 'site' }] } },
+      'has no name',
+    ],
+    [
+      'a dependency that the file shows no way to',
+      { services: { web: { depends_on: { api: {} } }, api: {} }, running: { a: [{ name: 'shop-api-1' }] } },
+      'cannot reach api',
+    ],
+    ['a relative path that holds no data yet', { services: { web: volume('./uploads') } }, 'is not copied to b'],
+    [
+      'a further host for a cache',
+      {
+        services: { web: { ...called, ...volume('other', '/var/cache/nginx') } },
+        running: { a: [{ ...web, mounts: { '/var/cache/nginx': 'shop_other' } }] },
+        sections: sizes('9MB', 'shop_other'),
+      },
+      'would be separate',
+    ],
+    [
+      'a further host for an empty volume',
+      { services: { web: database }, running: { a: [{ ...db, name: web.name }] }, sections: sizes('0B') },
+      'would be separate',
+    ],
+    [
+      'a further host for a service that already has separate volumes',
+      { services: { web: database }, running: { a: [{ ...db, name: web.name }], c: [{ ...db, name: web.name }] } },
+      'would be separate',
+    ],
+    [
+      'a further host for a worker with a volume',
+      { services: { web: volume('data') }, running: { a: [{ name: web.name, mounts: db.mounts! }] } },
+      'would be separate',
+    ],
+    [
+      'a job with a restart policy',
+      { services: { web: { restart: 'always' }, api: needs('web', completed) } },
+      'restart: "no"',
+    ],
+    ['a host with two names', { services: { web: {} }, running: { b: [agent], c: [agent] } }, 'are the same host'],
+  ])('%s', (_, sample, text) => {
+    const { refusal, warning, actions } = plan({ ...sample, rollout: 'web b' });
+    expect([refusal, actions]).toEqual(['', ['web b create']]);
+    expect(warning).toContain(text);
+    expect(warning).not.toContain('site');
+  });
+});
+
+test('a rollout refuses a second, empty copy of a store that has data', () => {
+  const sample = { services: { db: database }, running: { a: [db] }, rollout: 'db a b' };
+  expect(prepare({ ...sample, sections: { 'volumes a': 'shop_data' } })).toContain('measure_volumes a');
+  expect(plan({ ...sample, sections: sizes('40MB') }).refusal).toContain('--confirm-volumes=db');
+});
+
+test('a host that refuses the login of a CI job is no obstacle if the cluster knows its containers', () => {
+  const withRows = (...names: string[]) => ({
+    'unreachable a': '',
+    'unlisted node-a alive a': '',
+    cluster: JSON.stringify([{ node: 'node-a', reportAgeMs: 1, rows: names.map((container) => ({ container })) }]),
+  });
+  const sample = { services: { db: database }, rollout: 'db b' };
+  expect(plan({ ...sample, sections: withRows() })).toMatchObject({ refusal: '', warning: '' });
+  expect(plan({ ...sample, sections: withRows('shop-db-1') }).refusal).toContain('its data may be on a,');
+});
+
+test('an unchanged service with a bind mount is replaced by a rollout, but not by a deployment', () => {
+  const mount = { type: 'bind', source: '/srv/web.conf', target: '/etc/web.conf', read_only: true };
+  const sample = { services: { web: { ...on('a'), ...called, volumes: [mount] } }, running: { a: [web] } };
+  expect(plan({ ...sample, rollout: 'web' }).actions).toEqual(['web a replace without downtime']);
+  expect(plan(sample).actions).toEqual(['web a unchanged']);
+});

@@ -1,0 +1,159 @@
+// What a deployment must show before it exits with code 0.
+import { describe, expect, test } from 'vitest';
+import { planDeployment, planVerificationPreparation } from '../../../src/deployment/index.ts';
+import { called, db, needs, on, plan, reportOf, requestOf, type Sample, verify, web } from './sample.ts';
+
+const store = { ...db, mounts: {} };
+const split = (caller: object = {}, callee: object = {}): Sample => ({
+  services: { web: { ...on('a'), ...called, ...needs('db'), ...caller }, db: { ...on('b'), ...called, ...callee } },
+  running: { a: [web], b: [store] },
+});
+
+describe('a new plan must be empty', () => {
+  const services = { web: { ...on('a'), ...called } };
+
+  test.each<[string, Sample['running'], string]>([
+    ['an outdated container', { a: [{ ...web, isOutdated: true }] }, 'web on a is not as the file describes it'],
+    ['two versions', { a: [web, { ...web, name: 'shop-web-2' }] }, 'replace without downtime'],
+    ['a stopped container', { a: [{ ...web, status: 'exited', exitCode: 1 }] }, 'action: start'],
+    ['a drained container', { a: [{ ...web, check: 'drained' }] }, 'put back into service'],
+    ['no container', {}, 'action: create'],
+    ['a container on another host', { a: [web], b: [web] }, 'web on b is not as'],
+  ])('%s fails the deployment', (_, running, text) => {
+    expect(verify({ services, running: running! }).refusal).toContain(text);
+  });
+
+  test('an unhealthy service gets time to recover', () => {
+    const running = { a: [{ ...web, check: 'critical' as const }] };
+    expect(verify({ services, running })).toMatchObject({ refusal: '', steps: ['await registered 0'] });
+  });
+
+  test('what every run would repeat does not count', () => {
+    const mounted = { ...services.web, volumes: [{ type: 'bind', source: '/a', target: '/a', read_only: true }] };
+    const job = { name: 'shop-migrate-1', status: 'exited' };
+    const samples: Sample[] = [
+      { services, running: { a: [web] }, force: true },
+      { services: { web: mounted }, running: { a: [web] }, rollout: 'web' },
+      { services: { migrate: on('a') }, running: { a: [job] } },
+      // The clock of the database's host is ahead.
+      {
+        services: {
+          ...split({ ...needs('migrate', { condition: 'service_completed_successfully' }) }).services,
+          migrate: { ...on('a'), ...needs('db') },
+        },
+        running: { a: [web, job], b: [{ ...store, at: 9 }] },
+      },
+    ];
+    for (const sample of samples) {
+      expect(plan(sample).steps).not.toEqual([]);
+      expect(verify(sample)).toMatchObject({ refusal: '', steps: [] });
+    }
+  });
+
+  test('no image is pulled or built for it', () => {
+    const sample = { services: { web: { ...on('a'), build: {} }, db: on('a') }, running: { a: [web, store] } };
+    const { steps } = planVerificationPreparation(reportOf(sample), requestOf(sample));
+    expect(steps.map(([kind]) => kind)).toEqual(['inspect_images', 'dry_run', 'list_services']);
+  });
+});
+
+describe('the final connections', () => {
+  const severalPorts = { labels: { SERVICE_CLUSTER_PORTS: '5432,9187' } };
+  const named = { labels: { ...called.labels, SERVICE_NAME: 'pg' } };
+
+  test.each<[object, object, string | undefined]>([
+    [{}, {}, 'db:80'],
+    [{}, severalPorts, 'db:5432,9187'],
+    [{ environment: { URL: 'postgres://db:5432/app' } }, severalPorts, 'db:5432'],
+    [{ depends_on: {}, environment: { DB_HOST: 'db' } }, {}, 'db:80'],
+    [{ environment: { DB_HOST: 'pg.virtual.consul' } }, named, 'pg.virtual.consul:80'],
+    [{}, named, undefined],
+    [{ depends_on: {} }, {}, undefined],
+    [{ ...needs('db', { required: false }), environment: { DB_HOST: 'db' } }, {}, undefined],
+    [{ depends_on: {}, environment: { STATS: 'db:8125' } }, { expose: ['8125/udp'] }, undefined],
+  ])('%j calling %j dials %s', (caller, callee, target) => {
+    const expected = target === undefined ? [] : [`a web portolan error ${target}`];
+    // A run without changes makes them too.
+    for (const planner of [verify, plan])
+      expect(planner(split(caller, callee))).toMatchObject({ refusal: '', connections: expected });
+  });
+
+  test('only the hosts without an instance of the service connect', () => {
+    const sample = { ...split(on('a', 'b', 'c')), running: { a: [web], b: [web, store], c: [web] } };
+    expect(verify(sample).connections).toEqual(['a web portolan error db:80', 'c web portolan error db:80']);
+  });
+
+  test('a failure is a warning for a rollout', () => {
+    expect(verify({ ...split(), rollout: 'web' }).connections).toEqual(['a web portolan warning db:80']);
+  });
+
+  test('a service in maintenance mode is not dialed', () => {
+    expect(verify({ ...split(), running: { a: [web], b: [{ ...store, check: 'maintenance' }] } }).connections).toEqual(
+      [],
+    );
+  });
+});
+
+describe('a replacement', () => {
+  const changed = (name: string): Sample => ({
+    ...split(),
+    running: { a: [{ ...web, isOutdated: name === 'web' }], b: [{ ...store, isOutdated: name === 'db' }] },
+  });
+
+  test.each([
+    ['web', 'connect a web portolan error db:80'],
+    ['db', 'connect b db portolan error :80'],
+  ])('of %s must connect before the old container is given up', (name, step) => {
+    const { allSteps } = plan(changed(name));
+    expect(allSteps[allSteps.indexOf('commit') - 1]).toBe(step);
+  });
+
+  test('checks the old container and its callers after a return', () => {
+    expect(plan(changed('db')).allSteps.filter((each) => each.startsWith('on_return'))).toEqual([
+      'on_return await_previous b registered shop-db-1',
+      'on_return connect a web portolan warning db:80',
+    ]);
+  });
+
+  test('has only steps that the script of version 0.4.0 knows, if that script has sent the report', () => {
+    const sample = { ...changed('web'), services: split({ networks: { default: null } }).services };
+    const { steps } = planDeployment(reportOf(sample).replace('### version\n2\n', ''), requestOf(sample));
+    expect(steps.map(([kind]) => kind)).toEqual(['begin', 'keep', 'up', 'await', 'commit', 'drain', 'stop', 'remove']);
+  });
+});
+
+describe('the images of a service', () => {
+  const image = (id: string, platform = 'linux/amd64', content = id) =>
+    JSON.stringify([id, {}, platform, 'time', [content]]);
+  const planWith = (a: string, b: string, failed: string[], running = {}) =>
+    plan({
+      services: { web: { ...on('a', 'b'), ...called } },
+      running,
+      sections: {
+        'images a app:2': a,
+        'images b app:2': b,
+        ...Object.fromEntries(failed.map((host) => [`failed-pull ${host} web`, ''])),
+      },
+    });
+
+  test('must not differ after a failed pull', () => {
+    expect(planWith(image('new'), image('old'), ['b']).refusal).toContain('app:2 could not be pulled on b');
+  });
+
+  test('must not differ after an earlier run has pulled on one host only', () => {
+    const old = [{ ...web, imageId: 'old' }];
+    expect(planWith(image('new'), image('old'), ['a', 'b'], { a: old, b: old }).refusal).toContain('pulled on b,');
+  });
+
+  test('may have other IDs in another image store or architecture', () => {
+    for (const other of [image('digest', 'linux/amd64', 'new'), image('arm', 'linux/arm64')])
+      expect(planWith(image('new'), other, ['b'])).toMatchObject({ refusal: '', warning: '' });
+  });
+
+  test('get a warning if they were put on each host by hand, and differ', () => {
+    expect(planWith(image('one'), image('two'), ['a', 'b'])).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('do not all have the same image'),
+    });
+  });
+});
