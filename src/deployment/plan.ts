@@ -20,7 +20,7 @@ import { readUnknownHosts } from './input/unknown-hosts.ts';
 import { place, type Placement, type Request, type Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections } from './steps/connections.ts';
-import { changesImages, preparationSteps } from './steps/preparation.ts';
+import { preparationSteps, servesVerification } from './steps/preparation.ts';
 import { schedule } from './steps/schedule.ts';
 import { newerStepKinds, type PreparationStep, type Step } from './steps/step.ts';
 
@@ -73,7 +73,7 @@ export function planDeployment(report: string, request: Request): Plan {
 export function planVerificationPreparation(report: string, request: Request): Plan {
   const examination = examine(report, request, 'verification');
   const { situation, placements, calls } = examination;
-  const steps = preparationSteps(situation, placements, calls).filter((step) => !changesImages(step));
+  const steps = preparationSteps(situation, placements, calls).filter(servesVerification);
   return { ...planOf(examination, steps), warnings: [] };
 }
 

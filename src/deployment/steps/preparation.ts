@@ -6,10 +6,20 @@ import type { Project, Service } from '../input/project.ts';
 import type { Placement, Site, Situation } from '../placement.ts';
 import type { ImageStepKind, PreparationStep } from './step.ts';
 
-const imageStepKinds: ReadonlySet<string> = new Set<ImageStepKind>(['pull', 'try_pull', 'pull_or_build', 'build']);
+/**
+ * The verification must judge the images that were deployed, so it gets no newer ones. It also compares no copied files,
+ * because a program may rewrite its configuration or delete its secret when it starts.
+ */
+const omittedFromVerification: ReadonlySet<string> = new Set<PreparationStep[0]>([
+  'pull',
+  'try_pull',
+  'pull_or_build',
+  'build',
+  'compare_content',
+  'compare_variable',
+]);
 
-/** The verification must judge the images that were deployed, so it gets no newer ones. */
-export const changesImages = ([kind]: PreparationStep): boolean => imageStepKinds.has(kind);
+export const servesVerification = ([kind]: PreparationStep): boolean => !omittedFromVerification.has(kind);
 
 export function preparationSteps(
   { request, project }: Situation,

@@ -50,8 +50,12 @@ describe('a new plan must be empty', () => {
     }
   });
 
-  test('no image is pulled or built for it', () => {
-    const sample = { services: { web: { ...on('a'), build: {} }, db: on('a') }, running: { a: [web, store] } };
+  test('no image is pulled or built for it, and a config that its program may rewrite is not compared', () => {
+    const sample = {
+      services: { web: { ...on('a'), build: {}, configs: [{ source: 'site' }] }, db: on('a') },
+      topLevel: { configs: { site: { content: 'text' } } },
+      running: { a: [web, store] },
+    };
     const { steps } = planVerificationPreparation(reportOf(sample), requestOf(sample));
     expect(steps.map(([kind]) => kind)).toEqual(['inspect_images', 'dry_run', 'list_services']);
   });
