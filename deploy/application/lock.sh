@@ -2,9 +2,9 @@
 # Lets one deployment of a project run at a time. The lock is in the cluster (`portolan deployment-lock`), and a process
 # of this workstation renews it. If that process dies too, the next deployment takes the lock after it has expired.
 
-# The lock outlasts a leader election and several failed renewals. These times are in seconds.
+# The lock outlasts a leader election and a failed renewal. These times are in seconds.
 lock_expiry_s=30
-lock_renewal_s=5
+lock_renewal_s=10
 lock_poll_s=2
 
 lock_id=$(od -An -N12 -tx1 /dev/urandom | tr -d ' \n')
@@ -29,7 +29,7 @@ ask_lock() {
 
 acquire_lock() {
   local response state detail seen='' since holder='' expired=() deadline=$((SECONDS + timeout_s))
-  lock_holder="$command by ${USER:-$(id -u)} on $(uname -n), process $$, started at $(date -u '+%Y-%m-%d %H:%M:%S UTC')"
+  lock_holder="$command by $(id -un 2>/dev/null || true) on $(uname -n), process $$, started at $(date -u '+%Y-%m-%d %H:%M:%S UTC')"
   while :; do
     if response=$(ask_lock ${expired[@]+"${expired[@]}"}); then
       read -r lock_host state detail <<<"$response"

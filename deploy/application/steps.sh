@@ -101,9 +101,11 @@ step_await_previous() { host=$1 await_condition "$2" 0 "${@:3}" || exit 1; }
 
 # Usage: await_condition CONDITION STABLE_SECONDS CONTAINER...
 await_condition() {
-  local condition=$1 stable_s=$2 states previous='' since reason attempt_s=$attempt_s_min deadline=$((SECONDS + timeout_s + $2))
+  local condition=$1 stable_s=$2 states previous='' since asked reason attempt_s=$attempt_s_min deadline=$((SECONDS + timeout_s + $2))
   shift 2
   while stop_if_interrupted; do
+    # Only the time between two inspections counts as stable. A container can crash while a slow agent is asked.
+    asked=$SECONDS
     states=$(on "$host" inspect --format "$state_format" "$@") || return
     [ "$states" = "$previous" ] || since=$SECONDS previous=$states
     reason=$states
@@ -115,7 +117,9 @@ await_condition() {
       reason=$(agent "$host" deploy wait "-timeout=${attempt_s}s" "${@/#/-container=}" 2>&1) || true
       reason=${reason#Timed out after *: }
       if [[ $reason == Passing* ]] || [[ $condition != registered && $reason == *'is not in service'* ]]; then
-        [ $((SECONDS - since)) -lt "$stable_s" ] || return 0
+        [[ $stable_s != 0 && $((asked - since)) -lt $stable_s ]] || return 0
+        # A container that passes and has never restarted gets the rest of its stable time, however slow the host is.
+        if all_match ', 0 restarts' "$states"; then sleep 0.5 && continue; fi
         reason=$states
       elif [[ $reason =~ did\ not\ respond\ in\ time|context\ canceled && $attempt_s -lt $attempt_s_max ]]; then
         # A slow agent says nothing about the containers, so this attempt does not count.

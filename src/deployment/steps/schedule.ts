@@ -17,7 +17,12 @@ export function schedule(
   const deferred: Action[] = [];
   const pending = new Set(placements.flatMap(({ leaving }) => leaving));
   const take = (sites: readonly Site[]): readonly Site[] => sites.filter((site) => pending.delete(site));
-  const isReady = (sites: readonly Site[]): boolean => actions.some(({ site }) => site.service === sites[0]!.service);
+  // A service that only a variable names can come later in the order. It must respond already if it does not change.
+  const isReady = (sites: readonly Site[]): boolean =>
+    actions.some(({ site }) => site.service === sites[0]!.service) ||
+    sites.every(
+      ({ containers }) => containers.length > 0 && containers.every((each) => each.isServing && !each.isOutdated),
+    );
 
   function deployTo(site: Site, leaving: readonly Site[]): Action {
     const { service, containers } = site;

@@ -25,6 +25,8 @@ export class FakeHost {
   /** The other services of the Compose file, and its other top-level keys. */
   otherServices: object = {};
   topLevel: object = {};
+  /** How long new containers are watched. By default, a simulated container shows at once whether it works. */
+  stableSeconds = 0;
   /** The ID of the deployment that holds the project's lock. */
   lockId: string | undefined;
   readonly #definition: Definition;
@@ -154,8 +156,9 @@ export class FakeHost {
     const { steps, refusals } = (args.includes('-prepare') ? prepare : plan)(report, request);
     if (refusals.length > 0) throw new Error(refusals.join());
     this.#hasPlanned = !args.includes('-prepare') && !args.includes('-verify');
-    // A simulated container shows at once whether it works.
-    const lines = steps.map((step) => planner.formatStep(step[0] === 'await' ? ['await', step[1], 0] : step));
+    const lines = steps.map((step) =>
+      planner.formatStep(step[0] === 'await' ? ['await', step[1], this.stableSeconds] : step),
+    );
     return [...lines, 'end'].join('\n');
   }
 

@@ -155,6 +155,18 @@ describe('the result', { timeout }, () => {
     expect(await workstation.run(command)).toEqual({ code, output: expect.stringContaining(text) });
   });
 
+  test('is a failure if a container crashes while a slow agent is asked about it', async () => {
+    const host = hostWith((call) => {
+      if (call.includes(' wait ') && host.containers.length === 2 && host.containers[1]!.status === 'running') {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1100);
+        host.containers[1]!.status = 'restarting';
+      }
+      return undefined;
+    }, {});
+    host.stableSeconds = 1;
+    expect([(await workstation.run('deploy')).code, host.state]).toEqual([1, ['old running']]);
+  });
+
   test('does not depend on how fast the agent responds', async () => {
     const isShort = (call: string): boolean => / wait -timeout=[24]s/.test(call);
     const host = hostWith((call) => (isShort(call) ? 'Timed out after 2s: context canceled' : undefined));

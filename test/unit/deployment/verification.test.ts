@@ -112,6 +112,16 @@ describe('a replacement', () => {
     expect(allSteps[allSteps.indexOf('commit') - 1]).toBe(step);
   });
 
+  test('must also connect to a later service that only a variable names, unless that one changes too', () => {
+    const { services } = split({ depends_on: {}, environment: { DB_HOST: 'db' } });
+    const outgoing = (isOutdated: boolean) =>
+      plan({
+        services,
+        running: { a: [{ ...web, isOutdated: true }], b: [{ ...store, isOutdated }] },
+      }).connections.filter((each) => each.startsWith('a web'));
+    expect([outgoing(false), outgoing(true)]).toEqual([['a web portolan error db:80'], []]);
+  });
+
   test('checks the old container and its callers after a return', () => {
     expect(plan(changed('db')).allSteps.filter((each) => each.startsWith('on_return'))).toEqual([
       'on_return await_previous b registered shop-db-1',
