@@ -9,7 +9,14 @@ import { isSoak } from '../helpers/settings.ts';
 import { Capture } from './private-network/capture.ts';
 import { Mesh } from './private-network/mesh.ts';
 import { describeRandomEvents } from './private-network/random-events.ts';
-import { allStream, hangingConnections, startStreams, streamedData, streamingMs } from './private-network/streams.ts';
+import {
+  allStream,
+  type CallerEvent,
+  hangingConnections,
+  startStreams,
+  streamedData,
+  streamingMs,
+} from './private-network/streams.ts';
 import { publicGateway, Tunnel } from './private-network/tunnel.ts';
 import { type Machine, Switch } from './production/machine.ts';
 import { pollCommand } from './support/poll-command.ts';
@@ -28,6 +35,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
   let outsider: Switch;
   let capture: Capture;
   let mesh: Mesh;
+  let mayHang: (connection: CallerEvent) => boolean = () => false;
 
   const onEachHost = <T>(action: (host: Machine) => Promise<T>): Promise<T[]> => Promise.all(mesh.hosts.map(action));
   const cli = (host: Machine, command: string): Promise<string> =>
@@ -49,7 +57,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
   async function expectPrivateCallsOnly(): Promise<void> {
     await untilAllCallEachOther();
     expect(await capture.count(streamedData, mesh.hosts[0], mesh.hosts[1].address)).toEqual({});
-    expect(await hangingConnections(mesh.hosts)).toEqual([]);
+    expect((await hangingConnections(mesh.hosts)).filter((each) => !mayHang(each))).toEqual([]);
     const url = 'http://127.0.0.1:8500/v1/catalog/service/echo';
     const instances = JSON.parse(await mesh.hosts[0].sh('curl -sSf --noproxy "*" "$1"', url)) as Record<
       string,
@@ -85,7 +93,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
   test('a fourth machine reaches no port of an agent', async () => {
     for (const host of mesh.hosts) {
       const scan = `for port in 22 53 8300 8301 8302 8500 8600 $(seq 56000 56003) $2; do
-        ! timeout 2 bash -c ": </dev/tcp/$1/$port" 2>/dev/null || echo $port; done`;
+        ! timeout 30 bash -c ": </dev/tcp/$1/$port" 2>/dev/null || echo $port; done`;
       const services = await host.sh('curl -sSf --noproxy "*" http://127.0.0.1:8500/v1/catalog/service/echo');
       const clusterPorts = (JSON.parse(services) as { ServicePort: number }[]).map(({ ServicePort }) => ServicePort);
       expect(await outsider.sh(scan, host.address, clusterPorts.join(' '))).toBe('22');
@@ -107,6 +115,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
 
   test('a host without its agent leaks no data when its tunnel is removed and its firewall is flushed too', async () => {
     const [host] = mesh.hosts;
+    const stoppedAtMs = Date.now();
     await host.docker('stop', 'portolan');
     await tunnel.stop(host);
     await sleep(streamingMs);
@@ -114,6 +123,10 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     await sleep(streamingMs);
     await tunnel.start(host);
     await host.docker('start', 'portolan');
+    const startedAtMs = Date.now();
+    // Without a table, the host's own connections stall for as long as the agent takes to start, and TCP doubles that.
+    mayHang = ({ from, silentSinceMs = 0 }) =>
+      from === host.name && silentSinceMs >= stoppedAtMs && silentSinceMs <= startedAtMs;
     await expectPrivateCallsOnly();
   });
 

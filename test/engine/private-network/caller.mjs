@@ -18,11 +18,13 @@ const streams = new Map();
 function call(address) {
   const socket = connect(7, address);
   let instance;
-  const silence = setTimeout(() => report('hang', { instance }), hangMs);
+  let silentSinceMs = Date.now();
+  const silence = setTimeout(() => report('hang', { instance, silentSinceMs }), hangMs);
   const writer = setInterval(() => socket.connecting || socket.write(`${process.argv[1]}\n`), writeIntervalMs);
   let isAnswered = false;
   socket.on('data', (data) => {
     silence.refresh();
+    silentSinceMs = Date.now();
     // The service first sends the name of its host.
     instance ??= String(data).split('\n')[0];
     if (!String(data).includes('received')) return;

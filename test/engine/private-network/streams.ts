@@ -12,11 +12,13 @@ export const streamedData = [request, response] as const;
 export const streamingMs = 2000;
 
 /** One line of caller.mjs. */
-interface CallerEvent {
+export interface CallerEvent {
   readonly atMs: number;
   readonly from: string;
   readonly event: 'response' | 'stream' | 'hang';
   readonly instance?: string;
+  /** The time of a hanging connection's last response. */
+  readonly silentSinceMs?: number;
 }
 
 export async function startStreams(host: Machine): Promise<void> {
