@@ -32,7 +32,7 @@ export interface RandomEventsOptions {
 /** Returns the number of events, and the number of responses to the calls of the second caller. */
 export async function applyRandomEvents(
   deployment: Deployment,
-  { seed, durationMs, moreEvents, check }: RandomEventsOptions,
+  { seed, durationMs, moreEvents = {}, check }: RandomEventsOptions,
 ): Promise<{ readonly events: number; readonly responses: number }> {
   for (const host of deployment.hosts) {
     for (const [name, options] of Object.entries(neighbours)) await serve(host, name, ...options);
@@ -41,7 +41,7 @@ export async function applyRandomEvents(
   await deployment.untilHealthy();
 
   const random = new SeededRandom(seed);
-  const all = Object.entries({ ...events, ...moreEvents });
+  const all = [...Object.entries(events), ...Object.entries(moreEvents)];
   const totals = { events: 0, responses: 0 };
   const answersSince = async (sinceMs: number): Promise<readonly Call[]> =>
     (await loggedCalls<Call>(deployment.hosts, caller.name, sinceMs)).filter(({ response }) => response !== undefined);
