@@ -34,7 +34,7 @@ acquire_lock() {
     if response=$(ask_lock ${expired[@]+"${expired[@]}"}); then
       read -r lock_host state detail <<<"$response"
       [ "$state" = busy ] || break
-      [ "${detail#* }" = "$holder" ] || say "waiting for the lock of $project, which this command holds: ${detail#* }"
+      [ "${detail#* }" = "$holder" ] || say "waiting, because another command holds the lock of $project: ${detail#* }"
       [ "${detail%% *}" = "$seen" ] || since=$SECONDS
       seen=${detail%% *} holder=${detail#* } deadline=$((SECONDS + timeout_s))
       [ $((SECONDS - since)) -lt "$lock_expiry_s" ] || expired=("-expired=$seen")

@@ -81,7 +81,7 @@ describe('the lock', { timeout }, () => {
     host.lockId = 'deployment by ci on runner';
     const { code, output } = await workstation.run('deploy');
     expect([code, host.state, host.lockId]).toEqual([0, deployed, undefined]);
-    expect(output).toContain('which this command holds: deployment by ci on runner');
+    expect(output).toContain('another command holds the lock of shop: deployment by ci on runner');
   });
 
   test('is held until the steps of a killed command have ended, and then released', async () => {
