@@ -93,7 +93,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
   test('a fourth machine reaches no port of an agent', async () => {
     for (const host of mesh.hosts) {
       const scan = `for port in 22 53 8300 8301 8302 8500 8600 $(seq 56000 56003) $2; do
-        ! timeout 30 bash -c ": </dev/tcp/$1/$port" 2>/dev/null || echo $port; done`;
+        ! timeout 30 bash --norc -c ": </dev/tcp/$1/$port" 2>/dev/null || echo $port; done`;
       const services = await host.sh('curl -sSf --noproxy "*" http://127.0.0.1:8500/v1/catalog/service/echo');
       const clusterPorts = (JSON.parse(services) as { ServicePort: number }[]).map(({ ServicePort }) => ServicePort);
       expect(await outsider.sh(scan, host.address, clusterPorts.join(' '))).toBe('22');

@@ -32,7 +32,7 @@ export class Capture {
       readFileSync(join(this.#directory, 'capture'), 'latin1').split(text).length - 1;
     const control = `control datagram ${++this.#controls}.`;
     const hasControl = async (): Promise<boolean> => {
-      await from.sh(`bash -c 'echo ${control} >/dev/udp/${to}/9'`);
+      await from.sh(`bash --norc -c 'echo ${control} >/dev/udp/${to}/9'`);
       return occurrences(control) > 0;
     };
     await pollCommand('the control datagram in the capture', hasControl, captureMsMax);
