@@ -111,7 +111,7 @@ await_condition() {
     reason=$states
     if [[ $condition == *completed ]] && all_match 'is exited with code 0' "$states"; then
       return
-    elif [[ $states =~ is\ exited\ with\ code\ [1-9] ]]; then
+    elif [[ $states =~ is\ exited\ with\ code\ [1-9] || $condition != *completed && $states == *'is exited'* ]]; then
       break
     elif [ "$condition" != completed ] && all_match 'is running.* restarts(, healthy)?$' "$states"; then
       reason=$(agent "$host" deploy wait "-timeout=${attempt_s}s" "${@/#/-container=}" 2>&1) || true

@@ -103,7 +103,7 @@ export interface Mount {
 /** A config or secret that Compose copies into a container when it starts it. */
 type CopiedFile = { readonly target: string } & ({ readonly content: string } | { readonly variable: string });
 
-export interface Dependency {
+interface Dependency {
   readonly name: string;
   readonly condition: string;
   readonly isRequired: boolean;
