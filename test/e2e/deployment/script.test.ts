@@ -2,6 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isSoak } from '../../helpers/settings.ts';
 import { type Definition, FakeHost } from './fake-host.ts';
 import { FakeWorkstation } from './fake-workstation.ts';
 
@@ -11,7 +12,8 @@ const services: Readonly<Record<string, Definition>> = {
   'a stateless service': { labels },
   'a fixed port': { labels, ports: [{ published: '80' }] },
   'a fixed name': { labels, container_name: 'web' },
-  'a worker': {},
+  // A worker is replaced with the same steps as a service with a fixed port, which covers them in ordinary runs.
+  ...(isSoak && { 'a worker': {} }),
   'a volume': { labels, volumes: [{ type: 'volume', source: 'data', target: '/data' }] },
 };
 
