@@ -19,8 +19,9 @@ import { unknownHostsOf } from './project-checks.ts';
 
 const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
 
-/** Matches a volume or a path whose name says that its contents can be made again, or are of use only on their host. */
-const disposable = /(?:^|[^a-z])(?:cache|caches|tmp|temp|logs?)(?:$|[^a-z])/i;
+/** Matches a name that says that the contents can be made again. "Log" does not, because stores keep their data in logs. */
+const disposableName = /(?:^|[^a-z])(?:cache|caches|tmp|temp)(?:$|[^a-z])/i;
+const disposablePath = /^\/var\/(?:cache|log)(?:\/|$)/;
 
 /** Compose resolves a relative path on the workstation, and Docker then creates it on the host as an empty directory. */
 export function checkRelativePaths(situation: Situation, { service, targets }: Placement): void {
@@ -87,10 +88,7 @@ function maySplitData(situation: Situation, placement: Placement): boolean {
   if (service.definition.ports === undefined && service.definition.network_mode !== 'host' && !sites.some(isCalled))
     return false;
   if (sites.filter(isActive).length > 1) return false;
-  const holdsData = (mount: Mount | ContainerMount): boolean =>
-    mount.holdsData &&
-    !disposable.test(mount.target) &&
-    !disposable.test(mount.source.replace(`${service.project}_`, ''));
+  const holdsData = (mount: Mount | ContainerMount): boolean => mount.holdsData && !isDisposable(mount, service);
   // The preparation has yet to measure the volumes. A directory is never measured.
   const mayBeFilled = (host: Host, source: string): boolean =>
     host.isMeasured ? source.startsWith('/') || host.filledVolumes.has(source) : situation.phase !== 'preparation';
@@ -100,6 +98,11 @@ function maySplitData(situation: Situation, placement: Placement): boolean {
       : containers.some(({ mounts }) => mounts.some((mount) => holdsData(mount) && mayBeFilled(host, mount.source)));
   const hasOnlyDisposableMounts = service.mounts.some((each) => each.holdsData) && !service.mounts.some(holdsData);
   return sites.some(hasData) || (!hasOnlyDisposableMounts && unknownHostsOf(situation, placement).length > 0);
+}
+
+function isDisposable({ source, target }: Mount | ContainerMount, { project }: Service): boolean {
+  const names = [source.replace(`${project}_`, ''), target].map((path) => path.split('/').at(-1)!);
+  return disposablePath.test(target) || names.some((name) => disposableName.test(name));
 }
 
 function changedSource({ service, targets }: Placement): string | undefined {

@@ -63,6 +63,15 @@ test('a rollout refuses a second, empty copy of a store that has data', () => {
   expect(plan({ ...sample, sections: sizes('40MB') }).refusal).toContain('--confirm-volumes=db');
 });
 
+test.each([
+  ['/tmp/shop/postgres', '/data'],
+  ['/srv/kafka-logs', '/tmp/kafka-logs'],
+])('a rollout does not take %s at %s for a cache', (source, target) => {
+  const running = { a: [{ ...db, mounts: { [target]: source } }] };
+  const services = { db: { ...called, ...volume(source, target) } };
+  expect(plan({ services, running, rollout: 'db b' }).refusal).toContain('would be separate');
+});
+
 test('a host that refuses the login of a CI job is no obstacle if the cluster knows its containers', () => {
   const withRows = (...names: string[]) => ({
     'unreachable a': '',
