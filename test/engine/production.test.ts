@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isSoak } from '../helpers/settings.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
@@ -275,9 +276,11 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
   });
 
-  test('after a shutdown of all hosts, any two elect a leader and serve calls', async () => {
-    await expect(events.shutDownAndStartTwo(deployment, deployment.hosts)).resolves.toBeUndefined();
-  });
+  // This case mostly waits. In ordinary runs, the membership simulation restarts all servers.
+  if (isSoak)
+    test('after a shutdown of all hosts, any two elect a leader and serve calls', async () => {
+      await expect(events.shutDownAndStartTwo(deployment, deployment.hosts)).resolves.toBeUndefined();
+    });
 
   test('a backup restores into a new cluster', async () => {
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();
