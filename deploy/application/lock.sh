@@ -50,7 +50,7 @@ acquire_lock() {
     outdated) detail="the agents are older than this script. Run 'cluster.sh upgrade'." ;;
   esac
   lock_holder=''
-  say "Warning: $project is not locked, so make sure that nobody else deploys it. The cause: $detail"
+  say "Warning: $project is not locked, so do not start another deployment of it until this one has ended. The cause: $detail"
 }
 
 # The steps of a command that was killed continue until their next safe point, so the keeper has its own process group.

@@ -103,7 +103,7 @@ export interface Host {
   /** The services whose images could not be pulled. */
   readonly failedPulls: ReadonlySet<string>;
   readonly dryRun: DryRun;
-  /** Whether the Docker daemon gives its containers the agent as their resolver. It is undefined if nobody has asked. */
+  /** Whether the Docker daemon gives its containers the agent as their resolver. It is undefined without a report. */
   readonly hasAgentAsResolver: boolean | undefined;
 }
 

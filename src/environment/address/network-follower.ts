@@ -1,5 +1,5 @@
 /**
- * Chooses the network for the services of a running agent without other members. Nobody depends on its network, so the
+ * Chooses the network for the services of a running agent without other members. No other node uses its address, so the
  * services follow the host to another one, as on a laptop.
  */
 import { isIP } from 'node:net';

@@ -135,7 +135,7 @@ test('the next leader also probes a failed node for a minute before it removes t
   expect(healthOf('silent')).toBe('removed');
 });
 
-describe('a leader that has heard from nobody', () => {
+describe('a leader to which no other node has responded', () => {
   beforeEach(() => members.clear());
 
   test.each(['silent', 'refusing'])('fails a %s node after a minute, and removes it a minute later', async (name) => {
