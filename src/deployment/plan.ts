@@ -1,5 +1,6 @@
 /** Turns the report of deploy/application.sh into its next steps. */
 import { type Call, findCalls } from './calls/calls.ts';
+import { withSharedVariables } from './calls/shared-variables.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
@@ -109,7 +110,8 @@ function examine(text: string, request: Request, phase: Situation['phase']): Exa
     warnings: [],
   };
   const placements = place(situation);
-  return { report, situation, placements, calls: findCalls(situation, placements) };
+  const calls = withSharedVariables(situation, placements, findCalls(situation, placements));
+  return { report, situation, placements, calls };
 }
 
 /** Returns the project, in which each service that the request removes has no replicas. */

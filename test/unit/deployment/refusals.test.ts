@@ -12,6 +12,7 @@ import {
   reportOf,
   requestOf,
   type Sample,
+  verify,
   volume,
   web,
 } from './sample.ts';
@@ -216,6 +217,56 @@ describe('a dependency on another host', () => {
     const running = (isOutdated: boolean) => ({ a: [web], b: [{ name: 'shop-db-1', isOutdated }] });
     expect(plan({ ...named, running: running(false) }).connections).toEqual(['a web portolan error db:5432']);
     expect(refusalOf({ ...named, running: running(true) })).toContain('db has no cluster port');
+  });
+
+  describe('with one env_file for all services', () => {
+    const environment = { DB_HOST: 'db', REDIS_HOST: 'redis' };
+    const withResolver = { dns: ['172.17.0.1'] };
+    const shop = (changes: Record<string, object>): Sample => {
+      const services = {
+        web: { ...on('a'), ...withResolver, environment },
+        proxy: { ...on('a'), image: 'nginx', environment },
+        redis: { ...on('a'), image: 'redis', environment },
+        db: { ...on('b'), ...called, image: 'postgres', environment },
+      };
+      const entries = Object.entries(services).map(([name, each]) => [name, { ...each, ...changes[name] }]);
+      const containers = (...names: string[]) => names.map((name) => ({ name: `shop-${name}-1`, isOutdated: true }));
+      const running = { a: containers('web', 'proxy', 'redis'), b: containers('db') };
+      return { services: Object.fromEntries(entries), running };
+    };
+
+    test('an application whose only caller reaches its stores is deployed, and that call is tested', () => {
+      const { refusal, warning } = plan(shop({}));
+      expect([refusal, warning]).toEqual(['', expect.stringContaining('proxy on a cannot reach db on b')]);
+      const { services, running } = shop({});
+      const current = Object.entries(running!).map(([host, all]) => [
+        host,
+        all.map(({ name }) => ({ name, check: 'passing' })),
+      ]);
+      expect(verify({ services, running: Object.fromEntries(current) })).toMatchObject({
+        refusal: '',
+        connections: ['a web portolan error db:80'],
+      });
+    });
+
+    test.each<[string, Record<string, object>, string]>([
+      ['no service reaches the host', { web: { dns: undefined } }, 'web on a cannot reach db'],
+      ['only a store does', { web: { dns: undefined }, redis: withResolver }, 'web on a cannot reach db'],
+      ['a service has the image of the caller', { proxy: { image: 'app:2' } }, 'proxy on a cannot reach db'],
+      [
+        'a service is built from the same source',
+        { web: { build: { context: '/app' } }, proxy: { build: { context: '/app' } } },
+        'proxy on a cannot reach db',
+      ],
+      ['a service declares the call', { proxy: { depends_on: { db: {} } } }, 'proxy on a cannot reach db'],
+      [
+        'a service has its own variable too',
+        { proxy: { environment: { ...environment, URL: 'http://db' } } },
+        'proxy on a cannot reach db',
+      ],
+    ])('it is refused if %s', (_, changes, text) => {
+      expect(refusalOf(shop(changes))).toContain(text);
+    });
   });
 
   test('a port that a service with several cluster ports lacks is refused', () => {
