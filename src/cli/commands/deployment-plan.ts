@@ -6,7 +6,7 @@ export const deploymentPlan = command({
   name: 'deployment-plan',
   summary: 'Plan a deployment for deploy/cluster.sh',
   description: [
-    'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy" or "cluster.sh rollout". The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
+    'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy", "rollout" or "remove". The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
     'This command does not need a running agent. It changes nothing, and does not store its input.',
   ],
   flags: {
