@@ -7,6 +7,11 @@ import { messageOf } from '../../lib/index.ts';
 
 /** The disk counts as hung if no pending write has completed for this long, in ms. The Raft log has the same limit. */
 const hangMs = 10_000;
+/**
+ * That time is counted in ticks of this length, in ms. A process that was paused or got no CPU time runs its timers before
+ * it learns of a completed write, so such a pause must count as only one tick.
+ */
+const tickMs = 1000;
 /** The interval at which a test write checks whether a failed disk works again, in ms. */
 const probeIntervalMs = 5000;
 const probePath = 'disk-probe';
@@ -69,14 +74,17 @@ export class MonitoredFileStore implements FileStore {
 
   #restartHangTimer(): void {
     this.#hangTimer?.cancel();
-    if (this.#pending.size === 0) {
-      this.#hang = undefined;
+    if (this.#pending.size === 0) this.#hang = undefined;
+    else this.#countDown(hangMs);
+  }
+
+  #countDown(remainingMs: number): void {
+    if (remainingMs > 0) {
+      this.#hangTimer = this.#options.clock.after(tickMs, () => this.#countDown(remainingMs - tickMs));
       return;
     }
-    this.#hangTimer = this.#options.clock.after(hangMs, () => {
-      this.#hang = new Error(`a write has not completed within ${hangMs / 1000} s`);
-      for (const reject of this.#pending) reject(this.#hang);
-    });
+    this.#hang = new Error(`a write has not completed within ${hangMs / 1000} s`);
+    for (const reject of this.#pending) reject(this.#hang);
   }
 
   #report(error: unknown): void {

@@ -8,11 +8,13 @@ let store: MonitoredFileStore;
 let hanging: (() => void)[];
 let disk: 'working' | 'hung' | 'full';
 let cause: string | undefined;
+/** The process runs no timer before this time. */
+let pausedUntilMs: number;
 
 const write = (): Promise<string> => store.write('a', '', { sync: true }).then(() => 'written', String);
 
 beforeEach(() => {
-  [clock, hanging, disk, cause] = [new VirtualClock(), [], 'working', undefined];
+  [clock, hanging, disk, cause, pausedUntilMs] = [new VirtualClock(), [], 'working', undefined, 0];
   const operation = async (): Promise<void> => {
     if (disk === 'full') throw new Error('ENOSPC');
     if (disk === 'hung') await new Promise<void>((resolve) => hanging.push(resolve));
@@ -20,7 +22,11 @@ beforeEach(() => {
   store = new MonitoredFileStore({
     files: { write: operation, remove: operation, read: async () => '', list: async () => [] },
     directory: '/data',
-    clock,
+    clock: {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs(),
+      after: (delayMs, callback) => clock.after(Math.max(delayMs, pausedUntilMs - clock.monotonicMs()), callback),
+    },
     problems: { raise: (report) => (cause = report.cause), clear: () => (cause = undefined) },
   });
 });
@@ -52,6 +58,14 @@ test('a long queue on a disk that makes progress is not a hang', async () => {
   }
   expect(await Promise.all(writes)).toEqual(['written', 'written', 'written']);
   expect(cause).toBeUndefined();
+});
+
+test('a pause of the whole process during a write is not a hang', async () => {
+  [disk, pausedUntilMs] = ['hung', clock.monotonicMs() + 60_000];
+  const first = write();
+  await clock.advance(60_000);
+  hanging[0]!();
+  expect([await first, cause]).toEqual(['written', undefined]);
 });
 
 test('the problem of a full disk ends without another write by the agent', async () => {
