@@ -44,7 +44,9 @@ mmdebstrap --quiet --variant=essential --include=libstdc++6,tini,nftables,iptabl
   --aptopt='APT::Sandbox::User "root"' --dpkgopt=force-unsafe-io bookworm "$root" "deb $archive bookworm main"
 # Every engine suite loads this image, so files that no test reads are removed.
 rm -rf "$root"/usr/share/doc "$root"/usr/share/info "$root"/usr/share/locale "$root"/usr/share/man \
-  "$root"/usr/lib/*/gconv "$root"/usr/lib/*/perl-base "$root"/usr/bin/perl* "$root"/var/cache/* "${root:?}"/dev/*
+  "$root"/usr/share/bash-completion "$root"/usr/share/lintian "$root"/usr/share/perl* "$root"/usr/lib/*/gconv \
+  "$root"/usr/lib/*/perl* "$root"/usr/lib/*/libperl* "$root"/usr/bin/perl* "$root"/var/lib/dpkg/info \
+  "$root"/var/cache/* "${root:?}"/dev/*
 (cd "$work" && npm pack --silent "node-linux-$arch@24" >/dev/null && tar -xzf node-linux-*.tgz package/bin/node)
 install -m 0755 "$work/package/bin/node" "$root/usr/local/bin/node"
 # The real image lacks these programs. The tests use them to inspect containers, and the agent must not depend on them.
