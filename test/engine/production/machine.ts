@@ -182,9 +182,11 @@ export class Machine {
 
   async startDocker(): Promise<void> {
     const { name, directory, dockerdArgs, beforeDocker = '' } = this.#options;
+    // In Docker's default cgroup, the containers of all hosts would together get the CPU share of one outside process.
+    const options = [`--data-root=${directory}/docker`, `--cgroup-parent=/portolan-${name}/docker`, ...dockerdArgs];
     await this.sh(`
       ${beforeDocker}
-      setsid dockerd --data-root=${directory}/docker ${dockerdArgs.join(' ')} >>../dockerd.log 2>&1 &`);
+      setsid dockerd ${options.join(' ')} >>../dockerd.log 2>&1 &`);
     await pollCommand(`Docker on ${name}`, () => this.docker('version').catch(() => false as const), daemonMsMax);
   }
 
