@@ -1,5 +1,6 @@
 // Breaks calls on a cluster of compose/host, and compares what `doctor` says with a real call from a container.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { ConcurrencyLimiter } from '../../src/lib/index.ts';
 import {
   agentDns,
   type Cause,
@@ -17,6 +18,12 @@ import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 
 const timeout = 900_000;
+/**
+ * The number of causes that are injected or diagnosed at once. The CLI runs in an agent's container and takes CPU time
+ * from that agent, which a larger number would starve.
+ */
+const concurrencyMax = 3;
+vi.setConfig({ maxConcurrency: concurrencyMax });
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }, () => {
@@ -102,7 +109,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
       serve: (name, options = published, command = server()) =>
         replace(other, `${name}-1`, ['-l', `SERVICE_NAME=${name}`, ...options, 'app:1', ...command]),
       startCaller: (name, ...options) => replace(observer, name, [...options, 'busybox', 'sleep', '100000']),
-      untilHealthy: (name) => deployment.portolan(observer, 'viewer', 'wait', name),
+      untilHealthy: (name) => deployment.untilPassing(observer, name),
       portolan: (...args) => deployment.portolan(other, 'deploy', ...args),
     };
     for (const image of ['app:1', 'app:2']) await other.docker('tag', 'busybox', image);
@@ -198,7 +205,10 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
   });
 
   describe('with many broken containers', () => {
-    beforeAll(() => Promise.all(separateCauses.map(async (cause) => cause.inject?.(scene))), timeout);
+    beforeAll(async () => {
+      const limiter = new ConcurrencyLimiter(concurrencyMax);
+      await Promise.all(separateCauses.map((cause) => limiter.run(async () => cause.inject?.(scene))));
+    }, timeout);
 
     test('ps shows them on another host', async () => {
       await untilSays(['ps', '-cluster'], 1, /orders-1 of orders .* crashed[^]*search-1 .* not registered/);

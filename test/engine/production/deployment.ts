@@ -98,8 +98,8 @@ export class Deployment {
     await this.workstation.follow(2);
     const up = ['compose', '-f', join(import.meta.dirname, 'small-shop.yaml'), 'up', '-d'];
     await Promise.all(this.hosts.map((host) => host.docker(...up, 'web', ...(host === this.hosts[2] ? ['db'] : []))));
-    await this.portolan(this.hosts[0], 'viewer', 'wait', '-min-healthy=3', 'shop');
-    await this.portolan(this.hosts[0], 'viewer', 'wait', 'shop-db');
+    await this.untilPassing(this.hosts[0], 'shop', 3);
+    await this.untilPassing(this.hosts[0], 'shop-db');
   }
 
   /** Deploys a version of the web service as the tutorial does. By default, it is the one after the current version. */
@@ -147,6 +147,14 @@ export class Deployment {
       return pending.length === 0 && sinceMs > startMs;
     };
     await this.until(() => `calls: ${pending.slice(0, 10).join(', ')}`, isServed);
+  }
+
+  /** Waits until a host lists that many passing instances. It asks the HTTP API, which needs far less CPU time than the CLI. */
+  async untilPassing(host: Machine, service: string, count = 1): Promise<void> {
+    // The request fails during an election.
+    const instances = (): Promise<unknown[]> =>
+      this.read<unknown[]>(host, `health/service/${service}?passing`).catch(() => []);
+    await this.until(`${count} passing instances of ${service}`, async () => (await instances()).length >= count);
   }
 
   /** Waits until `doctor` reports no problem on any host. */
