@@ -12,7 +12,7 @@ container_format+=',"project":{{json (index .Config.Labels "com.docker.compose.p
 container_format+=',"service":{{json (index .Config.Labels "com.docker.compose.service")}}'
 container_format+=',"oneOff":{{json (index .Config.Labels "com.docker.compose.oneoff")}}'
 container_format+=',"created":{{json .Created}},"restartCount":{{json .RestartCount}},"state":{{json .State}}'
-container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBindings}}}'
+container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBindings}},"dns":{{json (index .HostConfig "Dns")}}}'
 
 # Docker opens several SSH connections for each command. This puts an `ssh` on the PATH that shares one connection to each
 # host, which makes a deployment several times faster.

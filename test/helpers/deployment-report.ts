@@ -19,6 +19,7 @@ export interface SampleContainer {
   mounts?: Readonly<Record<string, string>>;
   /** Its fixed TCP port on the host. */
   port?: number;
+  dns?: string;
   imageId?: string;
   /** The state of its service. Without it, the container is not registered. */
   check?: 'passing' | 'critical' | 'drained' | 'maintenance' | undefined;
@@ -41,6 +42,7 @@ export function inspectedLine(container: SampleContainer): string {
     restartCount: container.restartCount ?? 0,
     state: { Status: status, ExitCode: container.exitCode ?? 0, StartedAt: time },
     ports: container.port === undefined ? {} : { '80/tcp': [{ HostPort: String(container.port) }] },
+    dns: container.dns === undefined ? null : [container.dns],
     mounts: Object.entries(mounts).map(([Destination, source]) => ({
       Destination,
       RW: true,

@@ -6,7 +6,7 @@ import { linesOf, parseJson, type Report } from './report.ts';
 /** The name of the agent's container and of its image in compose/host. */
 const agentName = 'portolan';
 
-/** One line of the template in deploy/application/report.sh. It omits the environment, which holds secrets. */
+/** One line of the template in deploy/application/hosts.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
   readonly id: string;
   readonly name: string;
@@ -24,7 +24,9 @@ interface InspectedContainer {
     readonly Health?: { readonly Status: string } | null;
   };
   readonly mounts: readonly (EngineMount & { readonly Name?: string; readonly Destination: string })[] | null;
-  /** The keys are the container's ports, such as `80/tcp`. The script of version 0.4.0 does not report them. */
+  /** The script of version 0.4.0 reports neither this nor the ports. */
+  readonly dns?: readonly string[] | null;
+  /** The keys are the container's ports, such as `80/tcp`. */
   readonly ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>> | null;
 }
 
@@ -62,6 +64,8 @@ export interface Container {
   readonly mounts: readonly ContainerMount[];
   /** The fixed host ports, such as `8080/tcp`. */
   readonly hostPorts: readonly string[];
+  /** The first address of its own setting `dns`. */
+  readonly resolver: string | undefined;
   readonly isRegistered: boolean;
   readonly isDrained: boolean;
   /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
@@ -201,6 +205,7 @@ function containerOf(
     hostPorts: Object.entries(inspected.ports ?? {}).flatMap(([port, bindings]) =>
       (bindings ?? []).flatMap(({ HostPort }) => (isFixedPort(HostPort) ? `${HostPort}/${port.split('/')[1]}` : [])),
     ),
+    resolver: inspected.dns?.[0],
     isRegistered: rows.length > 0,
     isDrained: drains.length > 0,
     isInMaintenance: maintenance.length > drains.length,

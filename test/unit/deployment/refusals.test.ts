@@ -252,6 +252,7 @@ describe('a dependency on another host', () => {
     test.each<[string, Record<string, object>, string]>([
       ['no service reaches the host', { web: { dns: undefined } }, 'web on a cannot reach db'],
       ['only a store does', { web: { dns: undefined }, redis: withResolver }, 'web on a cannot reach db'],
+      ['only a service on its host does', { web: { dns: undefined }, proxy: on('b') }, 'web on a cannot reach db'],
       ['a service has the image of the caller', { proxy: { image: 'app:2' } }, 'proxy on a cannot reach db'],
       [
         'a service is built from the same source',
@@ -266,6 +267,12 @@ describe('a dependency on another host', () => {
       ],
     ])('it is refused if %s', (_, changes, text) => {
       expect(refusalOf(shop(changes))).toContain(text);
+    });
+
+    test('it is refused if a service would lose its resolver, or the host that it shares with the store', () => {
+      const [proxy, store] = [{ name: 'shop-proxy-1', isOutdated: true }, { name: 'shop-db-1' }];
+      for (const running of [{ a: [{ ...proxy, dns: '172.17.0.1' }], b: [store] }, { a: [proxy, store] }])
+        expect(refusalOf({ ...shop({}), running })).toContain('proxy on a cannot reach db');
     });
   });
 
