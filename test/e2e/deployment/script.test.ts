@@ -2,7 +2,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { isSoak } from '../../helpers/settings.ts';
 import { type Definition, FakeHost } from './fake-host.ts';
 import { FakeWorkstation } from './fake-workstation.ts';
 
@@ -12,8 +11,7 @@ const services: Readonly<Record<string, Definition>> = {
   'a stateless service': { labels },
   'a fixed port': { labels, ports: [{ published: '80' }] },
   'a fixed name': { labels, container_name: 'web' },
-  // A worker is replaced with the same steps as a service with a fixed port, which covers them in ordinary runs.
-  ...(isSoak && { 'a worker': {} }),
+  'a worker': {},
   'a volume': { labels, volumes: [{ type: 'volume', source: 'data', target: '/data' }] },
 };
 
@@ -66,8 +64,13 @@ describe.each(Object.entries(services))('the deployment of %s', { timeout }, (na
       const disconnect = (): never => {
         throw new Error('the connection is lost');
       };
+      const testedStates = new Set<string>();
       const steps = await atEveryStep(disconnect, async (host, step) => {
         const interrupted = structuredClone(host.containers);
+        // A step that only reads leaves the host as the previous one did.
+        const state = JSON.stringify([interrupted, host.lockId]);
+        if (testedStates.has(state)) return;
+        testedStates.add(state);
         for (const reboots of (definition.volumes ?? definition.ports) ? [false, true] : [false]) {
           host.containers = structuredClone(interrupted);
           if (reboots) host.reboot();
