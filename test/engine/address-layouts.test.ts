@@ -47,13 +47,8 @@ const publicInterface = 'link eth0 203.0.113.5/24; ip route add default via 203.
 describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a host', { timeout: 180_000 }, () => {
   test.each([
     ['Tailscale', `${publicInterface}; link tailscale0 100.64.0.5/32`, 'link eth1 10.8.0.5/24'],
-    // In ordinary runs, unit/environment/address/network-choice.test.ts covers these two.
-    ...(isSoak
-      ? [
-          ['a floating address', publicInterface, 'link eth1 10.8.0.5/24 10.8.0.99/32'],
-          ['an anchor address', `${publicInterface}; ip address add 10.10.0.5/16 dev eth0`, 'link eth1 10.8.0.5/24'],
-        ]
-      : []),
+    ['a floating address', publicInterface, 'link eth1 10.8.0.5/24 10.8.0.99/32'],
+    ['an anchor address', `${publicInterface}; ip address add 10.10.0.5/16 dev eth0`, 'link eth1 10.8.0.5/24'],
     [
       'a LAN behind NAT and a VPN with policy routing',
       'link eth0 192.168.1.5/24; ip route add default via 192.168.1.1; ip rule add lookup 52',
