@@ -21,6 +21,7 @@ export class Mesh {
     const hostNames = Object.fromEntries(publicAddresses.map((address) => [tunnel.addressOf({ address }), address]));
     const directory = join(this.#directory, 'workstation');
     this.workstation = new Workstation({ directory, lan, dockerHost, repository, hostNames });
+    this.workstation.skipBuilds();
     const machine = (name: string, address: string): Machine =>
       new SshMachine(lan, { name, address, directory: join(this.#directory, name), dockerdArgs: [] }, this.workstation);
     const [a, b, c] = publicAddresses;

@@ -95,6 +95,7 @@ export class Deployment {
   /** Sets up the cluster with an application that starts faster than the tutorial's: `web` on each host, and `db` on the last. */
   async setUp(): Promise<void> {
     await this.boot();
+    this.workstation.skipBuilds();
     await this.workstation.follow(2);
     const up = ['compose', '-f', join(import.meta.dirname, 'small-shop.yaml'), 'up', '-d'];
     await Promise.all(this.hosts.map((host) => host.docker(...up, 'web', ...(host === this.hosts[2] ? ['db'] : []))));

@@ -77,6 +77,11 @@ export class Workstation {
     }
   }
 
+  /** Makes deploy/cluster.sh install the image `portolan` that the engine already has, which saves a build. */
+  skipBuilds(): void {
+    this.#env['PORTOLAN_IMAGE'] = 'portolan';
+  }
+
   /** Returns one command block below a heading of a page in docs/. The heading is identified by its beginning. */
   commandsOf(page: string, heading: string, block = 0): string {
     const text = readFileSync(join(this.#repository, 'docs', page), 'utf8');
