@@ -8,6 +8,7 @@ import type { DnsCacheGeneration } from './response-cache.ts';
 import { Responder, type ResponderDependencies } from './responder.ts';
 import { listenTcp } from './transport/tcp-listener.ts';
 import { type Listener, type ListenerDependencies, listenUdp } from './transport/udp-listener.ts';
+import { openUdpSocket } from './transport/udp-socket.ts';
 import type { CatalogDependencies } from './zones/catalog.ts';
 import type { VirtualZone } from './zones/virtual-zone.ts';
 
@@ -18,8 +19,15 @@ export interface DnsAddress {
   readonly port: number;
 }
 
+export interface DnsSockets {
+  readonly openUdpSocket: typeof openUdpSocket;
+  readonly listenTcp: typeof listenTcp;
+}
+
 export interface DnsServerDependencies extends CatalogDependencies {
   readonly options: DnsOptions;
+  /** The default is the sockets of Node.js. */
+  readonly sockets?: DnsSockets | undefined;
   /** Undefined unless virtual addresses are enabled. */
   readonly virtual?: VirtualZone | undefined;
   readonly admits?: ListenerDependencies['admits'];
@@ -53,7 +61,7 @@ export interface DnsServer {
 }
 
 export function createDnsServer(dependencies: DnsServerDependencies): DnsServer {
-  const { clock, metrics } = dependencies;
+  const { clock, metrics, sockets = { openUdpSocket, listenTcp } } = dependencies;
   // During an outage of the servers or the recursors, every query fails with the same message.
   const logger = rateLimitedLogger(dependencies.logger, clock);
   const recursorClient = new RecursorClient(clock, logger);
@@ -94,14 +102,14 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
       const bound: DnsAddress[] = [];
       try {
         for (const { host, port } of addresses) {
-          const opened = await listen(host, port, listenerDeps);
+          const opened = await listen(host, port, listenerDeps, sockets);
           listeners.push(...opened);
           bound.push({ host, port: opened[0].port });
           // A configured `::` means all addresses, but its sockets are IPv6-only. `0.0.0.0` is therefore opened too,
           // unless an IPv4 address is configured separately.
           if (host !== '::' || addresses.some((other) => isIPv4(other.host))) continue;
           try {
-            listeners.push(...(await listen('0.0.0.0', opened[0].port, listenerDeps)));
+            listeners.push(...(await listen('0.0.0.0', opened[0].port, listenerDeps, sockets)));
           } catch (error) {
             logger.warn('DNS is listening on IPv6 only', { error: messageOf(error) });
           }
@@ -124,10 +132,11 @@ async function listen(
   host: string,
   port: number,
   dependencies: ListenerDependencies,
+  sockets: DnsSockets,
 ): Promise<readonly [Listener, Listener]> {
-  const tcp = await listenTcp(host, port, dependencies);
+  const tcp = await sockets.listenTcp(host, port, dependencies);
   try {
-    return [tcp, await listenUdp(host, tcp.port, dependencies)];
+    return [tcp, await listenUdp(host, tcp.port, dependencies, sockets.openUdpSocket)];
   } catch (error) {
     await tcp.close();
     throw error;

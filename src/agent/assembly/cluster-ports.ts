@@ -3,29 +3,28 @@ import { ClusterPorts, ContainerPortList, OwnAddresses } from '../../cluster-por
 import type { Config } from '../../config/index.ts';
 import { readServiceMeta } from '../../lib/index.ts';
 import type { ClusterPortAccess } from '../../model/index.ts';
-import { interfacesOnRoutes } from '../../platform/net/no-carrier-interfaces.ts';
-import { TcpNetwork } from '../../platform/net/tcp-network.ts';
 import type { HostPorts } from '../../registrator/index.ts';
 import type { LocalState } from '../local/local-state.ts';
+import { routedInterfaces } from './container-networks.ts';
 import type { AgentContext } from './context.ts';
 
 /** @param reconcile Makes all registrators map their containers again. */
 export function assembleHostPorts(context: AgentContext, state: LocalState, reconcile: () => void): HostPorts {
-  const { config, clock, logger, files, engines, probes } = context;
+  const { config, clock, logger, files, engines, probes, platform } = context;
   const list = new ContainerPortList(
     config.registrator.enabled === false ? [] : engines.map(({ endpoint }) => endpoint),
   );
   const clusterPorts = new ClusterPorts({
     range: config.clusterPorts.range,
     files,
-    network: new TcpNetwork(),
+    network: platform.streams,
     list,
     logger: logger.named('cluster-ports'),
     registeredPorts: () =>
       [...state.services.values()].flatMap(({ service }) => readServiceMeta(service.Meta).clusterPort ?? []),
     onPortLost: reconcile,
   });
-  const ownAddresses = new OwnAddresses(clock, () => [...probes.interfaces(), ...interfacesOnRoutes()]);
+  const ownAddresses = new OwnAddresses(clock, () => [...probes.interfaces(), ...routedInterfaces(platform)]);
   return { list, clusterPorts, ownAddresses };
 }
 

@@ -2,7 +2,7 @@
 import { effectiveConfig } from '../../config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
 import { ContainerProjects } from '../../environment/index.ts';
-import { readInterfaceIndexes } from '../../platform/net/no-carrier-interfaces.ts';
+import { interfaceIndexesOf } from '../../platform/net/no-carrier-interfaces.ts';
 import type { VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -23,7 +23,7 @@ export function assembleConnectByName(
   local: LocalComponents,
   dns: Omit<DnsServerDependencies, 'options'>,
 ): ConnectByName {
-  const { config, settings, probes, problems } = context;
+  const { config, settings, probes, platform, problems } = context;
   // Settings that need a restart, such as the domain, keep their values from the start.
   let current = { source: config, options: dnsOptions(config) };
   const options = (): DnsOptions => {
@@ -34,6 +34,7 @@ export function assembleConnectByName(
   const networks = createContainerNetworks(context);
 
   const virtualAddresses = assembleVirtualAddresses(context, cluster, local, { dns: options, networks });
+  const readInterfaceIndexes = (): readonly number[] => interfaceIndexesOf(platform.readNetFile('igmp'));
   const projects = new ContainerProjects({ ...context, interfaces: probes.interfaces, readInterfaceIndexes });
   const containerDns = config.containerDns
     ? new ContainerDns({
@@ -41,9 +42,10 @@ export function assembleConnectByName(
         virtual: virtualAddresses,
         options,
         problems,
+        sockets: platform.dnsSockets,
         readFile: probes.readFile,
         projectOf: (address) => projects.projectOf(address),
-        gateway: () => containerGateway(config),
+        gateway: () => containerGateway(context),
         networks,
         prepareFor: (client) => virtualAddresses?.prepareFor(client),
         beforeClose: async (gateway) => await virtualAddresses?.holdLookups(gateway),

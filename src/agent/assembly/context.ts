@@ -7,6 +7,7 @@ import { engineEndpoint } from '../../platform/docker/endpoint-resolution.ts';
 import { createProbeDeps, requestOverHttp } from '../../platform/probe-dependencies.ts';
 import { openDataDirectory } from '../../platform/fs/directory-file-store.ts';
 import { readHostId } from '../../platform/host-id.ts';
+import { createHostPlatform, type HostPlatform } from '../../platform/host-platform.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
 import { isBindable, sourceAddressTo } from '../../platform/net/kernel-routes.ts';
@@ -49,6 +50,7 @@ export interface AgentContext extends ProcessContext {
   readonly nodeId: string;
   readonly engines: readonly DockerEngine[];
   readonly probes: ProbeDeps;
+  readonly platform: HostPlatform;
   readonly addresses: Addresses;
   /** The shell for remote execution and watch handlers. */
   readonly shell: string;
@@ -78,6 +80,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
 
   const engines = createEngines(base, metrics);
   const probes = createProbeDeps(clock, engines[0] ?? null);
+  const platform = createHostPlatform();
   const addresses = await findAddresses(config, {
     probes,
     files,
@@ -86,7 +89,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
     resolveHost,
     sourceAddressTo,
     isBindable,
-    startStandby: () => startStandby({ ...base, config, metrics, problems, engines, probes }),
+    startStandby: () => startStandby({ ...base, config, metrics, problems, engines, probes, platform }),
   });
 
   const shell = env.SHELL || '/bin/sh';
@@ -101,6 +104,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
     nodeId,
     engines,
     probes,
+    platform,
     addresses,
     shell,
   };

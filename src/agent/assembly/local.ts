@@ -1,5 +1,4 @@
 /** Creates the components for this host's services: local state, checks, anti-entropy, events and the registrators. */
-import { hostname } from 'node:os';
 import { type CheckTls, createChecks } from '../../checks/index.ts';
 import type { ClusterPorts } from '../../cluster-ports/index.ts';
 import { EcsIntrospection } from '../../environment/index.ts';
@@ -202,7 +201,7 @@ function createRegistrators(
   const { facts, hostAddress } = context.addresses;
   if (settings.config.registrator.enabled === false) return [];
   const options = registratorOptionsOf(settings.config, {
-    hostname: hostname(),
+    hostname: context.probes.hostname(),
     hostAddress: () => hostAddress.current,
     ownContainerIds: facts.container.inContainer ? facts.container.candidates.map(({ id }) => id) : [],
   });

@@ -1,5 +1,4 @@
 /** Creates the component that withholds restored container services until they have been compared with Docker. */
-import { stat } from 'node:fs/promises';
 import type { AntiEntropy } from '../local/anti-entropy.ts';
 import type { LocalState } from '../local/local-state.ts';
 import { type EngineRun, RestoredContainers } from '../local/restored-containers.ts';
@@ -7,15 +6,15 @@ import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 
 export function assembleRestoredContainers(
-  { config, clock, logger, files, probes }: AgentContext,
+  { config, clock, logger, files, probes, platform }: AgentContext,
   { membership, role }: ClusterComponents,
   { state, sync }: { readonly state: LocalState; readonly sync: AntiEntropy },
 ): RestoredContainers {
   const currentRun = async (endpoint: string): Promise<EngineRun> => {
     const bootId = (await probes.readFile('/proc/sys/kernel/random/boot_id'))?.trim();
     const socketPath = /^unix:\/\/(.+)/.exec(endpoint)?.[1];
-    const socket = socketPath === undefined ? undefined : await stat(socketPath).catch(() => undefined);
-    return { endpoint, ...(bootId && { bootId }), ...(socket && { socketCreatedMs: socket.mtimeMs }) };
+    const socketCreatedMs = socketPath === undefined ? undefined : await platform.modifiedAtMs(socketPath);
+    return { endpoint, ...(bootId && { bootId }), socketCreatedMs };
   };
   const countServers = async (): Promise<number> =>
     (await role.caller.call('Status.Peers', { Datacenter: config.datacenter })).length;

@@ -69,7 +69,7 @@ function createForwarder(context: StandbyContext): ContainerDns {
     problems,
     options: () => options,
     readFile: probes.readFile,
-    gateway: () => containerGateway(config),
+    gateway: () => containerGateway(context),
     networks,
     caller: { call: unavailable },
     projectOf: unavailable,

@@ -1,10 +1,7 @@
 /** Creates the virtual addresses, and connects them with the registrator's cluster ports. */
-import { release } from 'node:os';
 import type { DnsOptions } from '../../dns/index.ts';
 import type { ContainerNetworks } from '../../environment/index.ts';
 import { parseCidr } from '../../lib/index.ts';
-import { TcpNetwork } from '../../platform/net/tcp-network.ts';
-import { UdpNetwork } from '../../platform/net/udp-network.ts';
 import { HostPrograms, VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -22,6 +19,7 @@ export function assembleVirtualAddresses(
   if (!enabled) return undefined;
   const virtualAddresses = new VirtualAddresses({
     ...context,
+    ...context.platform,
     ...shared,
     range: parseCidr(range)!,
     namesMax,
@@ -35,9 +33,6 @@ export function assembleVirtualAddresses(
     gossipPort: config.ports.serfLan,
     logger: context.logger.named('virtual'),
     programs: new HostPrograms(context.processRunner, context.env.PATH),
-    kernelRelease: release(),
-    streams: new TcpNetwork(),
-    datagrams: new UdpNetwork(),
     readFile: probes.readFile,
     interfaces: probes.interfaces,
     caller: role.caller,

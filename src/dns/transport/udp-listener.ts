@@ -44,7 +44,12 @@ export interface Listener {
 }
 
 /** Rejects when the address cannot be bound. */
-export async function listenUdp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
+export async function listenUdp(
+  host: string,
+  port: number,
+  dependencies: ListenerDependencies,
+  openSocket = openUdpSocket,
+): Promise<Listener> {
   const { respond, cache, admits, clock, logger, metrics } = dependencies;
   const queue = dependencies.isFair === true ? new FairQueue(queriesMax) : undefined;
   let waiting = 0;
@@ -91,6 +96,6 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
   };
   const socket = isUnspecified(host)
     ? await openHostSockets(host, port, { clock, logger, onPacket })
-    : await openUdpSocket(host, port, { shared: false, logger, onPacket });
+    : await openSocket(host, port, { shared: false, logger, onPacket });
   return { host, port: socket.port, close: () => socket.close() };
 }

@@ -21,11 +21,12 @@ export function interfacesOnRoutes(listed: readonly InterfaceAddress[] = []): re
 }
 
 /** Returns the indexes of the interfaces that are up. Unlike `/sys`, this file follows the network namespace. */
-export function readInterfaceIndexes(): readonly number[] {
-  return [...readNetFile('igmp').matchAll(/^\d+/gm)].map(([index]) => Number(index));
+export function interfaceIndexesOf(igmp: string): readonly number[] {
+  return [...igmp.matchAll(/^\d+/gm)].map(([index]) => Number(index));
 }
 
-function readNetFile(name: string): string {
+/** Returns the content of a file in `/proc/net`, or "" on a system other than Linux. */
+export function readNetFile(name: 'route' | 'fib_trie' | 'igmp'): string {
   try {
     return readFileSync(`/proc/net/${name}`, 'utf8');
   } catch {
