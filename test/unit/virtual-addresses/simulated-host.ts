@@ -9,10 +9,11 @@ import { HostPrograms, VirtualAddresses, type VirtualAddressesOptions } from '..
 import { silentLogger } from '../../helpers/logger.ts';
 import { silentMetrics } from '../../helpers/metrics.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';
+import { FakeKernel } from '../../helpers/sim/fake-kernel.ts';
 import { MemoryFiles } from '../../helpers/sim/memory-files.ts';
+import { routeTable } from '../../helpers/sim/proc-net.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { singleServer } from '../../helpers/sim/single-server.ts';
-import { FakeKernel } from './fake-kernel.ts';
 
 /** Longer than the pause between two batches, in ms. */
 const settleMs = 600;
@@ -219,17 +220,4 @@ export class SimulatedHost {
     await new Promise<void>((resolve) => this.clock.after(timeoutMs, resolve));
     throw new Error('i/o timeout');
   };
-}
-
-/** Formats routes like /proc/net/route. */
-function routeTable(routes: readonly (readonly [string, string])[]): string {
-  const hex = (value: number): string =>
-    Buffer.from(Uint32Array.of(value).buffer).reverse().readUInt32LE().toString(16).padStart(8, '0').toUpperCase();
-  return routes
-    .map(([device, text]) => {
-      const { network, prefixLength } = parseCidr(text)!;
-      const [gateway, mask] = prefixLength === 0 ? [1, 0] : [0, -1 << (32 - prefixLength)];
-      return `${device}\t${hex(Number(network.value))}\t${hex(gateway)}\t0001\t0\t0\t0\t${hex(mask)}`;
-    })
-    .join('\n');
 }
