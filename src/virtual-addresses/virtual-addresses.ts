@@ -11,13 +11,12 @@ import type { InterfaceAddress, VirtualAddress } from '../model/index.ts';
 import { CatalogReader, type CatalogReaderOptions } from './catalog-reader.ts';
 import { DeadHosts, type DeadHostsOptions } from './failures/dead-hosts.ts';
 import { FailedCalls } from './failures/failed-calls.ts';
-import { MemberAddresses, type MemberAddressesOptions } from './failures/member-addresses.ts';
 import { LocalContainers, type LocalContainersOptions } from './host/local-containers.ts';
 import { memberMetaOf } from './host/members.ts';
 import { NetworkRules, type NetworkRulesOptions } from './host/network-rules.ts';
 import { NameTable, type NameTableOptions } from './names/name-table.ts';
 import type { HostFacts } from './names/targets.ts';
-import { domainNameOf, type WatchedName } from './names/watched-name.ts';
+import { domainNameOf } from './names/watched-name.ts';
 import { RoutingPolicy, type RoutingPolicyOptions } from './routing/routing-policy.ts';
 import { KernelTable, type KernelTableOptions } from './table/kernel-table.ts';
 import { Nft } from './table/nft.ts';
@@ -39,7 +38,6 @@ type PartOptions = CatalogReaderOptions &
   DeadHostsOptions &
   KernelTableOptions &
   LocalContainersOptions &
-  MemberAddressesOptions &
   NameTableOptions &
   NetworkRulesOptions &
   RoutingPolicyOptions;
@@ -65,8 +63,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   readonly #routing: RoutingPolicy;
   readonly #containers: LocalContainers;
   readonly #names: NameTable;
-  readonly #deadHosts: Readonly<Record<'local' | 'remote', DeadHosts<WatchedName>>>;
-  readonly #members: MemberAddresses;
+  readonly #deadHosts: DeadHosts;
   readonly #failedCalls: FailedCalls;
   #host: { readonly bridges: ContainerNetworks['bridges']; readonly facts: HostFacts } | undefined;
   #ownAddresses: ReadonlySet<string> = new Set();
@@ -87,15 +84,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#networkRules = new NetworkRules(options, kernel);
     this.#routing = new RoutingPolicy(options, kernel);
     this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
-    // Several hosts of another datacenter may share one WAN address, so connections to it are never reset.
-    this.#deadHosts = {
-      local: new DeadHosts<WatchedName>(options, kernel, signal, (name) => {
-        this.#members.markDead((address) => this.#deadHosts.local.isDead(address));
-        name.update();
-      }),
-      remote: new DeadHosts(options, undefined, signal, (name) => name.update()),
-    };
-    this.#members = new MemberAddresses(options, signal);
+    this.#deadHosts = new DeadHosts(options, kernel, signal);
     const onChange = (): void => this.#names.ownServicesChanged();
     this.#containers = new LocalContainers(options, { kernel, catalog, signal, onChange });
     this.#names = new NameTable(options, {
@@ -106,10 +95,8 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       realNetworks: () => this.#networkRules.realNetworks,
       containersSettled: () => this.#containers.settled(),
       isLocalAddress: (address) => this.#ownAddresses.has(address) || options.networks.bridgeOf(address) !== undefined,
-      onNodes: (name, failed, alive) => {
-        const isLocal = name.entry.name.datacenter === options.datacenter;
-        this.#deadHosts[isLocal ? 'local' : 'remote'].report(name, failed, alive);
-      },
+      onNodes: (name, failed, alive) =>
+        this.#deadHosts.report(name, name.entry.name.datacenter === options.datacenter, failed, alive),
     });
   }
 
@@ -232,8 +219,8 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       containerSubnets: bridges.flatMap(({ subnets }) => subnets),
       pathTo: (serviceId) => this.#containers.pathTo(serviceId),
       ownerOf: (target) => this.#containers.ownerOf(target),
-      isDead: (address) => this.#deadHosts.local.isDead(address) || this.#deadHosts.remote.isDead(address),
-      members: this.#members,
+      isDead: (address) => this.#deadHosts.isDead(address),
+      members: this.#deadHosts.members,
     };
     this.#host = { bridges, facts };
     return true;
@@ -241,9 +228,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
 
   /** Only the last resort depends on the members. */
   #followMembers(): void {
-    if (!this.#options.usesLastResort || !this.#members.update()) return;
-    const { local, remote } = this.#deadHosts;
-    for (const name of new Set([...local.names, ...remote.names])) name.update();
+    if (this.#options.usesLastResort) this.#deadHosts.updateMembers();
   }
 
   async #checkUntilStopped(): Promise<void> {

@@ -103,7 +103,7 @@ describe('the last resort', () => {
     });
   });
 
-  // The probes of instances and of members have different periods, and the delays cover their phases.
+  // The delays cover the phases of the probes and of the reads of the members.
   test.each(Array.from({ length: 20 }, (_, at) => at * 500))(
     'a host that is dead for one name is dead for a later one (%i ms)',
     async (delayMs) => {
@@ -115,6 +115,34 @@ describe('the last resort', () => {
       host.responding.add('10.0.0.1');
       await host.clock.advance(6000);
       expect([await host.targets('db'), await host.targets('cache')]).toEqual([[], []]);
+    },
+  );
+
+  test('a failed member with instances of two datacenters gets one probe in each round', async () => {
+    await host.register('db', '10.0.0.1', { ...failed, ...clusterPort });
+    await host.lookUp('db');
+    await host.lookUp('db', { datacenter: 'dc2' });
+    host.probes.length = 0;
+    await host.clock.advance(10_000);
+    expect(host.probes).toEqual(Array(4).fill('10.0.0.1:8301'));
+  });
+
+  test('a silent member without a called instance is probed only twice, and its connections are not reset', async () => {
+    host.responding.clear();
+    host.probes.length = 0;
+    await host.clock.advance(60_000);
+    expect([host.probes.length, host.kernel.keys('dead')]).toEqual([2, []]);
+  });
+
+  test.each(Array.from({ length: 16 }, (_, at) => at * 500))(
+    'a member whose firewall drops the probes is not dead if an instance answers that is called %i ms later',
+    async (delayMs) => {
+      await host.register('db', '10.0.0.1', failed);
+      host.responding = new Set(['10.0.0.1:3000']);
+      await host.clock.advance(delayMs);
+      await host.lookUp('db');
+      await host.clock.advance(20_000);
+      expect(host.kernel.batches.join('')).not.toContain('dead { 10');
     },
   );
 
@@ -210,6 +238,16 @@ describe('dead hosts', () => {
     expect(host.kernel.keys('dead')).toEqual(['10.0.0.1']);
     await host.register('db', '10.0.0.1');
     expect(host.kernel.keys('dead')).toEqual([]);
+  });
+
+  test('a second host is dead after five seconds too, and both are renewed with one batch in each round', async () => {
+    await host.register('db', '10.0.0.1', failed);
+    await host.register('db', '10.0.0.2', failed);
+    await host.clock.advance(4700);
+    expect(host.kernel.keys('dead')).toEqual(['10.0.0.1', '10.0.0.2']);
+    const batches = host.kernel.batches.length;
+    await host.clock.advance(25_000);
+    expect(host.kernel.batches.length - batches).toBe(10);
   });
 
   test('a healthy host is not probed', async () => {
