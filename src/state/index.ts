@@ -22,7 +22,7 @@ export {
 export { joinKey } from './composite-key.ts';
 export { templateSizeProblem } from './query-template.ts';
 export { requireQuerySession } from './tables/prepared-query.ts';
-export { addHashes, type ListChange, type TrackedList } from './tables/tracked-list.ts';
+export { addHashes, hashOfText, type ListChange, type TrackedList } from './tables/tracked-list.ts';
 export { ReplicatedState } from './replicated-state.ts';
 export { OrderedMap } from './storage/ordered-map.ts';
 export { readSnapshotIndex, SnapshotError, SnapshotRestore, writeSnapshot } from './snapshot/index.ts';

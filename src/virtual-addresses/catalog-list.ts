@@ -13,7 +13,7 @@ import {
   methodNotFound,
   serviceEntryOf,
 } from '../model/index.ts';
-import type { CatalogReader, ReadResult } from './catalog-reader.ts';
+import { type CatalogReader, isTokenRefusal, type ReadResult } from './catalog-reader.ts';
 
 /** The pause after changes, in ms. It lets those of one deployment share a reply. */
 const changesPauseMs = 100;
@@ -40,6 +40,9 @@ export interface ListUpdate {
   readonly removed: readonly string[];
 }
 
+/** @param isReset whether the token may now read other records than before, in this list or in any other query. */
+type UpdateListener = (update: ListUpdate, isReset: boolean) => void;
+
 type Content = Pick<ListChanges, 'IsFull' | 'Entries' | 'Removed'>;
 
 export class CatalogList {
@@ -52,6 +55,9 @@ export class CatalogList {
   #position: { readonly Since: number; readonly Checksum: number } | undefined;
   #methodRetryAtMs = Number.NEGATIVE_INFINITY;
   #pauseMs: number | undefined;
+  #isRefused = false;
+  /** Whether the token or its permissions have changed since the last reply. */
+  #hasAccessChanged = false;
 
   constructor(options: CatalogListOptions, reader: CatalogReader, name: CatalogListName, datacenter: string) {
     this.#options = options;
@@ -69,16 +75,52 @@ export class CatalogList {
     return (this.#pauseMs ?? 0) > promptPauseMsMax;
   }
 
-  /** Calls `onUpdate` after the first reply and after each change, until the signal aborts. */
-  follow(signal: AbortSignal, onUpdate: (update: ListUpdate) => void): void {
-    this.#reader.repeat(this.#datacenter, signal, async (index): Promise<ReadResult> => {
-      const reply = (await this.#readChanges(signal, index)) ?? (await this.#readFullList(signal, index));
-      const isFirst = this.#pauseMs === undefined;
-      const update = this.#apply(reply);
-      this.#pauseMs = this.#position === undefined ? this.#fullListPauseMs() : changesPauseMs;
-      if (isFirst || update.added.length + update.removed.length > 0) onUpdate(update);
-      return { index: reply.Index, pauseMs: this.#pauseMs };
+  /** Whether the leader has refused the token, and no read has succeeded since. The list is then empty. */
+  get isRefused(): boolean {
+    return this.#isRefused;
+  }
+
+  /** Calls `onUpdate` after the first reply, after each change and after each reset, until the signal aborts. */
+  follow(signal: AbortSignal, onUpdate: UpdateListener): void {
+    let run: AbortController | undefined;
+    const start = (): void => {
+      run?.abort();
+      if (signal.aborted) return;
+      const current = (run = new AbortController()).signal;
+      this.#reader.repeat(this.#datacenter, current, (index) =>
+        this.#read(current, index, onUpdate).catch((error: unknown) => {
+          if (isTokenRefusal(error) && !this.#isRefused) this.#refuse(onUpdate);
+          throw error;
+        }),
+      );
+    };
+    signal.addEventListener('abort', () => run?.abort());
+    this.#reader.onAccessChange(() => {
+      this.#hasAccessChanged = true;
+      start();
     });
+    start();
+  }
+
+  async #read(signal: AbortSignal, index: number, onUpdate: UpdateListener): Promise<ReadResult> {
+    const hadPosition = this.#position !== undefined;
+    const changes = await this.#readChanges(signal, index);
+    const reply = changes ?? (await this.#readFullList(signal, index));
+    const isFirst = this.#pauseMs === undefined;
+    // A server sends the full list in place of changes if the token's permissions have changed.
+    const isReset = this.#hasAccessChanged || this.#isRefused || (hadPosition && changes?.IsFull === true);
+    this.#hasAccessChanged = false;
+    this.#isRefused = false;
+    const update = this.#apply(reply);
+    this.#pauseMs = this.#position === undefined ? this.#fullListPauseMs() : changesPauseMs;
+    if (isFirst || isReset || update.added.length + update.removed.length > 0) onUpdate(update, isReset);
+    return { index: reply.Index, pauseMs: this.#pauseMs };
+  }
+
+  #refuse(onUpdate: UpdateListener): void {
+    this.#isRefused = true;
+    this.#position = undefined;
+    onUpdate(this.#apply({ IsFull: true, Entries: [], Removed: [] }), true);
   }
 
   /** @returns undefined if the servers do not send changes. */
@@ -88,7 +130,7 @@ export class CatalogList {
     if (this.#position === undefined && !mayAsk()) return undefined;
     try {
       const request = { Datacenter: this.#datacenter, Since: 0, Checksum: 0, ...this.#position };
-      const reply = await this.#reader.readWhileTokenIsCurrent(changeMethods[this.#name], request, signal, index);
+      const reply = await this.#reader.readList(changeMethods[this.#name], request, signal, index);
       this.#position = { Since: reply.Index, Checksum: reply.Checksum };
       return reply;
     } catch (error) {
@@ -104,10 +146,10 @@ export class CatalogList {
     const index = this.#position === undefined ? lastIndex : 0;
     this.#position = undefined;
     if (this.#name === 'members') {
-      const { Index, Nodes } = await this.#reader.read('Catalog.ListNodes', request, signal, index);
+      const { Index, Nodes } = await this.#reader.readList('Catalog.ListNodes', request, signal, index);
       return { Index, IsFull: true, Entries: Nodes.map(memberEntryOf), Removed: [] };
     }
-    const { Index, Services } = await this.#reader.read('Catalog.ListServices', request, signal, index);
+    const { Index, Services } = await this.#reader.readList('Catalog.ListServices', request, signal, index);
     return { Index, IsFull: true, Entries: [...Services].map(([name]) => serviceEntryOf(name)), Removed: [] };
   }
 

@@ -2,7 +2,14 @@
 import type { DnsOptions } from '../dns/index.ts';
 import type { Clock, Logger, ProblemReporter, Random } from '../interfaces/index.ts';
 import { Backoff, followQuery, messageOf } from '../lib/index.ts';
-import type { CallReply, CallRequest, CatalogListCalls, NamedCaller } from '../model/index.ts';
+import {
+  aclNotFound,
+  type CallReply,
+  type CallRequest,
+  type CatalogListCalls,
+  failedWith,
+  type NamedCaller,
+} from '../model/index.ts';
 import { reportLimit } from './limits.ts';
 
 /** The backoff after a failed read, in ms. The last known result stays in use meanwhile. */
@@ -24,6 +31,11 @@ export interface CatalogReaderOptions {
   readonly caller: NamedCaller;
   /** Returns the token for DNS lookups. */
   readonly token: () => string;
+  /** The agent's cache of the permissions of tokens. */
+  readonly permissions: {
+    onChange(listener: (token: string) => void): void;
+    reload(token: string): void;
+  };
   readonly dns: () => DnsOptions;
   readonly clock: Clock;
   readonly random: Random;
@@ -33,47 +45,69 @@ export interface CatalogReaderOptions {
 
 export class CatalogReader {
   readonly #options: CatalogReaderOptions;
-  /** The token of each pending call of {@link readWhileTokenIsCurrent}. */
-  readonly #tokens = new Map<AbortController, string>();
+  readonly #listeners: (() => void)[] = [];
+  #token: string;
+  #hasAccessChanged = false;
 
   constructor(options: CatalogReaderOptions) {
     this.#options = options;
+    this.#token = options.token();
+    options.permissions.onChange((token) => (this.#hasAccessChanged ||= token === this.#token));
   }
 
   /** @throws the signal's reason if it has aborted, even if a reply has arrived. */
   async read<M extends Method>(method: M, request: Request<M>, signal: AbortSignal, index = 0): Promise<CallReply<M>> {
-    const { caller, token, dns } = this.#options;
-    const options = { Token: token(), AllowStale: dns().allowStale, ...(index > 0 && { MinQueryIndex: index }) };
+    const { caller, dns } = this.#options;
+    const Token = this.#currentToken();
+    const options = { Token, AllowStale: dns().allowStale, ...(index > 0 && { MinQueryIndex: index }) };
     const reply = await caller.call(method, { ...request, ...options }, signal);
     signal.throwIfAborted();
     return reply;
   }
 
-  /** Like {@link read}, for a query that no change ends if its token may not see that change. */
-  async readWhileTokenIsCurrent<M extends Method>(
+  /** Like {@link read}, but only the leader may refuse the token. A server that lags may not have it yet. */
+  async readList<M extends Method>(
     method: M,
     request: Request<M>,
     signal: AbortSignal,
     index: number,
   ): Promise<CallReply<M>> {
-    signal.throwIfAborted();
-    const pending = new AbortController();
-    const abort = (): void => pending.abort(signal.reason);
-    signal.addEventListener('abort', abort);
-    this.#tokens.set(pending, this.#options.token());
     try {
-      return await this.read(method, request, pending.signal, index);
-    } finally {
-      signal.removeEventListener('abort', abort);
-      this.#tokens.delete(pending);
+      return await this.read(method, request, signal, index);
+    } catch (error) {
+      if (!isTokenRefusal(error)) throw error;
+      const atLeader = { ...request, Token: this.#currentToken(), AllowStale: false };
+      return await this.#options.caller.call(method, atLeader, signal).finally(() => signal.throwIfAborted());
     }
   }
 
-  /** Fails the pending calls of {@link readWhileTokenIsCurrent} that have an earlier token, so that they are repeated. */
+  /** Calls `listener` when {@link checkToken} finds another token or other permissions. No blocking query ends for that. */
+  onAccessChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
   checkToken(): void {
-    const current = this.#options.token();
-    for (const [pending, token] of this.#tokens)
-      if (token !== current) pending.abort(new Error('the token has changed'));
+    this.#currentToken();
+    if (!this.#hasAccessChanged) return;
+    this.#hasAccessChanged = false;
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Makes the next reads, and the choice of this host's own instances, use the permissions that the servers have now. */
+  reloadPermissions(): void {
+    this.#options.permissions.reload(this.#currentToken());
+  }
+
+  reportRefusal(datacenter: string, isRefused: boolean): void {
+    reportLimit(
+      this.#options.problems,
+      `token in ${datacenter}`,
+      isRefused && {
+        cause: `The servers of ${datacenter} do not know the token for DNS lookups, so calls to its services are refused. The token may have been deleted or have expired.`,
+        remedy:
+          'Set a valid token with "portolan acl set-agent-token default", or "dns" if this agent has a separate token for DNS.',
+      },
+    );
   }
 
   /**
@@ -96,10 +130,16 @@ export class CatalogReader {
       },
       onError: (error) => {
         logger.debug('cannot read the catalog', { datacenter, error });
-        this.#reportOutdated(datacenter, error);
+        this.#reportOutdated(datacenter, isTokenRefusal(error) ? undefined : error);
         return backoff.next();
       },
     });
+  }
+
+  #currentToken(): string {
+    const token = this.#options.token();
+    this.#hasAccessChanged ||= token !== this.#token;
+    return (this.#token = token);
   }
 
   /** The loss of this datacenter's own servers has problems of its own. */
@@ -117,3 +157,6 @@ export class CatalogReader {
     );
   }
 }
+
+/** "Permission denied" does not count, because a server also replies with it if it cannot check the token. */
+export const isTokenRefusal = (error: unknown): boolean => failedWith(error, aclNotFound);

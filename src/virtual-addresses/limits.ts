@@ -14,6 +14,7 @@ type Subject =
   | 'routing'
   | 'missing-route'
   | 'protected-networks'
+  | `token in ${string}`
   | `datacenter ${string}`;
 
 export function reportLimit(

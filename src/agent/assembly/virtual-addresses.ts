@@ -37,6 +37,7 @@ export function assembleVirtualAddresses(
     interfaces: probes.interfaces,
     caller: role.caller,
     token: () => tokens.dns,
+    permissions: role.permissions,
     memberCount: () => membership.memberCount,
     hasOnlyPortolanServers: () => hasOnlyPortolanServers(membership),
     members: () => membership.members({ wan: false }),

@@ -11,7 +11,7 @@ import { ReadStore } from '../read-store/read-store.ts';
 import { remoteAclSettings } from '../security/acl-settings.ts';
 import { type LocalHost, LocalInstanceOverlay, type OwnInstances } from '../service-view/local-instance-overlay.ts';
 import { ServiceView } from '../service-view/service-view.ts';
-import { TokenPermissionCache } from '../service-view/token-permission-cache.ts';
+import { TokenPermissionCache, type TokenPermissions } from '../service-view/token-permission-cache.ts';
 
 export interface ClientLookupsOptions extends Pick<
   RouterOptions,
@@ -30,6 +30,7 @@ export interface ClientLookups {
   readonly view: ServiceView;
   readonly cache: AgentCache;
   readonly ownInstances: OwnInstances;
+  readonly permissions: TokenPermissions;
   readonly setLocalHost: (host: LocalHost) => void;
   /** @throws CallError `ACL not found`. */
   readonly resolveToken: (secret: string) => Promise<Authorizer | null>;
@@ -62,7 +63,7 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
   });
   const rights = new TokenPermissionCache({
     resolve: config.acl.enabled ? (secret) => tokens.resolveWithExpiry(secret) : undefined,
-    ttlMs: config.acl.tokenTtlMs,
+    expire: (secret) => tokens.expire(secret),
     clock,
   });
   const overlay = new LocalInstanceOverlay(rights, () => health.hasLeader);
@@ -100,6 +101,7 @@ export function createClientLookups(options: ClientLookupsOptions): ClientLookup
     view,
     cache,
     ownInstances: overlay,
+    permissions: rights.asPermissions((token) => view.permissionsChanged(token)),
     setLocalHost: (host) => {
       overlay.setLocalHost(host);
       view.setLocalState(host.state);

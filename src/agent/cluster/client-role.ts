@@ -72,6 +72,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     agentCache: lookups.cache,
     serviceView: view,
     ownInstances: lookups.ownInstances,
+    permissions: lookups.permissions,
     setLocalHost: lookups.setLocalHost,
     serviceGeneration: () => undefined,
     snapshots,

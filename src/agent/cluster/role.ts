@@ -10,6 +10,7 @@ import type { Authorizer, Snapshots } from '../../server/index.ts';
 import type { AgentCache } from '../agent-cache.ts';
 import type { LocalHost, OwnInstances } from '../service-view/local-instance-overlay.ts';
 import type { ServiceView } from '../service-view/service-view.ts';
+import type { TokenPermissions } from '../service-view/token-permission-cache.ts';
 import type { PoolKind } from './gossip-pool.ts';
 import type { MeshCertificates } from '../security/certificate-validity.ts';
 
@@ -25,6 +26,7 @@ export interface ClusterRole {
   /** A client agent's local copy of the services that it looks up. A server needs none, because it has all state. */
   readonly serviceView: ServiceView | undefined;
   readonly ownInstances: OwnInstances;
+  readonly permissions: TokenPermissions;
   /** Gives the role access to this agent's own registrations, which are created after the role. */
   setLocalHost(host: LocalHost): void;
   /**

@@ -8,7 +8,7 @@ import type { CallName, NamedCaller } from '../../model/index.ts';
 import type { Server } from '../../server/index.ts';
 import { type LocalHost, LocalInstanceOverlay, type OwnInstances } from '../service-view/local-instance-overlay.ts';
 import { withTags } from '../service-view/record-comparison.ts';
-import { TokenPermissionCache } from '../service-view/token-permission-cache.ts';
+import { TokenPermissionCache, type TokenPermissions } from '../service-view/token-permission-cache.ts';
 import { serviceMethod, type ServiceReply, type ServiceRequest, tagsOf } from '../service-view/view-entry.ts';
 
 /** The interval at which permissions are renewed, in ms. It is short, because a server resolves tokens without an RPC. */
@@ -23,6 +23,7 @@ interface ServerLookupsOptions {
 
 export interface ServerLookups {
   readonly ownInstances: OwnInstances;
+  readonly permissions: TokenPermissions;
   readonly setLocalHost: (host: LocalHost) => void;
   /** Returns the caller for DNS. */
   readonly dnsCaller: (agentCache?: NamedCaller) => NamedCaller;
@@ -35,7 +36,7 @@ export interface ServerLookups {
 export function createServerLookups({ server, hasLeader, config, clock }: ServerLookupsOptions): ServerLookups {
   // An expired token is rejected at its next renewal.
   const resolve = async (secret: string) => ({ authorizer: await server.resolveToken(secret), expiresAtMs: Infinity });
-  const rights = new TokenPermissionCache({ resolve: config.acl.enabled ? resolve : undefined, ttlMs: 0, clock });
+  const rights = new TokenPermissionCache({ resolve: config.acl.enabled ? resolve : undefined, clock });
   const overlay = new LocalInstanceOverlay(rights, () => true);
   const isCorrecting = (): boolean => (hasLeader() ? overlay.isCorrecting : overlay.hasUnsyncedChanges);
 
@@ -62,6 +63,7 @@ export function createServerLookups({ server, hasLeader, config, clock }: Server
   };
   return {
     ownInstances: overlay,
+    permissions: rights.asPermissions(),
     setLocalHost: (host) => overlay.setLocalHost(host),
     dnsCaller,
     servesReadsLocally: (allowStale) => server.servesReads(allowStale) && !isCorrecting(),

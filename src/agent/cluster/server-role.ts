@@ -265,6 +265,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     dnsCaller: lookups.dnsCaller,
     serviceView: undefined,
     ownInstances: lookups.ownInstances,
+    permissions: lookups.permissions,
     setLocalHost: lookups.setLocalHost,
     serviceGeneration: (service, usesIndex) => serviceGenerations.of(service, usesIndex),
     snapshots: server.snapshots,

@@ -89,7 +89,7 @@ export class ServiceView implements NamedCaller {
     this.#refreshMs = Math.min(refreshMs, acl.tokenTtlMs);
     this.#ownWrites = new OwnWrites(clock, nodeName);
     this.#rights = rights;
-    rights.onChange((token, wasKnown) => wasKnown && this.#entries.invalidate((entry) => entry.token === token));
+    rights.onChange((token, wasKnown) => wasKnown && this.permissionsChanged(token));
     // The permissions are checked with every reply, because a service that keeps changing is updated only by its watch.
     const authorize = ({ token }: { token: string }): Promise<void> | undefined => rights.check(token);
     const entries: ViewTable = (this.#entries = new ViewTable(store, nodeName, {
@@ -172,6 +172,11 @@ export class ServiceView implements NamedCaller {
   stateReplaced(): void {
     this.#ownWrites.recordCommitted('all');
     this.#entries.invalidate(() => true);
+  }
+
+  /** Marks the watched entries of a token as outdated. */
+  permissionsChanged(token: string): void {
+    this.#entries.invalidate((entry) => entry.token === token);
   }
 
   /** Ends all watches and discards all results. Call this when the view is disabled or the agent stops. */
@@ -312,9 +317,12 @@ export class ServiceView implements NamedCaller {
 
   async #fetch(entry: ViewEntry, earnsCredit: boolean): Promise<void> {
     this.#options.metrics.count(missCounter);
-    const { index, fetchedMs } = entry;
+    const { index, fetchedMs, reply } = entry;
     const intervalMs = this.#clock.monotonicMs() - fetchedMs;
     const isShared = await this.#entries.fetch(entry);
+    // A change of permissions changes the instances, but not their index.
+    if (entry.index === index && reply !== undefined && entry.reply!.Nodes !== reply.Nodes)
+      this.#rights.reload(entry.token);
     if (!entry.reply!.KnownLeader) {
       if (entry.watch !== undefined && this.#credit.afterQuery(entry, 'failed') === undefined) entry.watch.end();
     } else if (earnsCredit && !isShared && !this.#options.overlay.isCorrecting) {

@@ -9,8 +9,8 @@ import type { Authorizer } from '../../server/index.ts';
 
 /** The maximum number of tokens. Reads with an evicted token go to the servers until it is resolved again. */
 const tokensMax = 4096;
-/** The delay before a token is resolved again after a failure other than an ACL denial, in ms. */
-const retryMs = 1000;
+/** The minimum time between two resolutions of a token, in ms. The resolver's own cache decides when a server is asked. */
+const checkIntervalMsMin = 1000;
 
 interface ResolvedToken {
   /** The token's permissions, or null if ACLs are disabled. */
@@ -22,12 +22,21 @@ interface ResolvedToken {
 interface TokenPermissionCacheOptions {
   /** Resolves a token on the servers. It is undefined if ACLs are disabled on this agent. */
   readonly resolve: ((token: string) => Promise<ResolvedToken>) | undefined;
-  readonly ttlMs: number;
+  /** Makes the next `resolve` of a token ask the servers, if it has a cache. */
+  readonly expire?: (token: string) => void;
   readonly clock: Clock;
 }
 
 /** @param wasKnown whether the token had other permissions before, as opposed to none that were known. */
 type ChangeListener = (token: string, wasKnown: boolean) => void;
+
+/** The permissions of tokens, for a component that keeps results which depend on them. */
+export interface TokenPermissions {
+  /** Calls `listener` when the known permissions of a token change or are withdrawn. */
+  onChange(listener: (token: string) => void): void;
+  /** Resolves the token again, and ends the use of the results that this agent has cached for it. */
+  reload(token: string): void;
+}
 
 export class TokenPermissionCache {
   readonly #options: TokenPermissionCacheOptions;
@@ -50,6 +59,17 @@ export class TokenPermissionCache {
     this.#listeners.add(listener);
   }
 
+  /** @param invalidate ends the use of a token's cached results. */
+  asPermissions(invalidate?: (token: string) => void): TokenPermissions {
+    return {
+      onChange: (listener) => this.onChange((token, wasKnown) => wasKnown && listener(token)),
+      reload: (token) => {
+        invalidate?.(token);
+        this.reload(token);
+      },
+    };
+  }
+
   /** Returns the token's permissions: null without ACLs, and undefined if the token is unknown, rejected or expired. */
   of(token: string): Authorizer | null | undefined {
     if (this.#options.resolve === undefined) return null;
@@ -60,18 +80,18 @@ export class TokenPermissionCache {
   }
 
   /**
-   * Fetches the permissions of a token, at most once per token TTL.
+   * Resolves a token, unless that has just been done.
    * @returns For the token's first check, a promise that never rejects. Otherwise it returns undefined, and any fetch
    * runs in the background.
    */
   check(token: string): Promise<void> | undefined {
-    const { resolve, clock, ttlMs } = this.#options;
+    const { resolve, clock } = this.#options;
     if (resolve === undefined) return undefined;
     const known = this.#tokens.get(token);
     const nowMs = clock.monotonicMs();
     if (known !== undefined && nowMs < known.nextCheckMs) return undefined;
     const state = known ?? { resolved: undefined, nextCheckMs: 0 };
-    state.nextCheckMs = nowMs + Math.max(ttlMs, retryMs);
+    state.nextCheckMs = nowMs + checkIntervalMsMin;
     this.#tokens.set(token, state);
     const update = (resolved?: ResolvedToken): void => {
       const previous = state.resolved;
@@ -81,9 +101,17 @@ export class TokenPermissionCache {
     };
     const checking = resolve(token).then(update, (error: Error) => {
       if (isAclDenial(error)) update();
-      else state.nextCheckMs = clock.monotonicMs() + retryMs;
+      else state.nextCheckMs = clock.monotonicMs() + checkIntervalMsMin;
     });
     return known === undefined ? checking : undefined;
+  }
+
+  /** Resolves a token on the servers, because a reply has shown that its permissions may have changed. */
+  reload(token: string): void {
+    this.#options.expire?.(token);
+    const known = this.#tokens.get(token);
+    if (known !== undefined) known.nextCheckMs = 0;
+    void this.check(token);
   }
 
   /** Removes a token that a server has rejected. */

@@ -67,6 +67,8 @@ export interface RemoteResolver {
    * @throws CallError as {@link resolveToken} does, and also if no server responds and the token is not cached.
    */
   resolveWithExpiry(secret: string): Promise<{ readonly authorizer: Authorizer | null; readonly expiresAtMs: number }>;
+  /** Ends the TTL of a token and of its roles and policies. The down policy can still extend them. */
+  expire(secret: string): void;
   /** Returns the token's accessor ID for logging, or "" if it cannot be determined. */
   accessorOf(secret: string): Promise<string>;
   /**
@@ -112,6 +114,11 @@ class TtlCache<T> {
 
   put(key: string, value: T | null): void {
     this.#entries.set(boundedKey(key), { value, atMs: this.#clock.monotonicMs() });
+  }
+
+  expire(key: string): void {
+    const value = this.get(key);
+    if (value !== undefined) this.#entries.set(boundedKey(key), { value, atMs: Number.NEGATIVE_INFINITY });
   }
 
   delete(key: string): void {
@@ -205,6 +212,11 @@ class Resolver implements RemoteResolver {
     if (token === undefined) return { authorizer: null, expiresAtMs: Number.POSITIVE_INFINITY };
     const expiresAtMs = expiryMs(this.#validToken(token));
     return { authorizer: await this.#authorizerOf(token), expiresAtMs };
+  }
+
+  expire(secret: string): void {
+    this.#tokens.expire(secret);
+    for (const [kind, id] of this.#linksOf(secret)) this.#cacheOf(kind).expire(this.#cacheOf(kind).keyOf(secret, id));
   }
 
   /**

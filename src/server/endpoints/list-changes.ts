@@ -3,7 +3,8 @@
  * changes after that index if they lead from its checksum to the current one, and the full list otherwise. This one test
  * covers a history that is too short, a restore, a rebuilt cluster, a server that lags, and another token or policy.
  *
- * A checksum covers only the entries that the token may read, because it would otherwise reveal the hidden ones.
+ * A checksum covers only the entries that the token may read, because it would otherwise reveal the hidden ones. It
+ * also covers the token's rules for nodes, because they hide instances, which the caller reads again after a full list.
  */
 import { filterSliced, mapSliced, nsPerMs, runSliced } from '../../lib/index.ts';
 import {
@@ -13,13 +14,15 @@ import {
   type ListChanges,
   type ListChangesRequest,
 } from '../../model/index.ts';
-import { addHashes, type ListChange, type TrackedList } from '../../state/index.ts';
+import { addHashes, hashOfText, type ListChange, type TrackedList } from '../../state/index.ts';
 import type { AclEndpoint } from '../acl/endpoint-context.ts';
 import type { Authorizer } from '../acl/policy/authorizer.ts';
 import { type Handlers, queryMeta } from '../endpoint-context.ts';
 
 /** How long a request waits for a server that has not reached its index, in ms. After a restore, it may never do so. */
 const catchUpMs = 2000;
+/** The longest wait while tokens are resolved on another server, in ms. No write here shows their changes. */
+const remoteTokenWaitMs = 15_000;
 
 const rights = { services: 'service:read', members: 'node:read' } as const;
 
@@ -42,7 +45,8 @@ async function readChanges(
   await runSliced(clock, visibleList().computeChecksum());
 
   const isBehind = (): boolean => store.lastIndex < Since;
-  const waitMs = Math.min(queries.requestedWaitMs(request), isBehind() ? catchUpMs : Infinity);
+  const usualWaitMsMax = resolver.enabled && resolver.generation === undefined ? remoteTokenWaitMs : Infinity;
+  const waitMs = Math.min(queries.requestedWaitMs(request), isBehind() ? catchUpMs : usualWaitMsMax);
   await queries.run(
     { ...request, MaxQueryTime: waitMs * nsPerMs },
     (watch) => {
@@ -65,11 +69,14 @@ class VisibleList {
   readonly #list: TrackedList;
   /** It is undefined if the token may read every entry. */
   readonly #mayRead: ((name: string) => boolean) | undefined;
+  /** The checksum of the empty list. */
+  readonly #base: number;
   /** The checksum at an earlier index. The history leads from there to the current one. */
   #known: { readonly index: number; readonly checksum: number } | undefined;
 
-  private constructor(list: TrackedList, mayRead?: (name: string) => boolean) {
+  private constructor(list: TrackedList, base = 0, mayRead?: (name: string) => boolean) {
     this.#list = list;
+    this.#base = base;
     this.#mayRead = mayRead;
   }
 
@@ -77,9 +84,15 @@ class VisibleList {
   static of(list: TrackedList, authorizer: Authorizer | null, right: (typeof rights)[CatalogListName]): VisibleList {
     if (authorizer === null) return new VisibleList(list);
     const ofList = this.#instances.get(list) ?? new WeakMap<Authorizer, VisibleList>();
-    const visible =
-      ofList.get(authorizer) ??
-      new VisibleList(list, authorizer.mayAll(right) ? undefined : (name) => authorizer.may(right, name));
+    const known = ofList.get(authorizer);
+    if (known !== undefined) return known;
+    const hidesInstances = right === 'service:read' && !authorizer.mayAll('node:read');
+    const base = hidesInstances ? hashOfText(authorizer.describeReadableNodes()) : 0;
+    const visible = new VisibleList(
+      list,
+      base,
+      authorizer.mayAll(right) ? undefined : (name) => authorizer.may(right, name),
+    );
     this.#instances.set(list, ofList.set(authorizer, visible));
     return visible;
   }
@@ -88,7 +101,7 @@ class VisibleList {
   knownChecksum(): number | undefined {
     const list = this.#list;
     const known = this.#known;
-    if (this.#mayRead === undefined) return list.checksum;
+    if (this.#mayRead === undefined) return addHashes(this.#base, [{ hash: list.checksum }]);
     if (known === undefined || !list.hasAllChangesAfter(known.index)) return undefined;
     this.#known = { index: list.index, checksum: addHashes(known.checksum, this.#changesAfter(known.index)) };
     return this.#known.checksum;
@@ -99,7 +112,7 @@ class VisibleList {
     const known = this.knownChecksum();
     if (known !== undefined) return known;
     const { index, entries } = this.#list;
-    const checksum = addHashes(0, yield* filterSliced(entries, ({ entry }) => this.#isVisible(entry.Name)));
+    const checksum = addHashes(this.#base, yield* filterSliced(entries, ({ entry }) => this.#isVisible(entry.Name)));
     this.#known = { index, checksum };
     return checksum;
   }

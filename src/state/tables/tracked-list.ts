@@ -35,6 +35,8 @@ interface Row extends HashedEntry {
   uses: number;
 }
 
+export const hashOfText = (text: string): number => createHash('sha256').update(text).digest().readUIntBE(0, hashBytes);
+
 /** Adds the hashes of entries or changes to a checksum. */
 export const addHashes = (checksum: number, items: readonly { readonly hash: number }[]): number =>
   items.reduce((sum, { hash }) => (sum + hash) % checksumModulus, checksum);
@@ -126,7 +128,4 @@ export class TrackedList {
   }
 }
 
-function hashOf({ Name, Addresses }: ListEntry): number {
-  const text = JSON.stringify([Name, Addresses]);
-  return createHash('sha256').update(text).digest().readUIntBE(0, hashBytes);
-}
+const hashOf = ({ Name, Addresses }: ListEntry): number => hashOfText(JSON.stringify([Name, Addresses]));

@@ -1,4 +1,7 @@
-/** Follows the services that virtual names cover, and the list of all services. Names share one query for each. */
+/**
+ * Follows the services that virtual names cover, and the list of all services. Names share one query for each. The query
+ * of a service does not end when permissions change, so it is started again when the list reports such a change.
+ */
 import type { CheckServiceNode } from '../../model/index.ts';
 import { CatalogList, type CatalogListOptions, type ListUpdate } from '../catalog-list.ts';
 import type { CatalogReader, ReadResult } from '../catalog-reader.ts';
@@ -17,16 +20,18 @@ export interface FirstRead {
 }
 
 interface SharedWatch {
+  readonly datacenter: string;
+  readonly service: string;
   rows: readonly CheckServiceNode[] | undefined;
   readonly listeners: Set<() => void>;
-  readonly stop: AbortController;
+  stop: AbortController;
 }
 
 interface Directory {
   /** It is undefined until the first read. */
   names: ServiceNames | undefined;
   readonly firstRead: Promise<void>;
-  readonly list: Pick<CatalogList, 'isDelayed'>;
+  readonly list: Pick<CatalogList, 'isDelayed' | 'isRefused'>;
 }
 
 /** Receives the services, in lower case, that have appeared or disappeared. At the first read, all have appeared. */
@@ -80,7 +85,8 @@ export class CatalogWatches {
     let onRead: () => void;
     const directory: Directory = { names: undefined, firstRead: new Promise((resolve) => (onRead = resolve)), list };
     this.#directories.set(datacenter, directory);
-    list.follow(this.#signal, ({ added, removed }) => {
+    list.follow(this.#signal, ({ added, removed }, isReset) => {
+      if (isReset) this.#reset(datacenter, list.isRefused);
       const isFirst = directory.names === undefined;
       const names = (directory.names ??= new ServiceNames());
       for (const name of added) names.add(name);
@@ -91,19 +97,41 @@ export class CatalogWatches {
     return directory;
   }
 
+  #reset(datacenter: string, isRefused: boolean): void {
+    this.#catalog.reloadPermissions();
+    this.#catalog.reportRefusal(datacenter, isRefused);
+    for (const watch of [...this.#services.values()].filter((each) => each.datacenter === datacenter)) {
+      watch.stop.abort();
+      watch.stop = new AbortController();
+      if (isRefused) setRows(watch, []);
+      else this.#follow(watch);
+    }
+  }
+
+  /** While the token is refused, only the list tries again, so that many names cause no more requests than one. */
   #startWatch(datacenter: string, service: string, first: FirstRead | undefined): SharedWatch {
-    const watch: SharedWatch = { rows: first?.Nodes, listeners: new Set(), stop: new AbortController() };
-    const { signal } = watch.stop;
-    const request = { Datacenter: datacenter, ServiceName: service };
-    const read = async (index: number): Promise<ReadResult> => {
-      const { Index, Nodes } = await this.#catalog.read('Health.ServiceNodes', request, signal, index);
-      watch.rows = Nodes;
-      for (const listener of watch.listeners) listener();
-      return { index: Index };
-    };
-    if (!this.#signal.aborted) this.#catalog.repeat(datacenter, signal, read, first?.Index);
+    const { isRefused } = this.directoryOf(datacenter).list;
+    const rows = isRefused ? [] : first?.Nodes;
+    const watch: SharedWatch = { datacenter, service, rows, listeners: new Set(), stop: new AbortController() };
+    if (!isRefused) this.#follow(watch, first?.Index);
     return watch;
   }
+
+  #follow(watch: SharedWatch, firstIndex?: number): void {
+    const { signal } = watch.stop;
+    const request = { Datacenter: watch.datacenter, ServiceName: watch.service };
+    const read = async (index: number): Promise<ReadResult> => {
+      const { Index, Nodes } = await this.#catalog.read('Health.ServiceNodes', request, signal, index);
+      setRows(watch, Nodes);
+      return { index: Index };
+    };
+    if (!this.#signal.aborted) this.#catalog.repeat(watch.datacenter, signal, read, firstIndex);
+  }
+}
+
+function setRows(watch: SharedWatch, rows: readonly CheckServiceNode[]): void {
+  watch.rows = rows;
+  for (const listener of watch.listeners) listener();
 }
 
 const lowerCase = (name: string): string => name.toLowerCase();

@@ -8,6 +8,7 @@ import { ServiceCacheGenerations } from '../../../src/agent/cluster/service-cach
 import { LocalState } from '../../../src/agent/local/local-state.ts';
 import type { OwnInstances } from '../../../src/agent/service-view/local-instance-overlay.ts';
 import type { ServiceView } from '../../../src/agent/service-view/service-view.ts';
+import type { TokenPermissions } from '../../../src/agent/service-view/token-permission-cache.ts';
 import { type Config, loadConfig } from '../../../src/config/index.ts';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
 import { RecursorClient } from '../../../src/dns/recursion/recursor-client.ts';
@@ -280,6 +281,7 @@ export const ownNode = () => ({
 export class ViewClient {
   readonly view: ServiceView;
   readonly ownInstances: OwnInstances;
+  readonly permissions: TokenPermissions;
   readonly router: Router;
   readonly cache: AgentCache;
   readonly generations: CacheGeneration;
@@ -324,11 +326,12 @@ export class ViewClient {
     const stateOptions = { checkUpdateIntervalMs: 0, discardCheckOutput: false };
     this.state = new LocalState({ clock, random, options: stateOptions, onDirty: () => undefined });
     this.ownInstances = lookups.ownInstances;
+    this.permissions = lookups.permissions;
     lookups.setLocalHost({
       state: this.state,
       node: ownNode,
       tokenOf: (service) => service.token || token,
-      dnsToken: () => token,
+      dnsToken: () => options.token ?? '',
     });
     this.generations = new CacheGeneration({
       isEnabled: () => true,

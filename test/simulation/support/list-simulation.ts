@@ -171,6 +171,7 @@ export class ListSimulation {
       const reader = new CatalogReader({
         ...common,
         caller: router.caller,
+        permissions: { onChange() {}, reload() {} },
         token: () => (client.sentTokens[at] = client.token),
         dns: () => ({ ...defaultDnsOptions, nodeName: address, datacenter: 'dc1' }),
       });

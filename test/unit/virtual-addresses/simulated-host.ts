@@ -93,6 +93,7 @@ export class SimulatedHost {
       programs: new HostPrograms(this.kernel),
       caller: { call: this.#call } as NamedCaller,
       token: () => 'dns-token',
+      permissions: { onChange() {}, reload() {} },
       dns: () => this.dns,
       memberCount: () => this.memberCount,
       hasOnlyPortolanServers: () => this.servers !== 'Consul',

@@ -201,6 +201,14 @@ export class Authorizer {
     return (this.#default || rules.prefixes.has('')) && all.every((access) => includes(access, requested));
   }
 
+  /** Returns a text that is equal for two authorizers only if they may read the same nodes. */
+  describeReadableNodes(): string {
+    const { exact = [], prefixes = [] } = this.#kinds.get('node') ?? {};
+    const textsOf = (rules: Iterable<readonly [string, Access]>): string[] =>
+      [...rules].map(([name, access]) => `${includes(access, 'read')} ${name}`).sort();
+    return JSON.stringify([this.#default, textsOf(exact), textsOf(prefixes)]);
+  }
+
   /** Returns whether `right` is granted on at least one name. */
   mayAny(right: NameRight): boolean {
     if (this.#default) return true;

@@ -18,7 +18,7 @@ async function cacheWithToken(lifetimeMs = Infinity) {
   const clock = new VirtualClock();
   const expiresAtMs = clock.wallMs() + lifetimeMs;
   const resolve = vi.fn(async () => ({ authorizer, expiresAtMs }));
-  const cache = new TokenPermissionCache({ resolve, ttlMs, clock });
+  const cache = new TokenPermissionCache({ resolve, clock });
   const onChange = vi.fn();
   await cache.check('secret');
   cache.onChange(onChange);

@@ -53,8 +53,8 @@ async function readerOf(prefix: string) {
   const { ID } = await single.call('ACL.PolicySet', { Token: master, Policy });
   const ACLToken = { ...emptyToken, Policies: [{ ID, Name: '' }] };
   const { SecretID, AccessorID } = await single.call('ACL.TokenSet', { Token: master, Create: true, ACLToken });
-  const allow = (name: string) =>
-    single.call('ACL.PolicySet', { Token: master, Policy: { ...Policy, ID, Rules: rulesOf(name) } });
+  const allow = (name: string, more = '') =>
+    single.call('ACL.PolicySet', { Token: master, Policy: { ...Policy, ID, Rules: `${rulesOf(name)} ${more}` } });
   return { token: SecretID, AccessorID, allow };
 }
 
@@ -137,6 +137,18 @@ test('a change of permissions ends a request with the full list, and so does ano
   const last = block(await read(undefined, token), token);
   await single.call('ACL.TokenDelete', { Token: master, TokenID: AccessorID });
   expect(await last()).toBe('ACL not found');
+});
+
+test('a change of the readable nodes causes the full list, and one of other rules does not', async () => {
+  const { token, allow } = await readerOf('web');
+  await register('web');
+  await allow('web', 'node "n1" { policy = "read" }');
+  const first = await read(undefined, token);
+  await allow('web', 'node "n1" { policy = "write" } key "a" { policy = "read" }');
+  expect(textOf(await read(first, token))).toBe('');
+  const reply = block(first, token);
+  await allow('web', 'node "n2" { policy = "read" }');
+  expect(await reply()).toBe('full +web');
 });
 
 test('a caller that has missed more changes than the history has gets the full list', async () => {

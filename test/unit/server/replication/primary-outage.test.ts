@@ -75,6 +75,19 @@ describe('a datacenter without token replication', () => {
     expect(await may(branch, token, 'a')).toBe(false);
   });
 
+  test('a request for the changes of a list ends soon, because no write there shows a change of its token', async () => {
+    const branch = await addBranch('extend-cache', false);
+    const Token = await tokenFor('a');
+    const { Index, Checksum } = await branch.call('Internal.ServiceChanges', { Token, Since: 0, Checksum: 0 });
+    let hasEnded = false;
+    const request = { Token, Since: Index, Checksum, MinQueryIndex: Index };
+    void branch.call('Internal.ServiceChanges', request).then(() => (hasEnded = true));
+    await all.clock.advance(14 * second);
+    expect(hasEnded).toBe(false);
+    await all.clock.advance(2 * second);
+    expect(hasEnded).toBe(true);
+  });
+
   test.each([
     ['extend-cache', { seen: true, unseen: false }],
     ['async-cache', { seen: true, unseen: false }],
