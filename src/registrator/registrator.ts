@@ -2,7 +2,7 @@
 import type { Clock, DockerEngine, EcsAgent, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { RegistrationBackend } from './backend-interface.ts';
 import type { OpenConnections } from './engine/open-connections.ts';
-import type { Explanation } from './explain.ts';
+import type { ContainerExplanation, Explanation } from './explain.ts';
 import type { RegistratorOptions } from './options.ts';
 import type { ConnectionStatus } from './reconcile/connection-status.ts';
 import type { HostPorts } from './reconcile/port-translations.ts';
@@ -72,6 +72,8 @@ export interface Registrator {
    * @throws EngineError if the engine is unreachable or the container does not exist.
    */
   explain(containerRef?: string): Promise<Explanation>;
+  /** Explains the containers that are running or have services. This method sends no request. */
+  trackedContainers(): readonly ContainerExplanation[];
   /** Counts the open TCP connections to the services of a container (by ID or name). It runs a command in the container. */
   countConnections(containerRef: string): Promise<OpenConnections>;
   /**

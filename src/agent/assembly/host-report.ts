@@ -4,6 +4,7 @@ import type { Registrator } from '../../registrator/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
+import { ContainerList } from '../host-report/container-list.ts';
 import { HostReporter } from '../host-report/host-reporter.ts';
 import type { Timeline } from '../local/timeline.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -23,6 +24,7 @@ export function assembleHostReporter(
   },
 ): HostReporter {
   const { registrators, timeline, exits, node } = local;
+  const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';
@@ -36,7 +38,7 @@ export function assembleHostReporter(
       JSON.stringify([
         timeline.index,
         exits.index,
-        registrators.map(({ index }) => index),
+        [...registrators, ...lists].map(({ index }) => index),
         problems.current,
         Math.floor(clock.monotonicMs() / rebuildIntervalMs),
       ]),
@@ -44,7 +46,7 @@ export function assembleHostReporter(
     isSupported: () => hasOnlyPortolanServers(membership),
     build: () =>
       buildReport({
-        registrators,
+        lists,
         exits: exits.current,
         events: timeline.read({ since: 0, container: '' }),
         problems: problems.current,

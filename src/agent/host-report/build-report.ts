@@ -13,7 +13,8 @@ import {
   type TimelineEvent,
 } from '../../model/index.ts';
 import { hostReport, reportedContainer } from '../../model/wire/index.ts';
-import { packDecisions, type Registrator } from '../../registrator/index.ts';
+import { packDecisions } from '../../registrator/index.ts';
+import type { ContainerList } from './container-list.ts';
 
 /** The maximum number of problems. The agent lists the most fundamental ones first. */
 const problemsMax = 20;
@@ -23,7 +24,8 @@ const changesMax = 500;
 const stoppedMax = 50;
 
 interface ReportSources {
-  readonly registrators: readonly Pick<Registrator, 'status' | 'explain'>[];
+  /** One list for each engine. */
+  readonly lists: readonly Pick<ContainerList, 'engine' | 'read'>[];
   readonly exits: readonly ContainerExit[];
   readonly events: readonly TimelineEvent[];
   readonly problems: readonly AgentProblem[];
@@ -34,11 +36,11 @@ export interface PackedReport {
   readonly Decisions: Uint8Array | null;
 }
 
-export async function buildReport({ registrators, exits, events, problems }: ReportSources): Promise<PackedReport> {
-  const engines = await Promise.all(registrators.map(listContainers));
+export async function buildReport({ lists, exits, events, problems }: ReportSources): Promise<PackedReport> {
+  const engines = await Promise.all(lists.map(listContainers));
   const all = engines.flatMap(({ containers }) => containers);
   let frame: HostReport = {
-    isRegistering: registrators.length > 0,
+    isRegistering: lists.length > 0,
     engineErrors: engines.flatMap(({ error }) => (error === undefined ? [] : redactUrls(error, '<hidden>'))),
     containers: [],
     // The final count is not larger, so it needs no more space.
@@ -58,16 +60,16 @@ export async function buildReport({ registrators, exits, events, problems }: Rep
 const sizeOf = (report: HostReport): number => encodeShape(hostReport, report).length;
 
 async function listContainers(
-  registrator: ReportSources['registrators'][number],
+  list: ReportSources['lists'][number],
 ): Promise<{ readonly containers: readonly ReportedContainer[]; readonly error?: string }> {
-  const { engine } = registrator.status();
+  const { engine } = list;
   const failed = (message: string) => ({
     containers: [],
     error: `Cannot list the containers at ${redactUrl(engine.name)}: ${message}`,
   });
   if (engine.state !== 'up') return failed('the agent is not connected');
   try {
-    return { containers: (await registrator.explain()).containers };
+    return { containers: await list.read() };
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
     return failed(error.message);

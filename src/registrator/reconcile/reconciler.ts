@@ -23,7 +23,7 @@ import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';
 import { EngineInspector } from '../engine/inspector.ts';
 import { countOpenConnections, type OpenConnections } from '../engine/open-connections.ts';
-import { explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
+import { type ContainerExplanation, explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
 import type { RegistratorOptions } from '../options.ts';
 import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '../registrator.ts';
 import { type Settings, settingsOf, withQualifiedIds } from '../option-validation.ts';
@@ -235,6 +235,10 @@ class Reconciler implements Registrator {
       },
       containerRef,
     );
+  }
+
+  trackedContainers(): readonly ContainerExplanation[] {
+    return [...this.#records.values()].flatMap(({ explanation }) => explanation ?? []);
   }
 
   async countConnections(containerRef: string): Promise<OpenConnections> {

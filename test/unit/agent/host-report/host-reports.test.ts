@@ -2,6 +2,7 @@
 import { deflateRawSync } from 'node:zlib';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
+import { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
 import { portolanVersion, portolanVersionTag } from '../../../../src/lib/index.ts';
 import {
@@ -196,8 +197,13 @@ test.each([
   ['its error', { name: 'unix:///docker.sock', state: 'up' }],
 ])('a report does not contain the password that an engine has in %s', async (_, engine) => {
   const error = new EngineError('proxy http://ci:s3cret@proxy.example refused the request', 502);
-  const registrator = { status: () => ({ engine }), explain: () => Promise.reject(error) } as unknown as Registrator;
-  const { Report } = await buildReport({ registrators: [registrator], exits: [], events: [], problems: [] });
+  const registrator = {
+    status: () => ({ engine }),
+    trackedContainers: () => [],
+    explain: () => Promise.reject(error),
+  } as unknown as Registrator;
+  const lists = [new ContainerList(registrator, single.clock)];
+  const { Report } = await buildReport({ lists, exits: [], events: [], problems: [] });
   expect(Report.engineErrors).toEqual([expect.stringContaining('.example')]);
   expect(JSON.stringify(Report)).not.toContain('s3cret');
 });

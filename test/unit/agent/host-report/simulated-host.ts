@@ -1,10 +1,11 @@
 /** A host whose reporter sends to an in-memory server through the wire format, with containers of a typical size. */
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
+import type { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
 import { HostReporter } from '../../../../src/agent/host-report/host-reporter.ts';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import type { AgentProblem, NamedCaller, TimelineEvent } from '../../../../src/model/index.ts';
 import { callShapes } from '../../../../src/model/wire/index.ts';
-import type { ContainerExplanation, Registrator } from '../../../../src/registrator/index.ts';
+import type { ContainerExplanation } from '../../../../src/registrator/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { noopLogger, type SingleServer } from '../../../helpers/sim/single-server.ts';
 
@@ -82,10 +83,8 @@ export class SimulatedHost {
 
   build(): ReturnType<typeof buildReport> {
     const { containers, problems } = this;
-    const registrator = {
-      status: () => ({ engine: { name: 'unix:///docker.sock', state: 'up' } }),
-      explain: () => Promise.resolve({ engine: '', containers }),
-    } as unknown as Registrator;
+    const engine = { name: 'unix:///docker.sock', state: 'up' } as ContainerList['engine'];
+    const list = { engine, read: () => Promise.resolve(containers) };
     const events = containers.flatMap(({ services, name: container }) =>
       services.map(({ id, name }): TimelineEvent => ({
         index: 1,
@@ -98,6 +97,6 @@ export class SimulatedHost {
         output: 'the output of a check',
       })),
     );
-    return buildReport({ registrators: [registrator], exits: [], events, problems });
+    return buildReport({ lists: [list], exits: [], events, problems });
   }
 }

@@ -1,0 +1,74 @@
+/**
+ * Gives the host report an engine's containers. A list of all of them is expensive for an engine that has thousands of
+ * stopped ones, so it is reused for a few seconds. The containers that the registrator tracks are always current.
+ */
+import { type Clock, EngineError } from '../../interfaces/index.ts';
+import type { ContainerExplanation, Registrator } from '../../registrator/index.ts';
+
+/** How long a list is reused, in ms. A container that has never run, or was removed after its stop, is this late. */
+const reuseMs = 5000;
+/** If more containers than this have ended since the last report, a new list is cheaper than their inspection. */
+const inspectionsMax = 3;
+
+type Source = Pick<Registrator, 'status' | 'explain' | 'trackedContainers'>;
+
+export class ContainerList {
+  readonly #registrator: Source;
+  readonly #clock: Clock;
+  #containers = new Map<string, ContainerExplanation>();
+  #trackedIds: readonly string[] = [];
+  #listedAtMs = Number.NEGATIVE_INFINITY;
+  #wasReused = false;
+  #renewals = 0;
+
+  constructor(registrator: Source, clock: Clock) {
+    this.#registrator = registrator;
+    this.#clock = clock;
+  }
+
+  /** Increases when a list that was reused expires, because the report may then lack a change. */
+  get index(): number {
+    return this.#renewals + Number(this.#wasReused && this.#hasExpired());
+  }
+
+  get engine(): ReturnType<Source['status']>['engine'] {
+    return this.#registrator.status().engine;
+  }
+
+  /** Returns the containers, sorted by name. @throws EngineError if the engine does not respond. */
+  async read(): Promise<readonly ContainerExplanation[]> {
+    const tracked = this.#registrator.trackedContainers();
+    const trackedIds = new Set(tracked.map(({ id }) => id));
+    const endedIds = this.#trackedIds.filter((id) => !trackedIds.has(id));
+    if (this.#hasExpired() || endedIds.length > inspectionsMax) await this.#list();
+    else {
+      this.#wasReused = true;
+      for (const container of tracked) this.#containers.set(container.id, container);
+      for (const id of endedIds) await this.#inspect(id);
+    }
+    this.#trackedIds = [...trackedIds];
+    return [...this.#containers.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  #hasExpired(): boolean {
+    return this.#clock.monotonicMs() - this.#listedAtMs >= reuseMs;
+  }
+
+  async #list(): Promise<void> {
+    const startMs = this.#clock.monotonicMs();
+    const { containers } = await this.#registrator.explain();
+    this.#renewals = this.index;
+    this.#containers = new Map(containers.map((container) => [container.id, container]));
+    this.#listedAtMs = startMs;
+    this.#wasReused = false;
+  }
+
+  async #inspect(id: string): Promise<void> {
+    try {
+      this.#containers.set(id, (await this.#registrator.explain(id)).containers[0]!);
+    } catch (error) {
+      if (!(error instanceof EngineError) || error.statusCode !== 404) throw error;
+      this.#containers.delete(id);
+    }
+  }
+}
