@@ -151,8 +151,7 @@ describe.each([
 
 test("with Consul's servers, a lookup that finds a change of permissions passes it on to the calls", async () => {
   const { cluster, token, targetsAfter, lookUp } = await start('client', { hasPortolanServers: false });
-  // A write makes the next lookup go to a server, so the view's entry and the cached token expire at different times.
-  await cluster.clock.advance(tokenTtlMs / 2);
+  // This reply renews the view's entry, so that the entry expires about 15 s before the cached token does.
   await cluster.register('green', 1, { output: 'changed' });
   await cluster.clock.advance(tokenTtlMs * 0.9);
   await token.setRules(withoutGreen);
