@@ -16,7 +16,7 @@ export class ContainerList {
   readonly #registrator: Source;
   readonly #clock: Clock;
   #containers = new Map<string, ContainerExplanation>();
-  #trackedIds: readonly string[] = [];
+  #tracked: readonly ContainerExplanation[] = [];
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #wasReused = false;
   #renewals = 0;
@@ -39,14 +39,14 @@ export class ContainerList {
   async read(): Promise<readonly ContainerExplanation[]> {
     const tracked = this.#registrator.trackedContainers();
     const trackedIds = new Set(tracked.map(({ id }) => id));
-    const endedIds = this.#trackedIds.filter((id) => !trackedIds.has(id));
-    if (this.#hasExpired() || endedIds.length > inspectionsMax) await this.#list();
+    const ended = this.#tracked.filter(({ id }) => !trackedIds.has(id));
+    if (this.#hasExpired() || ended.length > inspectionsMax) await this.#list();
     else {
       this.#wasReused = true;
       for (const container of tracked) this.#containers.set(container.id, container);
-      for (const id of endedIds) await this.#inspect(id);
+      for (const container of ended) await this.#inspect(container);
     }
-    this.#trackedIds = [...trackedIds];
+    this.#tracked = tracked;
     return [...this.#containers.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -63,12 +63,14 @@ export class ContainerList {
     this.#wasReused = false;
   }
 
-  async #inspect(id: string): Promise<void> {
+  /** An ECS task does not find a container by its short ID. The name may now be that of a replacement. */
+  async #inspect({ id, name }: ContainerExplanation): Promise<void> {
+    this.#containers.delete(id);
     try {
-      this.#containers.set(id, (await this.#registrator.explain(id)).containers[0]!);
+      for (const container of (await this.#registrator.explain(name)).containers)
+        this.#containers.set(container.id, container);
     } catch (error) {
       if (!(error instanceof EngineError) || error.statusCode !== 404) throw error;
-      this.#containers.delete(id);
     }
   }
 }

@@ -51,6 +51,15 @@ test('containers that start or are removed show at once, without another list', 
   expect([await read(), listings()]).toEqual([['new running'], before]);
 });
 
+test('a container that is replaced under its name shows once', async () => {
+  const old = host.run('web');
+  await read();
+  host.engine.stop(old);
+  host.engine.remove(old);
+  host.run('web');
+  expect(await read()).toEqual(['web running']);
+});
+
 test('many containers that have stopped are listed instead of inspected', async () => {
   const ids = ['a', 'b', 'c', 'd'].map((name) => host.run(name));
   await read();
