@@ -192,7 +192,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "A healthy instance accepts no connection from {{ $labels.instance }}"
-          description: A firewall probably blocks the path. `portolan doctor` names the instance and the rule to add.
+          description: Connections are refused or get no response. `portolan doctor` names the instance, and `portolan doctor NAME -from CONTAINER` finds the cause.
       - alert: PortolanRegistrationFails
         expr: rate(consul_registrator_error[5m]) > 0
         for: 10m

@@ -22,6 +22,8 @@ const unansweredMsMin = 5000;
 const ageErrorSeconds = 2;
 /** The number of ports that a problem lists. A port scan would produce thousands. */
 const listedPortsMax = 5;
+/** The number of hosts in maintenance mode that a problem lists. */
+const listedNodesMax = 3;
 
 export interface FailedCallsOptions {
   readonly nft: Nft;
@@ -93,6 +95,7 @@ export class FailedCalls {
     const details = [
       ...new Set(name.instances?.map(({ excluded }) => excluded)),
       served.length > 0 ? `It serves only ${portsText(served)}.` : '',
+      ...name.nodesInMaintenance.slice(0, listedNodesMax).map((node) => `Its host ${node} is in maintenance mode.`),
       served.length === 0 && name.lastNodes.length > 0 ? `It last ran on ${name.lastNodes.join(', ')}.` : '',
     ];
     const cause = [`Programs on this host call ${subject} on ${portsText(missing)}, but it ${state}.`, ...details];
@@ -149,16 +152,12 @@ export class FailedCalls {
 
   #unreachableInstance(name: WatchedName, { id, node, target }: VirtualInstance): ProblemReport {
     const subject = this.#subjectOf(name);
-    const port = target.split(':')[1]!;
-    const rule =
-      node === this.#options.dns().nodeName
-        ? `A firewall on this host may block its containers. With ufw, run "ufw allow proto tcp from 172.16.0.0/12 to any port ${port}". For an instance on a bridge network, check the chain DOCKER-USER instead.`
-        : `Allow TCP from this host to port ${port} of ${node} in the security group or firewall. With ufw, run "ufw route allow proto tcp from THIS_HOST" there for a container on a bridge network, and otherwise "ufw allow proto tcp from THIS_HOST to any port ${port}". If only containers fail, check this host's chains DOCKER-USER and FORWARD.`;
     return {
       code: 'instance_unreachable',
       subject: target,
-      cause: `The instance ${id} of ${subject} on ${node} is healthy, but ${target} accepts no connection from this host.`,
-      remedy: `${rule} "portolan doctor ${doctorArgumentOf(name, subject)}" tries each instance.`,
+      cause: `The instance ${id} of ${subject} on ${node} passes its checks, but connections from this host to ${target} are refused or get no response.`,
+      // The kernel's sets do not tell a refusal from a timeout, so only a test can name the cause.
+      remedy: `To find the cause, run "portolan doctor ${doctorArgumentOf(name, subject)} -from CONTAINER" on this host, with a container that calls it.`,
     };
   }
 

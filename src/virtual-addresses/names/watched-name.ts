@@ -5,7 +5,7 @@
 import { type DnsOptions, endpointsOf, type VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
 import { belongsTo } from '../../lib/index.ts';
-import { type CheckServiceNode, type VirtualInstance } from '../../model/index.ts';
+import { type CheckServiceNode, nodeMaintenanceCheckId, type VirtualInstance } from '../../model/index.ts';
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
@@ -45,6 +45,8 @@ export class WatchedName {
   isRegistered = false;
   /** The nodes of the targets that the name had last. */
   lastNodes: readonly string[] = [];
+  /** The nodes that have an instance of the name and are in maintenance mode. */
+  nodesInMaintenance: readonly string[] = [];
   readonly #context: NameContext;
   /** It exists only while the name has instances. */
   #lastResort: LastResort | undefined;
@@ -135,6 +137,10 @@ export class WatchedName {
     const selection = select(isRead ? candidates : [...candidates, ...inherited.filter(isRemote)], facts);
 
     this.isRegistered = instances.length > 0;
+    const inMaintenance = instances.filter(({ Checks }) =>
+      Checks.some(({ CheckID }) => CheckID === nodeMaintenanceCheckId),
+    );
+    this.nodesInMaintenance = [...new Set(inMaintenance.map(({ Node }) => Node.Node))];
     this.routes = isRead && !this.isRegistered ? noRoutes : selection.routes;
     if (isRead) this.instances = selection.instances;
     const nodes = selection.instances.filter(({ excluded }) => excluded === '').map(({ node }) => node);

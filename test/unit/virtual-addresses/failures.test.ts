@@ -285,6 +285,16 @@ describe('failed calls', () => {
     expect(host.problems.current).toEqual([]);
   });
 
+  test('that problem names a host in maintenance mode', async () => {
+    const Check = { CheckID: '_node_maintenance', Name: 'Node Maintenance Mode', Status: 'critical' };
+    await host.single.call('Catalog.Register', { Node: 'node-10.0.0.1', Address: '10.0.0.1', Check } as never);
+    host.kernel.observe('refused', `${address} . tcp . 5432`);
+    await host.clock.advance(12_000);
+    expect(host.problems.current).toMatchObject([
+      { cause: expect.stringContaining('has no usable instance. Its host node-10.0.0.1 is in maintenance mode.') },
+    ]);
+  });
+
   test('earlier refusals are no problem once the name has an instance', async () => {
     host.kernel.observe('refused', `${address} . tcp . 5432`);
     await host.clock.advance(12_000);
@@ -301,12 +311,16 @@ describe('failed calls', () => {
     ]);
   });
 
-  test('a healthy instance that answers no attempt is reported with a firewall rule, until it answers', async () => {
+  test('a healthy instance that answers no attempt is reported with the command that finds the cause, until it answers', async () => {
     const number = host.kernel.numberOf('10.0.0.1:3000');
     host.kernel.observe('attempted', number);
     await host.clock.advance(22_000);
     expect(host.problems.current).toMatchObject([
-      { code: 'instance_unreachable', subject: '10.0.0.1:3000', remedy: expect.stringContaining('to any port 3000') },
+      {
+        code: 'instance_unreachable',
+        subject: '10.0.0.1:3000',
+        remedy: expect.stringMatching(/^To find the cause, run "portolan doctor db.virtual.consul -from CONTAINER"/),
+      },
     ]);
     host.kernel.observe('replied', number);
     await host.clock.advance(2000);
