@@ -1,6 +1,8 @@
 /** Decides whether a service as a whole is available. The web UI, `top` and `ps` all show this result. */
-import type { CheckServiceNode } from '../model/index.ts';
-import type { State } from './health-states.ts';
+import { nameSubject } from '../interfaces/index.ts';
+import { mayBelongTo } from '../lib/index.ts';
+import type { AgentProblem, CheckServiceNode, VirtualAddress } from '../model/index.ts';
+import { isHealthy, type State } from './health-states.ts';
 import { healthOf } from './instance-health.ts';
 
 /** The name of each state of a service, with problems first. */
@@ -52,4 +54,32 @@ export function availabilityOfInstances(instances: readonly CheckServiceNode[]):
     stopping: of('stopping'),
     unchecked: of('unchecked'),
   });
+}
+
+/** Returns the services to which calls from the agent's host fail, as its problems report. */
+export function servicesWithFailedCalls(
+  problems: readonly Pick<AgentProblem, 'code' | 'subject'>[],
+  addresses: readonly VirtualAddress[],
+): readonly string[] {
+  const subjects = new Set(problems.filter(isAboutCalls).map(({ subject }) => subject));
+  return addresses
+    .filter(({ name, project, instances }) =>
+      [nameSubject(name, project), ...(instances ?? []).map(({ target }) => target)].some((it) => subjects.has(it)),
+    )
+    .map(({ service }) => service);
+}
+
+export const isAboutCalls = ({ code }: Pick<AgentProblem, 'code'>): boolean =>
+  code === 'instance_unreachable' || code === 'name_without_instance';
+
+export const failedCallsText = 'Calls from this host fail';
+
+/** Returns the availability that replaces a healthy one, because real calls are better evidence than checks. */
+export function degradedByCalls(
+  service: string,
+  { state, detail }: Availability,
+  failing: readonly string[],
+): Availability | undefined {
+  const isDegraded = isHealthy(state) && failing.some((name) => mayBelongTo(name, service));
+  return isDegraded ? { state: 'warning', label: availabilityNames.warning, detail } : undefined;
 }

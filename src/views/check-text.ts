@@ -28,7 +28,8 @@ export function summarizeOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'O
 /** Returns a check's output as one line. A command often prints its cause last, as curl does after its progress meter. */
 export function quoteOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'>): string {
   const isSummarized = check.Output.startsWith('HTTP ') || check.Output.trim() === '';
-  const text = (isSummarized ? summarizeOutput(check) : check.Output)
+  const [, method, path] = /^HTTP (\w+) \w+:\/\/[^/\s]+(\/[^?\s]*)\S*: \d{3} /.exec(check.Output) ?? [];
+  const text = (isSummarized ? `${summarizeOutput(check)}${path ? ` for ${method} ${path}` : ''}` : check.Output)
     .trim()
     .replaceAll(/\s+/g, (space) => (space.includes('\n') ? '; ' : ' '));
   return text.length > 2 * quotedLength ? `${text.slice(0, quotedLength)} … ${text.slice(-quotedLength)}` : text;

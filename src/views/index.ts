@@ -31,7 +31,14 @@ export { separateVolumeFindings } from './findings/separate-volume-findings.ts';
 export { calledNamesOf, sharedNameFindings } from './findings/shared-name-findings.ts';
 export { connectionAdvice } from './connection-advice.ts';
 export { describeVirtualAddress, describeVirtualAddresses, virtualNameOf } from './virtual-address-text.ts';
-export { availabilityNames, availabilityOfInstances } from './availability.ts';
+export {
+  availabilityNames,
+  availabilityOfInstances,
+  degradedByCalls,
+  failedCallsText,
+  isAboutCalls,
+  servicesWithFailedCalls,
+} from './availability.ts';
 export { checkTypeName, summarizeOutput } from './check-text.ts';
 export { absenceFindings } from './findings/absence-findings.ts';
 export { exitFindings } from './findings/container-findings.ts';

@@ -1,6 +1,12 @@
 /** Builds the rows of the service list from the catalog summary and the failing checks. */
 import type { ReceivedHostReport, ServiceSummary } from '../model/index.ts';
-import { type Availability, availabilityNames, availabilityOf } from './availability.ts';
+import {
+  type Availability,
+  availabilityNames,
+  availabilityOf,
+  degradedByCalls,
+  failedCallsText,
+} from './availability.ts';
 import { type FailingChecks, groupBy } from './failing-checks.ts';
 import { containerFindings } from './findings/container-findings.ts';
 import type { ContainerFinding } from './findings/finding.ts';
@@ -20,11 +26,13 @@ export interface ServiceRow extends Availability {
 /**
  * Returns the rows with problems first.
  * @param reports They add the services that have no instance because a container has failed or is not registered.
+ * @param withFailedCalls The services to which calls from the agent's host fail.
  */
 export function serviceRows(
   services: readonly ServiceSummary[],
   failing: FailingChecks,
   reports: readonly ReceivedHostReport[] = [],
+  withFailedCalls: readonly string[] = [],
 ): readonly ServiceRow[] {
   const byService = groupBy(failing.instances, ({ service }) => service);
   const rows = services.map((service): ServiceRow => {
@@ -38,13 +46,14 @@ export function serviceRows(
     const worst = failures.find(({ state }) => state === worstState);
     // If none of the service's own checks explains its state, the cause is a node check.
     const line = worst === undefined ? describeFailingNodes(service) : `${worst.node}: ${worst.line || worst.label}`;
+    const degraded = degradedByCalls(Name, availability, withFailedCalls);
     return {
-      ...availability,
+      ...(degraded ?? availability),
       name: Name,
       tags: Tags,
       instances: Instances,
       placement: `${Instances.toLocaleString('en')} on ${count(Nodes, 'node')}`,
-      line: isHealthy(availability.state) ? '' : line,
+      line: degraded ? failedCallsText : isHealthy(availability.state) ? '' : line,
     };
   });
   return [...missingServiceRows(services, reports), ...rows].sort((a, b) => bySeverity(a.state, b.state));

@@ -195,6 +195,27 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await api('PUT', '/v1/catalog/deregister', { Node: 'turner' });
   });
 
+  test('a healthy service is degraded while the banner says that calls to it fail', async () => {
+    await api('PUT', '/v1/catalog/register', {
+      ...{ Node: 'deaf', Address: '10.9.9.7', Service: { Service: 'api', Port: 1 } },
+      Check: { CheckID: 'c', Name: 'c', Status: 'passing', ServiceID: 'api' },
+    });
+    const target = '10.9.9.7:1';
+    const problems = [{ code: 'instance_unreachable', severity: 'warning', title: 'Unreachable', subject: target }];
+    const name = { name: 'api.virtual.consul', service: 'api', datacenter: 'dc1', connections: 1 };
+    const addresses = [{ ...name, instances: [{ target, excluded: '' }] }];
+    await page.route('**/v1/agent/problems*', (route) => route.fulfill({ json: { problems } }));
+    await page.route('**/v1/agent/virtual-addresses*', (route) =>
+      route.fulfill({ json: { enabled: true, addresses } }),
+    );
+    onTestFinished(async () => {
+      await page.unrouteAll({ behavior: 'wait' });
+      await api('PUT', '/v1/catalog/deregister', { Node: 'deaf' });
+    });
+    await page.goto(`${base}/ui/dc1/services/api`);
+    await page.getByText('degraded: 1 of 1 instance is healthy. Calls from this host fail.').waitFor();
+  });
+
   test('text typed immediately after the / shortcut goes into the search field', async () => {
     await page.goto(`${base}/ui/dc1/services`);
     await page.getByText('services have no check').waitFor();

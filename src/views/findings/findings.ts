@@ -56,10 +56,13 @@ export function findingsOf(
     ...separateVolumeFindings(instances),
     ...mixedImageFindings(instances, reports),
   ];
+  const inLoop = new Set(ofInstances.filter(({ code }) => code === 'restart_loop').map(keyOf));
   return criticalFirst(
-    [...ofContainers, ...ofInstances, ...ofNames].map((finding) =>
-      isCovered(finding) ? { ...finding, severity: 'warning' } : finding,
-    ),
+    [
+      ...ofContainers.filter((it) => it.code !== 'container_crashes_repeatedly' || !inLoop.has(keyOf(it))),
+      ...ofInstances,
+      ...ofNames,
+    ].map((finding) => (isCovered(finding) ? { ...finding, severity: 'warning' } : finding)),
   );
 }
 

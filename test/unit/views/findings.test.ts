@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { stateNotePrefixes } from '../../../src/lib/index.ts';
 import type { ReceivedHostReport } from '../../../src/model/index.ts';
 import { absenceFindings, findingsOf, type Instance, nodeRows } from '../../../src/views/index.ts';
 
@@ -100,4 +101,15 @@ test.each([
   const second = { ...running, id: 'b', image, services: [{ id: 'second', name: 'web-80' }] };
   const containers = [{ ...running, image: 'web:1' }, second];
   expect(codesOf([exact, suffixed], { containers })).toEqual(codes.map((code) => `warning ${code}`));
+});
+
+test('a restart loop is not also reported as repeated crashes', () => {
+  const looping = instance('critical', `${stateNotePrefixes.restartLoop} 5 starts`);
+  const Checks = [{ ...looping.Checks[0]!, CheckID: `service:${service.id}:container` }];
+  expect(codesOf([{ ...looping, Checks }], { exits: [{ ...crash, crashes: 51 }] })).toEqual(['critical restart_loop']);
+});
+
+test('a failing HTTP check is quoted with its path, and without its query', () => {
+  const failing = instance('critical', 'HTTP GET http://172.17.0.2:80/helth?key=s3cret: 404 Not Found Output: x');
+  expect(findingsOf([failing], [report({})], nowMs)[0]!.cause).toMatch(/: 404 Not Found for GET \/helth\.$/);
 });

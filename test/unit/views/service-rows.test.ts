@@ -2,7 +2,12 @@
 import { expect, test } from 'vitest';
 import { runSync } from '../../../src/lib/index.ts';
 import { type CheckServiceNode, summarizeServiceSliced } from '../../../src/model/index.ts';
-import { availabilityOfInstances, failingChecks, serviceRows } from '../../../src/views/index.ts';
+import {
+  availabilityOfInstances,
+  failingChecks,
+  serviceRows,
+  servicesWithFailedCalls,
+} from '../../../src/views/index.ts';
 
 type Kind = 'passing' | 'warning' | 'critical' | 'unchecked' | 'drained' | 'node down';
 
@@ -48,4 +53,17 @@ test("only the service's own nodes are named as failing", () => {
 
 test("the servers' own service is available without a check of its own", () => {
   expect(rowOf(['unchecked'], 'consul').label).toBe('available');
+});
+
+test.each([
+  ['instance_unreachable', '10.0.0.2:56000', 'degraded'],
+  ['name_without_instance', 'web of the project shop', 'degraded'],
+  ['instance_unreachable', '10.0.0.3:56000', 'available'],
+  ['memory_low', '10.0.0.2:56000', 'available'],
+] as const)('beside the problem %s about %s, a healthy service is %s', (code, subject, label) => {
+  const addresses = [{ name: 'web', project: 'shop', service: 'shop-web', instances: [{ target: '10.0.0.2:56000' }] }];
+  const summary = runSync(summarizeServiceSliced([instance('passing', 0, 'shop-web')]));
+  const failing = servicesWithFailedCalls([{ code, subject }], addresses as never);
+  const line = label === 'degraded' ? 'Calls from this host fail' : '';
+  expect(serviceRows([summary], failingChecks([]), [], failing)).toMatchObject([{ label, line }]);
 });

@@ -6,6 +6,8 @@ import {
   absenceFindings,
   availabilityOfInstances,
   containerOfInstance,
+  degradedByCalls,
+  failedCallsText,
   findingsOf,
   shortImage,
   bySeverity,
@@ -23,6 +25,7 @@ import { Empty, Loading } from '../../components/data-states.tsx';
 import { age, clock, now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { StatusIcon } from '../../components/status-icon.tsx';
+import { useServicesWithFailedCalls } from '../../data/failed-calls.ts';
 import { type HostReports, useHostReports } from '../../data/host-reports.ts';
 import { datacenter, pageUrl } from '../../router.ts';
 import { Clauses } from '../catalog/count-summary.tsx';
@@ -137,7 +140,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
       <div class="list">
         <div class="title">
           <h1 class="service-name">{name}</h1>
-          <Summary instances={instances} />
+          <Summary name={name} instances={instances} />
           <p class="facts">
             <span>{describeSources(data)}</span>
           </p>
@@ -171,16 +174,20 @@ function describeSources(instances: readonly CheckServiceNode[]): string {
   return `Registered ${sources.length > 0 ? `by ${formatList(sources)}` : 'through the API or a configuration file'}`;
 }
 
-function Summary({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
+function Summary({ name, instances }: { readonly name: string; readonly instances: readonly Instance[] }): JSX.Element {
   const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
   const [all, unchecked] = [instances.length, of('unchecked')];
   const healthy = of('passing') + unchecked;
-  const availability = availabilityOfInstances(instances);
-  if (unchecked === all) return <p class="summary">{count(all, 'instance has', 'instances have')} no health check.</p>;
+  const byChecks = availabilityOfInstances(instances);
+  const degraded = degradedByCalls(name, byChecks, useServicesWithFailedCalls());
+  const availability = degraded ?? byChecks;
+  if (unchecked === all && degraded === undefined)
+    return <p class="summary">{count(all, 'instance has', 'instances have')} no health check.</p>;
   return (
     <p class="summary">
       <StatusIcon state={availability.state} /> <HealthLabel {...availability} />: {healthy.toLocaleString('en')} of{' '}
       {count(all, 'instance')} {healthy === 1 || all === 1 ? 'is' : 'are'} healthy.{' '}
+      {degraded && <b class="warn">{failedCallsText}. </b>}
       <Clauses
         clauses={[
           { number: of('critical'), one: 'is critical', many: 'are critical', tone: 'crit' },

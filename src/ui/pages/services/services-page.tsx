@@ -11,6 +11,7 @@ import { Empty } from '../../components/data-states.tsx';
 import { announceThrottled } from '../../components/live-region.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { useFailingChecks, useSummaryWithChecks } from '../../data/catalog-summary.ts';
+import { useServicesWithFailedCalls } from '../../data/failed-calls.ts';
 import { useHostReports } from '../../data/host-reports.ts';
 import { usePolled } from '../../data/live-query.ts';
 import { useNodeList } from '../../data/members.ts';
@@ -75,7 +76,11 @@ function ServicesAndNodes({ title, data }: { readonly title: string; readonly da
 function Services({ title, data }: { readonly title: string; readonly data: SummaryView }): JSX.Element {
   const failing = useFailingChecks();
   const { reports, gap } = useHostReports(['problems', ''], data);
-  const services = useMemo(() => serviceRows(data.Services, failing, reports), [data, failing, reports]);
+  const withFailedCalls = useServicesWithFailedCalls();
+  const services = useMemo(
+    () => serviceRows(data.Services, failing, reports, withFailedCalls),
+    [data, failing, reports, withFailedCalls],
+  );
   const filter = filterText();
   const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
   const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
