@@ -220,6 +220,7 @@ class RunningAgent {
       },
       sync: { pause: () => local.sync.pause(), resume: () => local.sync.resume() },
       onUserEvent: (message) => local.events.receive(message),
+      onQuery: (query) => local.listeners.receive(query),
     });
     const local: LocalComponents = assembleLocal(context, cluster);
     telemetry.system.addCollector(() => setHealthGauges(context, cluster, local));

@@ -89,6 +89,9 @@ const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/registrator/': agentRead,
   '/v1/agent/timeline': agentRead,
   '/v1/agent/container-logs/': agentWrite,
+  '/v1/internal/ui/listeners': (_, authorizer, { query }) => {
+    if (!authorizer.may('agent:read', query.get('node'))) throw permissionDenied();
+  },
   '/v1/agent/join/': agentWrite,
   '/v1/agent/leave': agentWrite,
   '/v1/agent/force-leave/': (_, authorizer) => {

@@ -4,7 +4,7 @@
  */
 import type { RegistratorConfig } from '../config/index.ts';
 import type { ContainerLogs, LogLevel, ResponseMemory } from '../interfaces/index.ts';
-import type { Indexed } from '../lib/index.ts';
+import type { Indexed, ListeningSockets } from '../lib/index.ts';
 import type {
   AgentProblem,
   CheckDefinition,
@@ -205,6 +205,8 @@ export interface AgentApi {
   connectivityProblems(): readonly AgentProblem[];
   /** Undefined unless virtual addresses are enabled. */
   readonly virtualAddresses?: { status(): Promise<readonly VirtualAddress[]> } | undefined;
+  /** Asks the agent of a node what the container of one of its services listens on. */
+  readonly listeners?: { ask(node: string, serviceId: string): Promise<ListeningSockets> } | undefined;
   members(options: { readonly wan: boolean }): readonly Member[];
   /** Services of this agent by ID (the server's own `consul` service is not among them). */
   services(): LocalRecords<NodeService>;

@@ -47,6 +47,20 @@ export interface DockerEngine {
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult>;
   /** Returns the last `lines` log lines of a container. The caller limits the duration with `signal`. */
   logs?(container: string, lines: number, signal: AbortSignal): Promise<ContainerLogs>;
+  /**
+   * Runs a command in a short-lived container of the agent's image, without privileges, and returns its output.
+   * @throws EngineError, an Error if the engine lacks that image, or the reason of `signal`.
+   */
+  runHelper?(helper: HelperContainer, signal: AbortSignal): Promise<readonly LogLine[]>;
+}
+
+export interface HelperContainer {
+  readonly argv: readonly string[];
+  /** The network and resolver settings, as in `HostConfig`. */
+  readonly hostConfig: Readonly<Record<string, unknown>>;
+  /** The networks to attach in addition to that of `NetworkMode`. */
+  readonly networks?: readonly string[];
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 export interface ContainerLogs {
@@ -186,6 +200,7 @@ export interface ContainerInspect {
     readonly DnsOptions?: readonly string[] | null;
     readonly DnsSearch?: readonly string[] | null;
     readonly ExtraHosts?: readonly string[] | null;
+    readonly Links?: readonly string[] | null;
     readonly PidMode?: string;
     readonly UsernsMode?: string;
     readonly Privileged?: boolean;

@@ -70,3 +70,4 @@ export {
   forEachSliced,
 } from './async/time-slice.ts';
 export { type EngineMount, isDataMount } from './data-mounts.ts';
+export * from './socket-table.ts';

@@ -3,6 +3,7 @@ export type { CatalogInstance, RegisteredService, IdOwners, RegistrationBackend 
 export { groupByCause, type Cause, causeKey, compare, type Comparison, type Difference } from './compare/compare.ts';
 export { managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from './mapping/checks/checks.ts';
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
+export { readListeningSockets } from './engine/listening-sockets.ts';
 export type { OpenConnections } from './engine/open-connections.ts';
 export { type ContainerFacts, shortId } from './engine/container-facts.ts';
 export { isTrue, variablesOf } from './labels/parse.ts';

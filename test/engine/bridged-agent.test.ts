@@ -93,7 +93,9 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     await pollCommand('the service', async () => (await askOther('health/service/db?passing')).startsWith('[{'));
     const doctor = (port: number): Promise<string> =>
       machine.sh(`docker exec portolan portolan doctor db:${port} -from app && echo 'code 0' || echo "code $?"`);
-    expect(await doctor(80)).toMatch(/^Calls to db reach the container db without the agent\.[^]*code 0$/);
-    expect(await doctor(9999)).toMatch(/^Calls to db fail:[^]*:9999 is refused[^]*code 1$/);
+    expect(await doctor(80)).toMatch(/^Connections to db reach the container db without the agent\.[^]*code 0$/);
+    expect(await doctor(9999)).toMatch(
+      /^Calls to db fail:[^]*:9999 is refused[^]*db listens on \S+:80, and not on port 9999[^]*code 1$/,
+    );
   });
 });

@@ -89,11 +89,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
 
     await cause.repair?.(scene, ...advice);
     await deployment.until(`a call to ${repairedCall}`, () => callWorks(from, repairedCall));
-    await untilSays(
-      ['doctor', repairedCall, '-from', from],
-      0,
-      /^(?:No problems found\. )?Calls to \S+ reach 1 of 1 instance\./,
-    );
+    await untilSays(['doctor', repairedCall, '-from', from], 0, /^Connections to \S+ reach 1 of 1 instance\./);
   }
 
   beforeAll(async () => {
@@ -133,13 +129,13 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     const remains = (): Promise<string> => hostA.sh('docker ps -aq; docker volume ls -q');
     const before = await remains();
     const { code, output } = await cli(['doctor', 'redis://app:s3cret@db:6379/0'], hostA);
-    expect([code, output]).toEqual([0, expect.stringMatching(/^Calls to db reach 1 of 1 instance\./)]);
-    expect(output).toMatch(/In the container shop-web-\d+, db resolves to 198\.\S+ Connections: \S+:6379 connected/);
+    expect([code, output]).toEqual([0, expect.stringMatching(/^Connections to db reach 1 of 1 instance\./)]);
+    expect(output).toMatch(/From the container shop-web-\d+, db resolves to 198\.\S+ Connections: \S+:6379 connected/);
     expect(output).not.toMatch(/s3cret|SERVICE_NAME/);
     await untilSays(
       ['doctor', 'http://stock.virtual.consul/'],
       0,
-      /^No problems found\.[^]*In the container \S+, stock/,
+      /^Connections to stock reach 1 of 1 instance\.\n\n[^]*From the container \S+, stock/,
     );
     await deployment.until('the removal of the probe', async () => (await remains()) === before);
     expect(await deployment.portolan(hostA, 'viewer', 'catalog', 'services')).toBe('consul\nshop\nshop-db\nstock');
@@ -150,9 +146,9 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     // Gossip packets still fit.
     await other.sh('ip link set eth0 mtu 1450');
     try {
-      await untilSays(args, 0, /^Calls to stock reach[^]*but large ones are lost/);
+      await untilSays(args, 1, /^Calls to stock can fail:[^]*but large ones are lost/);
       await observer.sh('ip link set eth0 mtu 1450');
-      await untilSays(args, 0, /^No problems found\./);
+      await untilSays(args, 0, /^Connections to stock reach 1 of 1 instance\.\n\n/);
     } finally {
       await Promise.all([other, observer].map((host) => host.sh('ip link set eth0 mtu 1500')));
     }
@@ -176,7 +172,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
       'DOCKER_HOST=unix:///dev/shm/none.sock',
     ];
     expect(await observer.docker('exec', ...options, 'portolan', 'portolan', 'doctor', 'stock')).toMatch(
-      /^Calls to stock reach 1 of 1 instance\.\n {2}! Only the host's path was tested/,
+      /^Connections to stock reach 1 of 1 instance\.\n {2}! Only the host's path was tested/,
     );
   });
 
@@ -233,7 +229,11 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
         );
         await deployment.until('a call to orders', () => callWorks('caller', 'orders.virtual.consul'));
       }
-      await untilSays(['doctor', 'orders'], 0, /^Calls to orders reach .*\n.* has crashed \d times within an hour/);
+      await untilSays(
+        ['doctor', 'orders'],
+        0,
+        /^Connections to orders reach .*\n.* has crashed \d times within an hour/,
+      );
       await other.docker('rm', '-f', 'orders-1');
     });
   });

@@ -16,7 +16,7 @@ import type { LocalComponents } from './local.ts';
 export function assembleAgentApi(
   context: AgentContext,
   { nodeMeta, tokens, role, membership }: ClusterComponents,
-  { timeline, exits, state, events, registry, registrators }: LocalComponents,
+  { timeline, exits, state, events, listeners, registry, registrators }: LocalComponents,
   members: Pick<AgentApi, 'reload' | 'leave' | 'virtualAddresses'>,
 ): AgentApi {
   const { config, settings, clock, nodeId, addresses } = context;
@@ -27,6 +27,7 @@ export function assembleAgentApi(
     datacenter: config.datacenter,
     isServer: config.server.enabled,
     events,
+    listeners,
     registry,
     timeline,
     metrics: context.telemetry.system,

@@ -42,6 +42,7 @@ interface ClusterHooks {
   readonly onTokensChange: () => void;
   readonly sync: { pause(): void; resume(): void };
   readonly onUserEvent: MembershipHooks['onUserEvent'];
+  readonly onQuery: NonNullable<MembershipHooks['onQuery']>;
 }
 
 export interface ClusterComponents {
@@ -155,6 +156,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
         reachabilityWarning.membersChanged(event);
       },
       onUserEvent: hooks.onUserEvent,
+      onQuery: hooks.onQuery,
       nodeIdGuard,
       onNameConflict: (address) => nameGuard.conflict(address),
       onNewLeader: (leader) => {

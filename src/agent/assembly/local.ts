@@ -13,6 +13,7 @@ import {
   type Registrator,
   validateRegistratorOptions,
 } from '../../registrator/index.ts';
+import { ListenerQueries } from '../cluster/listener-queries.ts';
 import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
@@ -41,6 +42,7 @@ export interface LocalComponents {
   readonly state: LocalState;
   readonly remoteExec: RemoteExec;
   readonly events: UserEvents;
+  readonly listeners: ListenerQueries;
   readonly sync: AntiEntropy;
   readonly registry: Registry;
   readonly restoredContainers: RestoredContainers;
@@ -178,6 +180,12 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     state,
     remoteExec,
     events,
+    listeners: new ListenerQueries({
+      pool: membership.lan,
+      serviceOf: (id) => state.serviceRecords.get(id),
+      engines,
+      clock,
+    }),
     sync,
     registry,
     restoredContainers,

@@ -17,6 +17,7 @@ import {
   type MemberEvent,
   portolanRevision,
   parseConsulServer,
+  type QueryEvent,
   type Serf,
   type SerfEvent,
   type UserEventMessage,
@@ -49,6 +50,8 @@ export interface MembershipHooks {
   readonly onMembers: (event: MemberEvent, pool: PoolKind) => void;
   /** Called for a user event that was broadcast in the datacenter. */
   readonly onUserEvent: (event: UserEventMessage) => void;
+  /** Called for a query of the LAN pool that selects this agent. */
+  readonly onQuery?: (query: QueryEvent) => void;
   /** Called when the datacenter has elected a new leader. */
   readonly onNewLeader: (nodeName: string) => void;
   /** Called with the address of a member of the LAN pool that claims this agent's name. */
@@ -331,7 +334,10 @@ export class Membership {
 }
 
 function dispatchEvent(event: SerfEvent, pool: PoolKind, hooks: MembershipHooks, logger: Logger): void {
-  if (event.type === 'query') return;
+  if (event.type === 'query') {
+    if (pool === 'lan') hooks.onQuery?.(event);
+    return;
+  }
   if (event.type !== 'user') {
     hooks.onMembers(event, pool);
     return;

@@ -1,7 +1,5 @@
-import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { SystemClock } from '../../platform/system-clock.ts';
-import { type Connection, tryConnection } from '../cluster-view/index.ts';
+import { callName, type Connection, nodeSystem } from '../diagnosis/index.ts';
 import { CliError, command } from '../command.ts';
 import { pollUntilClear } from '../shared/service-health.ts';
 
@@ -28,9 +26,8 @@ export const deploymentProbe = command({
     const isValid = (target: string): boolean => /^[\w.-]*(?::\d+(?:,\d+)*)?$/.test(target) && target !== '';
     if (args.length === 0 || !args.every(isValid))
       throw new CliError('Specify each target as NAME:PORT', { usage: true });
-    const clock = new SystemClock();
     const results = await Promise.all(
-      args.map((target) => pollUntilClear(clock, values.timeout ?? 0, () => failureOf(target))),
+      args.map((target) => pollUntilClear(nodeSystem.clock, values.timeout ?? 0, () => failureOf(target))),
     );
     const lines = results.flatMap((reason, index) => (reason === undefined ? [] : `failed ${args[index]} ${reason}`));
     out(lines.join('\n') || 'connected');
@@ -40,18 +37,15 @@ export const deploymentProbe = command({
 
 async function failureOf(target: string): Promise<string | undefined> {
   const [name = '', ports] = target.split(':');
-  const found = name === '' ? ownAddresses() : await lookup(name, { all: true }).catch(() => []);
-  if (found.length === 0) return 'the name does not resolve';
-  if (ports === undefined) return undefined;
-  const results = await Promise.all(
-    found.flatMap(({ address }) => ports.split(',').map((port) => tryConnection(address, Number(port)))),
+  const dialed = ports?.split(',').map(Number) ?? [];
+  // Other hosts cannot reach a program that listens only on loopback.
+  const own = Object.values(networkInterfaces()).flatMap((all = []) =>
+    all.filter((it) => !it.internal && it.family === 'IPv4'),
   );
-  return results.every((result) => result in failures) ? failures[results[0]!] : undefined;
-}
-
-/** Other hosts cannot reach a program that listens only on loopback. */
-function ownAddresses(): readonly { readonly address: string }[] {
-  return Object.values(networkInterfaces()).flatMap((all = []) =>
-    all.filter(({ internal, family }) => !internal && family === 'IPv4'),
-  );
+  const names = name === '' ? own.map(({ address }) => address) : [name];
+  // The command repeats a failure itself, until its timeout.
+  const calls = await Promise.all(names.map((each) => callName(nodeSystem, each, dialed, 1)));
+  if (calls.every(({ lookup }) => lookup.error !== undefined)) return 'the name does not resolve';
+  const reasons = calls.flatMap(({ attempts }) => attempts.map(({ result }) => failures[result]));
+  return reasons.includes(undefined) ? undefined : reasons[0];
 }

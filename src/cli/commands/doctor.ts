@@ -13,9 +13,10 @@ import {
   diagnosisLines,
   findDeadResolversOf,
   findMixedImages,
+  nodeSystem,
   probeCall,
   type ProbeRequest,
-} from '../cluster-view/index.ts';
+} from '../diagnosis/index.ts';
 import { CliError, command, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
 import { formatQueryError, printable, toAnsi } from '../host-view/index.ts';
@@ -36,8 +37,8 @@ export const doctor = command({
   description: [
     'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
     "It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. On the host's network, it warns of containers whose resolver is a bridge address at which no DNS server responds. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.",
-    "With NAME, it tests a call instead. It reads each instance and its checks, and connects to each from this host. A short-lived container of the agent's image then resolves the name and connects with the network and the resolver settings of the caller. No data is sent to the service. It prints the cause of a failure first, such as a crashed container on another host. The exit code is 1 if calls can fail.",
-    'NAME is a service, a short name such as db:5432, a DNS name such as primary.db.virtual.consul:5432, a virtual address, a URL or a connection string. Its password is never printed.',
+    "With NAME, it follows a call instead. A short-lived container of the agent's image resolves the name and connects with the network and the resolver settings of the caller. No data is sent to the service. The first step that fails is the verdict, and its cause is printed first, such as a crashed container or a program that listens only on loopback. Success means only that the connection opens. The exit code is 1 if calls fail or can fail.",
+    'NAME is the HOST:PORT that the caller dials, such as db:5432, primary.db.virtual.consul:5432 or an outside address, or the name of a service. A URL works too, but "docker exec" shows its password in the events of Docker and in the process list.',
     'With -cluster, it lists the failed containers, failing checks and problems of all hosts. A failure is only a warning while its service has another healthy instance. A new container gets two minutes to pass its checks, and a drain five minutes, so a rollout is not reported.',
   ],
   flags: {
@@ -96,7 +97,10 @@ export const doctor = command({
       throw new CliError('-from needs a container and a name, as in: portolan doctor db:5432 -from shop-web-1');
     }
     if (probe !== undefined) {
-      const result = await probeCall(orCliError(() => JSON.parse(probe) as ProbeRequest)).catch((error: unknown) => {
+      const result = await probeCall(
+        nodeSystem,
+        orCliError(() => JSON.parse(probe) as ProbeRequest),
+      ).catch((error: unknown) => {
         throw new CliError('-probe has an unknown format. To test a call, use -from.', { cause: error });
       });
       writeJson(io, result);
@@ -117,7 +121,9 @@ export const doctor = command({
       const agent = client();
       const onSignal = io.onSignal.bind(io);
       const diagnosis = await (
-        name === undefined ? diagnoseCluster(agent) : diagnoseCall(agent, name, { from, openEngine, onSignal })
+        name === undefined
+          ? diagnoseCluster(agent, nodeSystem)
+          : diagnoseCall(agent, name, { from, system: nodeSystem, openEngine, onSignal })
       ).catch((error: unknown) => {
         throw error instanceof CliError ? error : new CliError(formatQueryError(error), { cause: error });
       });
@@ -173,7 +179,7 @@ async function examineResolvers(
 ): ReturnType<typeof findDeadResolversOf> {
   if (network.mode !== 'host' || docker.state !== 'found' || docker.value.rootless || docker.value.desktop) return [];
   if ((await engine.remoteAddress?.()) !== undefined) return [];
-  return await findDeadResolversOf(engine, container.inContainer ? dns.nameservers : []);
+  return await findDeadResolversOf(nodeSystem, engine, container.inContainer ? dns.nameservers : []);
 }
 
 function failureOf({ state, problems }: AgentFindings, endpoint: string): string | undefined {

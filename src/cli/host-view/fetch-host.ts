@@ -42,6 +42,8 @@ export interface Host {
   /** One error message for each engine whose containers cannot be listed. */
   readonly engineErrors: readonly string[];
   readonly queryTarget: QueryTarget;
+  /** The agent's configuration, by the path of each setting. */
+  readonly settings: AgentSelf['DebugConfig'];
   /** Undefined if virtual addresses are off or were not requested. */
   readonly virtualAddresses: VirtualAddressesView['addresses'] | undefined;
 }
@@ -99,6 +101,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
         : [describeEngineError(status.engine.name, error ?? status.engine.lastError ?? 'still connecting')],
     ),
     queryTarget: queryTargetOf(endpoint, self.DebugConfig),
+    settings: self.DebugConfig,
     virtualAddresses: responses.virtual?.enabled === true ? responses.virtual.addresses : undefined,
   };
 }

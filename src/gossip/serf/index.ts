@@ -1,4 +1,4 @@
-export { type MemberEvent, SerfError, type SerfEvent, type UserEventMessage } from './events.ts';
+export { type MemberEvent, type QueryEvent, SerfError, type SerfEvent, type UserEventMessage } from './events.ts';
 export { formatKeyringFile, type KeyResult, parseKeyringFile } from './key-rotation.ts';
 export { createSerf, type Serf, type SerfOptions } from './serf.ts';
 export { consulSettings, serfSettings } from './settings.ts';

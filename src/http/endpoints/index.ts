@@ -31,6 +31,7 @@ import { snapshotEndpoints } from './snapshot.ts';
 import { statusEndpoints } from './status.ts';
 import { txnEndpoints } from './txn.ts';
 import { hostReportEndpoints } from './ui-hosts.ts';
+import { listenerEndpoints } from './ui-listeners.ts';
 import { uiDataEndpoints } from './ui-nodes.ts';
 import { summaryEndpoints } from './ui-summary.ts';
 import { usageEndpoints } from './usage.ts';
@@ -72,6 +73,7 @@ export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefi
     ...summaryEndpoints(api),
     ...datacenterEndpoints(api),
     ...hostReportEndpoints(api),
+    ...listenerEndpoints(api),
     ...uiDataEndpoints(api),
   ];
 }

@@ -463,6 +463,12 @@ const sections = {
     '/v1/internal/ui/hosts': {
       GET: [rpc['Internal.HostReports'], 'Returns the [report of each host](#host-reports).'],
     },
+    '/v1/internal/ui/listeners': {
+      GET: [
+        requires('agent:read', 'the node'),
+        "Returns the [listening sockets](#listening-sockets) of a service's container.",
+      ],
+    },
     '/v1/internal/ui/datacenters': {
       GET: [
         filteredBy(['node:read', 'service:read'], 'the servers; the names and leaders of datacenters are public'),

@@ -27,7 +27,9 @@ import {
   type ExecOptions,
   type ExecResult,
   type ImageInspect,
+  type HelperContainer,
   type Logger,
+  type LogLine,
   type Metrics,
   type NetworkInspect,
   type Random,
@@ -40,6 +42,7 @@ import { EventStreamParser } from './event-stream-parser.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { DockerHttpAgent } from './http-agent.ts';
 import { readLogs } from './logs.ts';
+import { runHelperContainer } from './run-container.ts';
 
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
 export const engineRequestTimeoutMs = 30_000;
@@ -151,6 +154,10 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
 
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
     return this.#exec.run(containerId, options, signal);
+  }
+
+  runHelper(helper: HelperContainer, signal: AbortSignal): Promise<readonly LogLine[]> {
+    return runHelperContainer(this, helper, signal);
   }
 
   async logs(container: string, lines: number, signal: AbortSignal): Promise<ContainerLogs> {

@@ -1,35 +1,53 @@
-/** Runs a short-lived container and returns its output. Only the CLI uses this; the agent creates no containers. */
-import type { LogLine } from '../../interfaces/index.ts';
+/** Runs a short-lived container of the agent's image, with which `doctor` examines another container's network. */
+import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { identifyContainer } from '../../environment/index.ts';
+import type { DockerEngine, HelperContainer, LogLine } from '../../interfaces/index.ts';
 import type { EngineTransport } from './exec.ts';
 import { readLogs } from './logs.ts';
 
 /** The maximum number of output lines that are kept. */
 const linesMax = 4096;
+/** The name of the agent's container and of its image in all documented installations. */
+const agentName = 'portolan';
 
-interface ContainerSpec {
-  readonly name: string;
-  /** The body of `POST /containers/create`, without `HostConfig`. */
-  readonly config: Readonly<Record<string, unknown>>;
-  readonly hostConfig: Readonly<Record<string, unknown>>;
-}
-
-/**
- * The container is removed in any case. If this process is killed, the engine removes it when its program ends.
- * @throws EngineError, or the reason of `signal`.
- */
-export async function runContainer(
-  engine: EngineTransport,
-  { name, config, hostConfig }: ContainerSpec,
+/** The container is removed in any case. If this process is killed, the engine removes it when its program ends. */
+export async function runHelperContainer(
+  engine: EngineTransport & DockerEngine,
+  { argv, hostConfig, networks = [], labels }: HelperContainer,
   signal: AbortSignal,
 ): Promise<readonly LogLine[]> {
+  const name = `portolan-doctor-${randomUUID().slice(0, 8)}`;
   const path = `/containers/${name}`;
-  const HostConfig = { ...hostConfig, AutoRemove: true, LogConfig: { Type: 'none' } };
-  // Without these two keys, docker-modem would send all values both in the query and in the body.
-  const query = { _query: { name } };
-  const body = { _body: { ...config, AttachStdout: true, AttachStderr: true, HostConfig } };
+  const config = {
+    Image: await findAgentImage(engine, signal),
+    Entrypoint: argv.slice(0, 1),
+    Cmd: argv.slice(1),
+    Healthcheck: { Test: ['NONE'] },
+    Labels: { ...labels, SERVICE_IGNORE: 'true' },
+    AttachStdout: true,
+    AttachStderr: true,
+    HostConfig: {
+      ...hostConfig,
+      CapDrop: ['ALL'],
+      ReadonlyRootfs: true,
+      // This mount replaces the image's volume, which the engine would otherwise create.
+      Tmpfs: { '/portolan/data': '' },
+      AutoRemove: true,
+      LogConfig: { Type: 'none' },
+    },
+  };
+  // Without the keys `_query` and `_body`, docker-modem would send all values both in the query and in the body.
+  const creation = { path: '/containers/create?', query: { _query: { name } }, body: { _body: config } };
   // This request is not aborted, because the engine would complete it after the removal below.
-  await engine.request({ method: 'POST', path: '/containers/create?', query, body, success: [200, 201] });
+  await engine.request({ method: 'POST', ...creation, success: [200, 201] });
   try {
+    // Before version 25, Docker accepts only one network at the creation.
+    for (const network of networks) {
+      const connect = `/networks/${encodeURIComponent(network)}/connect`;
+      await engine.request({ method: 'POST', path: connect, body: { Container: name }, success: [200, 201] }, signal);
+    }
     const streams = { stream: 1, stdout: 1, stderr: 1 };
     const attach = { method: 'POST', path: `${path}/attach?`, query: streams, success: [200] } as const;
     const output = await engine.stream(attach, signal);
@@ -43,4 +61,23 @@ export async function runContainer(
       .request({ method: 'DELETE', path: `${path}?`, query: { force: 1, v: 1 }, success: [200, 204] })
       .catch(() => undefined);
   }
+}
+
+/** Prefers the image of the container in which this process runs, because it has the same version. */
+async function findAgentImage(engine: DockerEngine, signal: AbortSignal): Promise<string> {
+  const read = (path: string): Promise<string | undefined> => readFile(path, 'utf8').catch(() => undefined);
+  const files = { cgroup: await read('/proc/self/cgroup'), mountinfo: await read('/proc/self/mountinfo') };
+  const unread = { dockerenvExists: false, containerenvExists: false, hostnameFile: undefined };
+  const { candidates } = identifyContainer({ ...files, ...unread }, {}, hostname());
+  const containers = [...candidates.map(({ id }) => id), agentName].map((id) =>
+    engine.inspectContainer(id, signal).catch(() => undefined),
+  );
+  // An image store may drop the image of a running container when its tag moves.
+  const images = (await Promise.all(containers)).flatMap((each) =>
+    [each?.Image ?? [], each?.Config?.Image ?? []].flat(),
+  );
+  for (const image of [...images, agentName]) {
+    if ((await engine.inspectImage(image, signal).catch(() => undefined)) !== undefined) return image;
+  }
+  throw new Error(`the agent's image is needed, and Docker has no container or image named ${agentName}`);
 }

@@ -154,6 +154,7 @@ const reads: Readonly<Record<Extract<RouteWith<'GET'>, `/v1/${string}`>, List | 
     '/v1/internal/ui/datacenters': 'no index in Consul',
     '/v1/internal/ui/gateway-services-nodes/': { rest: 'open-gateway', change: change.catalog },
     '/v1/internal/ui/hosts': 'no index in Consul',
+    '/v1/internal/ui/listeners': 'no index in Consul',
     '/v1/internal/ui/node/': { rest: 'open', change: change.catalog },
     '/v1/internal/ui/nodes': { change: change.catalog },
     '/v1/internal/ui/services': { change: change.catalog },

@@ -84,3 +84,12 @@ test('the agent sends its report again to a server that has restarted', async ()
   await server.restart();
   expect(await untilCrashIsReported()).toMatchObject({ node: 'worker' });
 }, 120_000);
+
+test("a server asks the worker's agent for the sockets of a service, for a token that may read that agent", async () => {
+  const path = '/v1/internal/ui/listeners?node=worker&service-id=absent';
+  const [ofWorker, ofOther] = await Promise.all(
+    ['worker', 'other'].map((node) => tokenWith(`sockets-of-${node}`, `agent "${node}" { policy = "read" }`)),
+  );
+  expect((await server.get(path, ofOther)).status).toBe(403);
+  expect((await server.get(path, ofWorker)).json).toEqual({ listeners: [], error: 'it is not a container' });
+});

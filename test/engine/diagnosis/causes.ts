@@ -188,7 +188,7 @@ export const separateCauses: readonly Cause[] = [
     title: 'a program that listens only on loopback, and passes its HEALTHCHECK',
     call: 'profile.virtual.consul:80',
     code: 'connection_refused',
-    says: /profile-1 on \S+ .* is refused\. Its program probably listens only on 127\.0\.0\.1.*\n.* listens on (0\.0\.0\.0)/,
+    says: /is refused\. .* profile-1 listens only on 127\.0\.0\.1:80, .* ago\.\nMake it listen on (0\.0\.0\.0):80/,
     inject: (scene) =>
       scene.serve(
         'profile',
@@ -201,7 +201,7 @@ export const separateCauses: readonly Cause[] = [
     title: 'a program that closes every connection',
     call: 'gateway.virtual.consul:80',
     code: 'connection_closed',
-    says: /gateway-1 on \S+ .* is accepted and closed at once/,
+    says: /is accepted and closed at once\. That is the instance gateway-1 on /,
     inject: (scene) => scene.serve('gateway', clusterPort, ['nc', '-ll', '-p', '80', '-e', 'true']),
     repair: (scene) => scene.serve('gateway'),
   },
@@ -219,7 +219,7 @@ export const separateCauses: readonly Cause[] = [
     call: 'stokc.virtual.consul:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'unknown_name',
-    says: /^No service is named stokc\. Did you mean stock\?/,
+    says: /^No service is named stokc\. Did you mean stock\.virtual\.consul\?/,
   },
   {
     title: 'the container port with a .service name',
@@ -233,7 +233,7 @@ export const separateCauses: readonly Cause[] = [
     call: 'stock:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'full_name_needed',
-    says: /^The name stock does not resolve in the container caller.*\nCall stock\.virtual\.consul\./,
+    says: /^stock does not resolve in the container caller.*\nCall stock\.virtual\.consul\./,
   },
   {
     title: 'a caller without the dns setting',
@@ -270,7 +270,7 @@ export const separateCauses: readonly Cause[] = [
     call: 'cache:80',
     from: 'blog-web',
     code: 'full_name_needed',
-    says: /^The name cache does not resolve in the container blog-web.*\n.* no label that sets its name/,
+    says: /^cache does not resolve in the container blog-web.*\n.* no label that sets its name/,
     inject: (scene) => scene.serve('cache', [...clusterPort, ...inProject('blog', 'cache')]),
     repair: (scene) => runOther(scene, 'cache-1', ...clusterPort, ...inProject('blog', 'cache')),
   },
@@ -306,18 +306,18 @@ export const hostCauses: readonly Cause[] = [
     title: "a firewall on the instance's host",
     call: stock,
     code: 'instance_unreachable',
-    says: /stock-2 on \S+ .* times out\. A firewall .* probably .*\nAllow TCP port (\d+) /,
+    says: /times out\. That is the instance stock-2 on \S+ A firewall .* probably .*\nAllow TCP ports (\d+-\d+) /,
     inject: ({ observer, other }) =>
       other.sh(
         `nft 'table ip firewall { chain in { type filter hook prerouting priority raw; ip saddr ${observer.address} tcp dport 32768-65535 tcp flags == syn drop; }; }'`,
       ),
-    repair: ({ other }, port) => other.sh(`nft insert rule ip firewall in tcp dport ${port} accept`),
+    repair: ({ other }, ports) => other.sh(`nft insert rule ip firewall in tcp dport ${ports} accept`),
   },
   {
     title: "a rule in DOCKER-USER on the caller's host",
     call: stock,
     code: 'caller_blocked',
-    says: /times out\. The host itself reaches the instances.*\n.* chains (DOCKER-USER) /,
+    says: /times out\. The host itself connects.*\n.* chains (DOCKER-USER) /,
     inject: ({ observer }) => observer.sh('iptables -I DOCKER-USER -o eth0 -j DROP'),
     repair: ({ observer }, chain) => observer.sh(`iptables -D ${chain} -o eth0 -j DROP`),
   },

@@ -119,9 +119,8 @@ test.each(seedsOf({ quick: 5, soak: 1000 }))(
         .filter((each: { getsCalls: boolean }) => each.getsCalls)
         .map((each: { id: string }) => each.id);
       expect(called.sort(), `${text}: ${stdout}`).toEqual(inTable);
-      expect(verdict.endsWith(' fail:') && !verdict.endsWith('can fail:'), `${text}: ${verdict}`).toBe(
-        inTable.length === 0,
-      );
+      // This agent has no DNS server, so only the instances can be tested.
+      expect(verdict.endsWith(' were not tested:'), `${text}: ${verdict}`).toBe(inTable.length === 0);
     }
     host.virtual.stop();
   },

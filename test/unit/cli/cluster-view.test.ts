@@ -129,7 +129,7 @@ test('doctor NAME explains instances whose HEALTHCHECK may be waiting for each o
   );
   const { exit, stdout } = await run(['doctor', 'etcd'], members, []);
   expect(exit).toBe(1);
-  expect(stdout).toMatch(/^Calls to etcd fail:\n.* on h2 fails its HEALTHCHECK: No quorum\./);
+  expect(stdout).toMatch(/^Calls to etcd were not tested:\n.* on h2 fails its HEALTHCHECK: No quorum\./);
   expect(stdout).toContain('SERVICE_2380_CHECK_HEALTH=false');
   expect(await codesOf(['doctor', 'etcd'], [members[0]!, instance('h3', 'etcd')], [])).toEqual([
     'warning check_failing',
@@ -149,8 +149,8 @@ test('doctor NAME connects to the target of the virtual address, and follows a n
   const addresses = [{ ...name, connections: 4, instances: [{ ...route, target }] }];
   const routes = { 'GET /v1/agent/virtual-addresses': { json: { enabled: true, addresses } } };
   const { exit, stdout } = await run(['doctor', 'queue:5672'], [queue], [], routes);
-  expect([exit, stdout]).toEqual([1, expect.stringContaining(`a connection from this host to ${target} is refused`)]);
-  expect(stdout).toContain('queue.virtual.consul is 240.0.0.1');
+  expect([exit, stdout]).toEqual([1, expect.stringContaining(`A connection from this host to ${target} is refused`)]);
+  expect(stdout).toMatch(/^Calls to queue fail:\n.* listens on cannot be read/);
   expect((await run(['doctor', 'queue:80'], [queue], [], routes)).stdout).toContain(
     'No instance of queue has port 80.',
   );
@@ -178,7 +178,7 @@ test('doctor NAME follows a short name without reports, and names each project t
   const { exit, stdout } = await run(['doctor', 'db'], instances, undefined, routes);
   expect([exit, stdout]).toEqual([
     0,
-    expect.stringMatching(/^Calls to db reach 1 of 1 instance\.\n.* blog and shop each have/),
+    expect.stringMatching(/^Connections to db reach 1 of 1 instance\.\n.* blog and shop each have/),
   ]);
   expect(stdout).toContain("Only the host's path was tested, because the agent runs without -container-dns.");
 });
@@ -194,7 +194,7 @@ test('doctor NAME does not advise SERVICE_NAME for a Compose service that has it
 test('doctor NAME explains a wrong tag, a similar name and a container with another service name', async () => {
   const web = instance('h2', 'shop-web');
   expect((await run(['doctor', 'v2.shop-web.service.consul'], [web], [])).stdout).toContain('Their tags are v1.');
-  expect((await run(['doctor', 'shop-wbe'], [web], [])).stdout).toContain('Did you mean shop-web?');
+  expect((await run(['doctor', 'shop-wbe'], [web], [])).stdout).toContain('Did you mean shop-web.service.consul?');
   const { stdout } = await run(['doctor', 'web'], [web], [report('h2', { containers: [container(web)] })]);
   expect(stdout).toContain('is registered as shop-web, and not as web.');
 });
@@ -286,7 +286,9 @@ test('ps NAME and doctor NAME do not deny a service if the other hosts cannot be
   expect([exit, stderr]).toEqual([2, expect.stringContaining('on this host: web. The other hosts cannot be read.')]);
   expect(await run(['doctor', 'web'], [], [], routes)).toMatchObject({
     exit: 1,
-    stdout: expect.stringMatching(/^Calls to web can fail:\n.*The instances are unknown.*No known Consul servers/),
+    stdout: expect.stringMatching(
+      /^Calls to web were not tested:\n.*The instances are unknown.*No known Consul servers/,
+    ),
   });
 });
 

@@ -2,11 +2,10 @@
 import { defaultBridges, parseRoutes } from '../../environment/index.ts';
 import type { DockerEngine, NetworkInspect } from '../../interfaces/index.ts';
 import { cidrContains, inNetwork, ipFamily, parseIp } from '../../lib/index.ts';
-import type { InterfaceAddress } from '../../model/index.ts';
-import { interfacesOnRoutes, readRouteTable } from '../../platform/net/no-carrier-interfaces.ts';
 import { type Finding, formatList } from '../../views/index.ts';
-import { listCallers, listNetworks, type LocalContainer, resolversOf } from './calls/callers.ts';
-import { isDnsServer } from './probes.ts';
+import { dnsPort } from './probe/call-probe.ts';
+import type { ProbeSystem } from './probe/system.ts';
+import { listCallers, listNetworks, type LocalContainer, resolversOf } from './trace/callers.ts';
 
 /** The resolver in the manual's examples, which is wrong on a host whose default bridge has another address. */
 const usualResolver = '172.17.0.1';
@@ -22,42 +21,39 @@ interface ResolverUsers {
   readonly ownResolvers: readonly string[];
 }
 
-interface HostNetwork {
-  readonly interfaces: readonly InterfaceAddress[];
-  /** The content of `/proc/net/route`. */
-  readonly routeTable: string;
-  readonly isDnsServer: (address: string) => Promise<boolean>;
-}
-
 /** The command must run in the network namespace of the engine. */
 export async function findDeadResolversOf(
+  system: ProbeSystem,
   engine: DockerEngine,
   ownResolvers: readonly string[],
 ): Promise<readonly DeadResolver[]> {
   const signal = AbortSignal.timeout(timeoutMs);
   const networks = await listNetworks(engine, signal);
   const containers = await listCallers(engine, networks, signal).catch(() => []);
-  return findDeadResolvers({ containers, networks, ownResolvers });
+  return findDeadResolvers(system, { containers, networks, ownResolvers });
 }
 
 export async function findDeadResolvers(
+  system: ProbeSystem,
   { containers, networks, ownResolvers }: ResolverUsers,
-  host: HostNetwork = { interfaces: interfacesOnRoutes(), routeTable: readRouteTable(), isDnsServer },
 ): Promise<readonly DeadResolver[]> {
+  const interfaces = system.interfaces();
+  const routeTable = (await system.readFile('/proc/net/route')) ?? '';
   const bridges = networks.filter(({ Driver }) => Driver === 'bridge');
   const gateways = bridges.flatMap(({ IPAM }) => IPAM?.Config?.flatMap(({ Gateway }) => Gateway ?? []) ?? []);
-  const bridgeAddress = defaultBridges.flatMap((bridge) => host.interfaces.filter(({ name }) => name === bridge))[0]
+  const bridgeAddress = defaultBridges.flatMap((bridge) => interfaces.filter(({ name }) => name === bridge))[0]
     ?.address;
 
   const examine = async (address: string): Promise<readonly DeadResolver[]> => {
     // The agent reports it if its own server fails.
     if (address === bridgeAddress) return [];
-    if (subnetOf(address, bridges) === undefined && hasSpecificRoute(address, host.routeTable)) return [];
+    if (subnetOf(address, bridges) === undefined && hasSpecificRoute(address, routeTable)) return [];
     const names = containers.filter((it) => resolversOf(it).includes(address)).map(({ name }) => name);
     if (names.length === 0 && !ownResolvers.includes(address)) return [];
-    if (await host.isDnsServer(address)) return [];
+    // Most servers respond to this name without forwarding the query.
+    if ((await system.query('localhost', { host: address, port: dnsPort })).error !== 'no response') return [];
     const users = names.length > 0 ? formatList(names) : 'this container';
-    const device = host.interfaces.find((own) => own.address === address)?.name;
+    const device = interfaces.find((own) => own.address === address)?.name;
     const state =
       device === undefined ? 'This host does not have that address' : `That address belongs to the interface ${device}`;
     return [

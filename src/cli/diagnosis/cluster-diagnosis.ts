@@ -19,12 +19,13 @@ import {
   revokedHostFinding,
 } from '../../views/index.ts';
 import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
+import { type Cluster, type ClusterNode, fetchCluster } from '../cluster-view/index.ts';
 import { fetchHost, ownReport } from '../host-view/index.ts';
 import type { Diagnosis } from './diagnosis.ts';
-import { type Cluster, type ClusterNode, fetchCluster } from './fetch-cluster.ts';
-import { explainDownNodes } from './probes.ts';
+import { explainDownNodes } from './down-nodes.ts';
+import type { ProbeSystem } from './probe/system.ts';
 
-export async function diagnoseCluster(agent: AgentClient): Promise<Diagnosis> {
+export async function diagnoseCluster(agent: AgentClient, system: ProbeSystem): Promise<Diagnosis> {
   const [local, host] = await Promise.all([examineAgent(agent), fetchHost(agent).catch(() => undefined)]);
   const localReport = host && ownReport(host);
   const read = await fetchCluster(agent, { localReport }).catch((error: unknown) => messageOf(error));
@@ -45,7 +46,7 @@ export async function diagnoseCluster(agent: AgentClient): Promise<Diagnosis> {
   });
 
   const findings = criticalFirst([
-    ...(await explainDownNodes(down, local.members)),
+    ...(await explainDownNodes(system, down, local.members)),
     ...cluster.nodes.filter(isRevoked).map(({ Node }) => revokedHostFinding(Node)),
     ...findingsOf(cluster.instances, cluster.reports, Date.now()),
     ...problemFindings(cluster.reports, { node: host?.name ?? 'this host', problems: local.problems }),

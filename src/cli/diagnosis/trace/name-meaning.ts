@@ -1,7 +1,7 @@
 /** Decides whether a name such as `db` is a service, or the short name of a Compose project's service. */
 import { mayBelongTo, readServiceMeta } from '../../../lib/index.ts';
 import type { VirtualAddress } from '../../../model/index.ts';
-import type { NamedCluster } from '../fetch-cluster.ts';
+import type { NamedCluster } from '../../cluster-view/index.ts';
 
 export interface NameMeaning {
   /** The project whose short name is followed. It is undefined if the name is followed as a service. */

@@ -12,7 +12,10 @@ export const projectLabel = 'com.docker.compose.project';
 export interface LocalContainer {
   readonly id: string;
   readonly name: string;
+  /** The names under which Docker resolves it on a user-defined network, in lower case. The most usual one is first. */
+  readonly dnsNames: readonly string[];
   readonly project: string | undefined;
+  readonly startedAt: string | undefined;
   /** Docker's state, such as `running` or `exited`. */
   readonly state: string;
   /** The container whose network and resolver settings apply. It differs with `network_mode: container:`. */
@@ -61,14 +64,18 @@ export async function describeContainer(
   const ownerId = /^container:(.+)/.exec(HostConfig?.NetworkMode ?? '')?.[1];
   const owner = ownerId === undefined ? inspect : await engine.inspectContainer(ownerId, signal).catch(() => inspect);
   const variables = Config?.Env ?? [];
+  const name = Name?.replace(/^\//, '') ?? reference;
+  const aliases = Object.values(inspect.NetworkSettings?.Networks ?? {}).flatMap((network) => network?.Aliases ?? []);
   return {
     id: Id,
-    name: Name?.replace(/^\//, '') ?? reference,
+    name,
+    dnsNames: [Config?.Labels?.['com.docker.compose.service'] ?? name, name, ...aliases].map((it) => it.toLowerCase()),
+    startedAt: State?.StartedAt,
     project: owner.Config?.Labels?.[projectLabel]?.toLowerCase(),
     state: State?.Status ?? 'unknown',
     owner,
     networks: Object.keys(owner.NetworkSettings?.Networks ?? {}).map(
-      (name) => networks.find((network) => network.Name === name) ?? { Name: name },
+      (key) => networks.find((network) => network.Name === key) ?? { Name: key },
     ),
     variables,
     configuration: [...variables, ...(Config?.Entrypoint ?? []), ...(Config?.Cmd ?? [])].join('\n').toLowerCase(),
@@ -77,6 +84,9 @@ export async function describeContainer(
 
 export const mentions = ({ configuration }: LocalContainer, name: string): boolean =>
   configuration.split(/[^\w.-]+/).includes(name.toLowerCase());
+
+export const sharedNetworks = (a: LocalContainer, b: LocalContainer): readonly NetworkInspect[] =>
+  a.networks.filter(({ Name }) => b.networks.some((other) => other.Name === Name));
 
 export const resolversOf = ({ owner }: LocalContainer): readonly string[] => owner.HostConfig?.Dns ?? [];
 

@@ -1,15 +1,12 @@
 /**
- * Parses the argument of `doctor NAME`, which users paste from an error message or a configuration file. The text may
- * contain a password, so only the host and the port are kept, and no error quotes it.
+ * Parses the argument of `doctor NAME`. It may be a URL or a connection string with a password, so only the host and the
+ * port are kept, and no error quotes it.
  */
 import { portMax } from '../../../lib/index.ts';
 import { CliError } from '../../command.ts';
 
 /** The maximum length of the text, in characters. It bounds the time of the patterns. */
 const textLengthMax = 4096;
-
-/** The option of a command such as `mysql -pSECRET`. Any of its words may be a password. */
-const commandOption = /\s--?\w/;
 
 /** The ports that clients dial if a URL has none. */
 const defaultPorts: ReadonlyMap<string, number> = new Map(
@@ -39,11 +36,13 @@ export interface CalledName {
   readonly tag: string;
   readonly datacenter: string | undefined;
   readonly port: number | undefined;
+  /** The scheme of a URL, in lower case. */
+  readonly scheme?: string | undefined;
 }
 
 /**
- * Accepts `db`, `db:5432`, `primary.db.virtual.dc2.consul`, `db.service.consul`, and URLs, connection strings and
- * error messages with such a host.
+ * Accepts `db`, `db:5432`, `primary.db.virtual.dc2.consul`, `db.service.consul`, and URLs and connection strings
+ * with such a host.
  * @param domain The agent's DNS domain, such as `consul`.
  * @throws CliError if the text has no host.
  */
@@ -52,19 +51,21 @@ export function parseCalledName(text: string, domain: string): CalledName {
   if (destination === undefined) {
     throw new CliError('The argument has no valid host and port. Pass them alone, as in: portolan doctor db:5432');
   }
-  const { port } = destination;
   const host = destination.host.replace(/\.$/, '');
   const suffix = `.${domain}`.toLowerCase();
-  const labels = (host.toLowerCase().endsWith(suffix) ? host.slice(0, -suffix.length) : host).split('.');
+  const hasDomain = host.toLowerCase().endsWith(suffix);
+  const labels = (hasDomain ? host.slice(0, -suffix.length) : host).split('.');
   const kindAt = labels.findLastIndex((label) => /^(?:virtual|service)$/i.test(label));
-  if (kindAt < 1) return { host, kind: undefined, service: host, tag: '', datacenter: undefined, port };
+  // A search domain may complete `db.virtual`, but `api.service.example.com` is an outside name.
+  if (kindAt < 1 || (!hasDomain && kindAt < labels.length - 1))
+    return { ...destination, host, kind: undefined, service: host, tag: '', datacenter: undefined };
   return {
+    ...destination,
     host,
     kind: labels[kindAt]!.toLowerCase() === 'service' ? 'service' : 'virtual',
     service: labels[kindAt - 1]!,
     tag: labels.slice(0, kindAt - 1).join('.'),
     datacenter: labels[kindAt + 1]?.toLowerCase(),
-    port,
   };
 }
 
@@ -76,12 +77,21 @@ export function dnsNameOf(
   return [tag, service, kind, datacenter, domain].filter(Boolean).join('.');
 }
 
-type Destination = Pick<CalledName, 'host' | 'port'>;
+/** Returns whether the host is an address, or a name that no Compose service has. */
+export const isOutsideName = ({ kind, host }: CalledName): boolean =>
+  kind === undefined && /[.:]|^localhost$/i.test(host);
+
+/** Returns whether the port or the scheme belongs to a protocol for which clients ignore proxy variables. */
+export function isNotHttp({ scheme, port }: CalledName): boolean {
+  const protocol = scheme ?? [...defaultPorts].find(([, usual]) => usual === port)?.[0] ?? 'http';
+  return !/^(?:http|ws|grpc|dns)/.test(protocol);
+}
+
+type Destination = Pick<CalledName, 'host' | 'port' | 'scheme'>;
 
 function destinationOf(text: string): Destination | undefined {
-  const isCommand = commandOption.test(text);
-  if (!isCommand && !/[:@=;,/"']|\s.*\./.test(text)) return { host: text, port: undefined };
-  const url = /([a-z][a-z\d+]*):\/{2,3}(.*)/is.exec(text);
+  // gRPC writes `dns:///db`. In other URLs, three slashes begin a path.
+  const url = /([a-z][a-z\d+]*):\/\/(.*)/is.exec(text.replace('dns:///', 'dns://'));
   // A quoted value may look like a setting or a URL, so a password in quotes is removed first.
   const settings = text.replaceAll(/(?:password|pwd)\s*=\s*(?:'[^']*'|"[^"]*"|\{[^}]*\})/gi, '');
   const setting = /(?:^["']?|[;\s])(?:host|server|data source|address)\s*=\s*["']?(?:tcp:)?([^;\s]*)/i.exec(settings);
@@ -89,34 +99,33 @@ function destinationOf(text: string): Destination | undefined {
     const port = /(?:^|[;\s])port\s*=\s*(\d+)/i.exec(settings)?.[1];
     return addressAt(setting[1]!.replace(/,(?=\d)/, ':'), port === undefined ? undefined : Number(port));
   }
+  if (/\s|^["']?\w*(?:pass|passwd|password|pwd|secret|token)=/i.test(text)) return undefined;
   if (url !== null) return afterCredentials(url[2]!, url[1]!.toLowerCase());
-  if (/^["']?\w*(?:pass|passwd|password|pwd|secret|token)=/i.test(text)) return undefined;
-  if (!/\s/.test(text)) return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''));
-  // This is a command, or an error message such as "dial tcp db:5432: connect: connection refused".
-  const fullName = /[\w.-]+\.(?:virtual|service)\.[\w.-]+(?::\d+)?/i.exec(text);
-  const word = fullName ?? (isCommand || text.includes('@') ? null : /\b(?:[a-z][\w.-]*|[\d.]{7,}):\d+/i.exec(text));
-  return word === null || /password|pwd/i.test(text) ? undefined : addressAt(word[0]);
+  return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''), text.endsWith('/udp') ? 'udp' : undefined);
 }
 
 /**
  * Users often do not escape a password, so it extends to the last `@` that is not in a parameter.
  * @returns undefined if a parameter could also be the end of such a password.
  */
-function afterCredentials(text: string, scheme = ''): Destination | undefined {
-  const withoutParameters = text.replace(/(?:[?;,&][\w.-]+=|\s--?\w).*/s, '');
+function afterCredentials(text: string, scheme: string | undefined): Destination | undefined {
+  const withoutParameters = text.replace(/[?;,&][\w.-]+=.*/s, '');
   const parameters = text.slice(withoutParameters.length);
   if (parameters.replaceAll(/[?;,&](?:password|pwd|user|username|email)=[^;,&\s]*/gi, '').includes('@'))
     return undefined;
   // Only the path of a web address usually contains `@`.
-  const hasCredentials = !/^(?:http|ws)/.test(scheme) || /^[^/]*[:@]|^[^/]*\/[^/]*@.*:\d/.test(withoutParameters);
+  const hasCredentials = !/^(?:http|ws)/.test(scheme ?? '') || /^[^/]*[:@]|^[^/]*\/[^/]*@.*:\d/.test(withoutParameters);
   const address = hasCredentials ? withoutParameters.slice(withoutParameters.lastIndexOf('@') + 1) : withoutParameters;
   // Go's MySQL driver writes `tcp(db:3306)`, and Oracle's writes `//db:1521`.
-  return addressAt(address.replace(/^(?:tcp\(|\/\/)/, ''), defaultPorts.get(scheme));
+  const found = addressAt(address.replace(/^(?:tcp\(|\/\/)/, ''), defaultPorts.get(scheme ?? ''));
+  return found && { ...found, scheme };
 }
 
 /** Reads `HOST` or `HOST:PORT` at the start of the text. Of a list of hosts, it reads the first. */
 function addressAt(text: string, defaultPort?: number): Destination | undefined {
-  const [, host, digits] = /^(\w[\w.-]*)(?::(\d{1,5}):?)?(?:$|[\s/?#,;)"'])/.exec(text) ?? [];
+  const [, name, ipv6, digits] =
+    /^(?:(\w[\w.-]*)|\[([\da-fA-F:.]+)\])(?::(\d{1,5}):?)?(?:$|[\s/?#,;)"'])/.exec(text) ?? [];
+  const host = name ?? ipv6;
   const port = digits === undefined ? defaultPort : Number(digits);
   return host === undefined || (port !== undefined && (port < 1 || port > portMax)) ? undefined : { host, port };
 }

@@ -1,6 +1,6 @@
 // Tests which resolvers of containers `doctor` reports. test/engine/calls-by-name/firewalls.test.ts makes a real query.
 import { expect, test } from 'vitest';
-import { findDeadResolvers } from '../../../src/cli/cluster-view/dead-resolvers.ts';
+import { findDeadResolvers } from '../../../../src/cli/diagnosis/dead-resolvers.ts';
 
 const usual = '172.17.0.1';
 
@@ -32,16 +32,18 @@ async function examine({
     ...{ Name, Driver: 'bridge' },
     IPAM: { Config: [{ Gateway, Subnet: Gateway.replace(/1$/, '0/16') }] },
   }));
-  const found = await findDeadResolvers({ containers, networks, ownResolvers } as never, {
-    interfaces: Object.entries(interfaces).map(([name, address]) => ({ name, address })) as never,
-    routeTable: [['eth0', '00000000', '00000000'], ...routes]
-      .map(([device, destination, mask]) => `${device} ${destination} 0100000A 0003 0 0 0 ${mask}`)
-      .join('\n'),
-    isDnsServer: async (address) => {
-      asked.push(address);
-      return servers.includes(address);
+  const routeTable = [['eth0', '00000000', '00000000'], ...routes]
+    .map(([device, destination, mask]) => `${device} ${destination} 0100000A 0003 0 0 0 ${mask}`)
+    .join('\n');
+  const system = {
+    interfaces: () => Object.entries(interfaces).map(([name, address]) => ({ name, address })),
+    readFile: async () => routeTable,
+    async query(_name: string, { host }: { readonly host: string }) {
+      asked.push(host);
+      return { addresses: [], error: servers.includes(host) ? 'NXDOMAIN' : 'no response' };
     },
-  });
+  };
+  const found = await findDeadResolvers(system as never, { containers, networks, ownResolvers } as never);
   return { reports: found.map(({ cause, remedy }) => `${cause} ${remedy}`), asked };
 }
 

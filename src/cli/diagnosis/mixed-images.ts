@@ -3,7 +3,7 @@ import type { AgentClient } from '../../api-client/index.ts';
 import { baseNameOf } from '../../lib/index.ts';
 import type { NodeService } from '../../model/index.ts';
 import { calledNamesOf, type Finding, findingsOf } from '../../views/index.ts';
-import { fetchName } from './fetch-cluster.ts';
+import { fetchName } from '../cluster-view/index.ts';
 
 /** The time limit for the list of services, in ms. It is short, because `doctor` must stay useful while the servers are down. */
 const timeoutMs = 2_000;

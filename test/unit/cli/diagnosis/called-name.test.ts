@@ -1,6 +1,8 @@
 // Tests how `doctor NAME` finds the host and the port in what a user pastes.
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { parseCalledName } from '../../../src/cli/cluster-view/calls/called-name.ts';
+import { parseCalledName } from '../../../../src/cli/diagnosis/trace/called-name.ts';
 
 const parse = (text: string) => parseCalledName(text, 'consul');
 
@@ -10,17 +12,17 @@ test.each([
   ['db.service.consul', { service: 'db', datacenter: undefined, kind: 'service' }],
   ['jdbc:postgresql://shop-db.virtual.consul:5432/shop', { service: 'shop-db', datacenter: undefined, port: 5432 }],
   ['https://web/users/a@example.com', { service: 'web', port: 443 }],
-  ['getaddrinfo ENOTFOUND db.virtual.consul', { service: 'db', kind: 'virtual' }],
-  ['lookup db.virtual.consul on 127.0.0.11:53: no such host', { service: 'db', port: undefined }],
-  ['connect ECONNREFUSED 198.18.0.7:5432', { host: '198.18.0.7', port: 5432 }],
-  ['mysql -h db.virtual.consul -pp@s3cret', { host: 'db.virtual.consul' }],
+  ['api.service.example.com:443', { service: 'api.service.example.com', kind: undefined }],
+  ['[::1]:8080', { host: '::1', port: 8080 }],
+  ['udp://statsd:8125', { host: 'statsd', scheme: 'udp' }],
+  ['statsd:8125/udp', { port: 8125, scheme: 'udp' }],
   ['api.v2', { service: 'api.v2', tag: '' }],
   ['service', { service: 'service' }],
 ])('the name %s is parsed', (text, expected) => {
   expect(parse(text)).toMatchObject(expected);
 });
 
-test.each([
+const withPort = [
   'db:5432',
   'db:5432/shop',
   'dns:///db:5432',
@@ -41,13 +43,13 @@ test.each([
   'postgres://s3c/ret@db',
   'jdbc:mysql://db:5432/shop&password=my@s3cret',
   'postgres://db/shop?user=app@example.com',
-  'psql postgres://app:s3cret@db -c quit',
   "password='a host=s3cret' host=db port=5432",
   'Server=tcp:db,5432;User Id=app;Password=x://s3cret;',
   'Host=db;Port=5432;Password=s3cret',
-  'dial tcp db:5432: connect: connection refused',
-])('only the host and the port of %s are kept', (text) => {
-  expect(parse(text)).toEqual({
+];
+
+test.each(withPort)('only the host and the port of %s are kept', (text) => {
+  expect(parse(text)).toMatchObject({
     host: 'db',
     kind: undefined,
     service: 'db',
@@ -57,7 +59,7 @@ test.each([
   });
 });
 
-test.each([
+const invalid = [
   'app:s3cret',
   'postgres://app:s3cret@',
   'postgres://app:s3cret',
@@ -70,9 +72,33 @@ test.each([
   'redis-cli -h cache -a p@s3cret',
   'redis-cli -h cache -a s3cret:123',
   'mysql -h db -uroot -ps3cret',
+  'getaddrinfo ENOTFOUND db',
+  'lookup db on 127.0.0.11:53: no such host',
+  'unix:///var/run/app.sock',
   'db:70000',
-])('the error about %s does not quote it', (text) => {
+];
+
+test.each(invalid)('the error about %s does not quote it', (text) => {
   expect(() => parse(text)).toThrow(
     /^The argument has no valid host and port\. Pass them alone, as in: portolan doctor db:5432$/,
   );
+});
+
+test.skipIf(process.platform !== 'linux')('cluster.sh passes on the same destination, and never a password', () => {
+  const texts = [...withPort, ...invalid, 'https://web/users/a@example.com', '[::1]:8080', 'statsd:8125/udp'];
+  const script = '. "$0"; for text; do without_credentials "$text" || echo; done';
+  const output = execFileSync('bash', [
+    '-ec',
+    script,
+    join(import.meta.dirname, '../../../../deploy/cli.sh'),
+    ...texts,
+  ]);
+  const results = output.toString().split('\n');
+  expect(results.filter((result) => /s3c|cret/.test(result))).toEqual([]);
+  const valid = texts.filter((text) => !invalid.includes(text));
+  const resultOf = (text: string): string => results[texts.indexOf(text)]!;
+  // The script does not parse quoted values or assignments.
+  const refused = valid.filter((text) => resultOf(text) === '');
+  expect(refused).toEqual(['TOKEN_SERVICE_ADDR=db:5432', "password='a host=s3cret' host=db port=5432"]);
+  for (const text of valid) if (!refused.includes(text)) expect(parse(resultOf(text)), text).toEqual(parse(text));
 });

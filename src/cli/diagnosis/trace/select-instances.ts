@@ -1,4 +1,4 @@
-/** Selects the instances that a call may reach, by the rules of the kernel's table, and connects to each from this host. */
+/** Selects the instances that a call may reach, by the rules of the kernel's table. */
 import {
   belongsTo,
   hostPort,
@@ -10,8 +10,7 @@ import {
 } from '../../../lib/index.ts';
 import type { VirtualAddress } from '../../../model/index.ts';
 import { type DisplayedHealth, healthOf, type Instance, isDiscoverable } from '../../../views/index.ts';
-import { type Connection, connectionsMax, tryConnection } from '../probes.ts';
-import type { Endpoint } from './call-probe.ts';
+import type { Endpoint } from '../probe/system.ts';
 
 export interface SelectedInstance {
   readonly instance: Instance;
@@ -25,11 +24,6 @@ export interface SelectedInstance {
   readonly excluded: string;
 }
 
-export interface TracedInstance extends SelectedInstance {
-  /** Undefined if no connection was tried, as for a UDP port. */
-  readonly connection: Connection | undefined;
-}
-
 interface Selector {
   readonly service: string;
   readonly tag: string;
@@ -38,7 +32,7 @@ interface Selector {
   readonly isVirtual: boolean;
 }
 
-export const targetOf = ({ host, port }: Endpoint): string => (port === 0 ? host : hostPort(host, port));
+export const endpointText = ({ host, port }: Endpoint): string => (port === 0 ? host : hostPort(host, port));
 
 /** Returns the instances that get the call, and those that would get it if they were usable. */
 export function selectInstances(
@@ -97,13 +91,9 @@ export function isConnectable({ instance: { Service }, endpoint, excluded }: Sel
   return endpoint.port > 0 && !isUdp && excluded === '';
 }
 
-export function connectToEach(instances: readonly SelectedInstance[]): Promise<readonly TracedInstance[]> {
-  const trace = async (each: SelectedInstance, index: number): Promise<TracedInstance> => {
-    const { host, port } = each.endpoint;
-    return {
-      ...each,
-      connection: index < connectionsMax && isConnectable(each) ? await tryConnection(host, port) : undefined,
-    };
-  };
-  return Promise.all(instances.map(trace));
+export const containerPortOf = ({ Meta, Port }: Instance['Service']): number =>
+  readServiceMeta(Meta).containerPort || Port;
+
+export function portsOf(selected: readonly SelectedInstance[]): readonly number[] {
+  return [...new Set(selected.map(({ instance }) => containerPortOf(instance.Service)))].sort((a, b) => a - b);
 }

@@ -1,0 +1,127 @@
+/** Describes what `doctor NAME` has examined, as tables and for scripts. */
+import { formatDuration, formatList, logsCommand } from '../../views/index.ts';
+import type { Diagnosis } from './diagnosis.ts';
+import { isConnected } from './probe/call-probe.ts';
+import { describeCaller } from './steps/explanation.ts';
+import { endpointText } from './trace/select-instances.ts';
+import type { TracedInstance } from './trace/targets.ts';
+import type { CallTrace } from './trace/trace-call.ts';
+
+/** The maximum number of instances whose logs are suggested. */
+const logsMax = 3;
+
+export function callDetails(
+  trace: CallTrace,
+  isConnection: boolean,
+  nowMs: number,
+): Pick<Diagnosis, 'sections' | 'details'> {
+  const { dnsName, agentLookup, virtualAddress, access, caller, name, lookup, attempts, meaning } = trace;
+  const rows = trace.instances.map(instanceRow);
+  const sources = isConnection ? sourcesOf(trace) : [];
+  return {
+    sections: {
+      'If calls still fail': isConnection ? describeNextSteps(trace, sources).map((line) => [line]) : [],
+      Test: describeTest(trace).map((line) => [line]),
+      Instances: rows.map(({ node, container, id, image, target, connection, state, check }) => [
+        node,
+        container ?? id,
+        image ?? 'image unknown',
+        target,
+        connection ?? 'not tried',
+        check === '' ? state : `${state}: ${check}`,
+      ]),
+      'Recent restarts': restartRows(trace, nowMs),
+    },
+    details: {
+      name: dnsName,
+      project: meaning.project ?? null,
+      addresses: agentLookup?.addresses ?? null,
+      connections: virtualAddress?.connections ?? null,
+      instances: rows,
+      sourceAddresses: sources,
+      containerCall: access ? { container: caller?.name ?? null, name, addresses: lookup.addresses, attempts } : null,
+    },
+  };
+}
+
+/** A connection that leaves its network is masqueraded, so the server sees the same address as from the host. */
+function sourcesOf({ target, instances, attempts, hostAttempt, access, caller }: CallTrace): readonly string[] {
+  const ofInstances = instances.filter(({ isUsed }) => isUsed).map(({ attempt }) => attempt);
+  // The probe for an exited caller has an address of its own, and Docker's proxy may forward a published port.
+  const isOwn = access === undefined || (caller?.state === 'running' && !(target.kind === 'host' && target.container));
+  const isBridged = access && (caller?.networks.some(({ Driver }) => Driver === 'bridge') ?? true);
+  const direct = isBridged && target.kind === 'outside' ? [hostAttempt] : isOwn ? attempts : [];
+  const seen = target.kind !== 'cluster' ? direct : access?.isOnHostNetwork === false ? [] : ofInstances;
+  return [...new Set(seen.flatMap((attempt) => (attempt?.result === 'connected' && attempt.source) || []))];
+}
+
+function describeNextSteps({ target, instances, attempts, caller }: CallTrace, sources: readonly string[]): string[] {
+  const greeting = attempts.find(isConnected)?.greeting;
+  const servers = instances
+    .filter((it) => target.kind === 'cluster' && it.isUsed && it.target.container)
+    .slice(0, logsMax);
+  const nat = target.kind === 'outside' ? ', unless a router translates it' : '';
+  const local = new Set([target.container?.name, caller?.name].flatMap((name) => name ?? []));
+  return [
+    'No request was sent. The program may reject the caller, or the caller may dial another or an outdated address.',
+    ...(greeting === undefined ? [] : [`The server sent: ${greeting}`]),
+    `The source address that the server sees is ${formatList(sources) || 'unknown'}${nat}. Its access rules must admit it.`,
+    'Read the logs of the server and of the caller.',
+    ...servers.map((it) => `  On ${it.instance.Node.Node}: ${logsCommand(it.target.name)}`),
+    ...[...local].map((name) => `  On this host: ${logsCommand(name)}`),
+  ];
+}
+
+function describeTest(trace: CallTrace): readonly string[] {
+  const { name, lookup, attempts, untested, from, meaning, called } = trace;
+  const addresses = formatList(lookup.addresses);
+  const resolved = lookup.error
+    ? `does not resolve (${lookup.error})`
+    : addresses
+      ? `resolves to ${addresses}`
+      : 'was not looked up';
+  const results = formatList(attempts.map((attempt) => `${endpointText(attempt)} ${attempt.result}`));
+  return [
+    ...(meaning.project
+      ? [`In the Compose project ${meaning.project}, ${called.host} stands for ${called.service}.`]
+      : []),
+    `From ${describeCaller(trace)}, ${name} ${resolved}. ${results ? `Connections: ${results}.` : 'No connection was tried.'}`,
+    ...(untested ? [`Only the host's path was tested, because ${untested.reason.replace(/\.$/, '')}.`] : []),
+    ...(from === undefined ? ['To test the settings of a specific container, add -from CONTAINER.'] : []),
+  ];
+}
+
+function instanceRow({
+  instance: { Node, Service },
+  health,
+  endpoint,
+  attempt,
+  isUsed,
+  target: { container },
+}: TracedInstance) {
+  return {
+    node: Node.Node,
+    id: Service.ID,
+    service: Service.Service,
+    container: container?.name ?? null,
+    image: container?.image ?? null,
+    state: health.label,
+    check: health.line.trim(),
+    target: endpointText(endpoint),
+    getsCalls: isUsed,
+    connection: attempt?.result ?? null,
+  };
+}
+
+/** Lists the failures from which a container has recovered, because they explain calls that failed earlier. */
+function restartRows({ cluster }: CallTrace, nowMs: number): (readonly string[])[] {
+  return cluster.reports.flatMap(({ node, exits }) =>
+    exits
+      .filter(({ hasRestarted, cause }) => hasRestarted && cause !== 'stopped')
+      .map(({ container, cause, exitCode, at }) => [
+        node,
+        container,
+        `${cause} ${formatDuration(nowMs - at)} ago, with exit code ${exitCode}`,
+      ]),
+  );
+}

@@ -1,0 +1,8 @@
+/** Finds the causes of failures, for `doctor`. `trace/` observes a call with `probe/`, and `steps/` explains the result. */
+export { diagnoseCall } from './call-diagnosis.ts';
+export { diagnoseCluster } from './cluster-diagnosis.ts';
+export { findDeadResolversOf } from './dead-resolvers.ts';
+export { diagnosisJson, diagnosisLines } from './diagnosis.ts';
+export { findMixedImages } from './mixed-images.ts';
+export { callName, probeCall, type ProbeRequest } from './probe/call-probe.ts';
+export { type Connection, nodeSystem } from './probe/system.ts';

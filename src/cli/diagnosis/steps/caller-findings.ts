@@ -1,0 +1,119 @@
+/** Reports how the caller's own calls may differ from the test. */
+import { everydayTokens } from '../../../model/index.ts';
+import { asSentence, formatList, logsCommand } from '../../../views/index.ts';
+import { isNotHttp } from '../trace/called-name.ts';
+import { mentions } from '../trace/callers.ts';
+import { portsOf } from '../trace/select-instances.ts';
+import type { CallTrace } from '../trace/trace-call.ts';
+import { asWarning, describeCaller, type Explanation } from './explanation.ts';
+
+const httpPort = 80;
+
+export function proxyFinding({ caller, name, attempts, called }: CallTrace): Explanation | undefined {
+  const valuesOf = (pattern: RegExp): string[] =>
+    (caller?.variables ?? []).flatMap((it) => pattern.exec(it)?.[1] ?? []);
+  if (caller?.isKnownCaller !== true || valuesOf(/^(?:https?|all)_proxy=(.+)/is).length === 0) return undefined;
+  // An HTTP server never speaks first.
+  if (isNotHttp(called) || attempts.some(({ greeting }) => greeting !== undefined)) return undefined;
+  const exceptions = valuesOf(/^no_proxy=(.*)/is).flatMap((list) => list.toLowerCase().split(/[\s,]+/));
+  const covers = (entry: string): boolean =>
+    entry === '*' || `.${name.toLowerCase()}`.endsWith(`.${entry.replaceAll(/^\*?\.|:\d+$/g, '')}`);
+  const cause = `The container ${caller.name} has a proxy variable, and NO_PROXY does not cover ${name}. Its HTTP clients probably send this call to the proxy, which was not tested.`;
+  const remedy = `Unless the proxy can reach it, add ${name} to NO_PROXY and no_proxy, and recreate the container.`;
+  return exceptions.some(covers) ? undefined : { code: 'caller_uses_proxy', cause, remedy };
+}
+
+export function packetSizeFinding(trace: CallTrace): Explanation | undefined {
+  const hosts = trace.hostsWithoutLargePackets;
+  const cause = `Small packets from ${describeCaller(trace)} reach ${formatList(hosts)}, but large ones are lost. Unless a router lowers their MSS, connections hang at their first large message.`;
+  const remedy =
+    'Lower the MTU between the hosts, on both of them, or allow ICMP on the path. To find the largest size that passes, run:';
+  return hosts.length === 0
+    ? undefined
+    : { code: 'large_packets_lost', cause, remedy, command: `tracepath -n ${hosts[0]}` };
+}
+
+export function untestedFinding({ untested }: CallTrace): Explanation | undefined {
+  if (untested?.isExpected !== true) return undefined;
+  const cause = `Only the host's path was tested, and containers take another. No container could be used, because ${untested.reason.replace(/\.$/, '')}.`;
+  const remedy =
+    "Run the command in the agent's container on the caller's host, where it has the agent's image and access to Docker.";
+  return { code: 'caller_not_tested', cause, remedy };
+}
+
+/** Returns the warnings about a call by name that has connected. */
+export function nameWarnings(trace: CallTrace): readonly Explanation[] {
+  const { called, meaning, name, dnsName, from, caller, isVirtual, instances, resolvers } = trace;
+  const warnings: Explanation[] = [];
+  const isRelevant = from && caller ? !mentions(caller, dnsName) : meaning.withShortName.length > 0;
+  if (
+    meaning.project === undefined &&
+    name.toLowerCase() !== called.host.toLowerCase() &&
+    (called.port || called.kind || isRelevant)
+  ) {
+    const cause = `Only ${dnsName} was called. The name ${called.host} alone does not lead to this service through the agent.`;
+    warnings.push({ code: 'full_name_needed', cause, remedy: `Call ${dnsName}.` });
+  }
+  // A container with one port accepts any port. A URL without a port is the documented way to call an HTTP service.
+  const used = instances.filter(({ isUsed }) => isUsed);
+  const { port = httpPort } = called;
+  if (
+    isVirtual &&
+    used.length > 0 &&
+    ![httpPort, ...portsOf(used), ...used.map((it) => it.instance.Service.Port)].includes(port)
+  ) {
+    const cause = `No usable instance of ${called.service} has port ${port}, so the call goes to port ${formatList(portsOf(used).map(String))}.`;
+    const remedy = `If the caller expects another protocol or program on port ${port}, add that port to SERVICE_CLUSTER_PORTS.`;
+    warnings.push({ code: 'port_translated', cause, remedy });
+  }
+  // The probe asks the resolvers in order, as glibc and Docker's own resolver do.
+  if (resolvers.length > 1 && caller?.networks.every(({ Name }) => Name === 'bridge') === true) {
+    const cause = `The container ${caller.name} is on the default bridge and has the resolvers ${formatList(resolvers)}. If its image uses musl, as Alpine does, it takes the first response of any of them.`;
+    const remedy = 'Give it only the agent as its resolver, or attach it to a user-defined network.';
+    warnings.push({ code: 'caller_resolver', cause, remedy });
+  }
+  return warnings.map(asWarning);
+}
+
+/** Returns the warnings about what the test could not cover, whatever its result. */
+export function limitWarnings(trace: CallTrace): readonly Explanation[] {
+  const {
+    called,
+    meaning,
+    access,
+    caller,
+    from,
+    host,
+    cluster,
+    instances,
+    agentLookup,
+    dnsName,
+    deadResolvers = [],
+  } = trace;
+  const warnings: Explanation[] = deadResolvers.map((resolver) => ({ code: 'caller_resolver', ...resolver }));
+  if (from === undefined && meaning.project !== undefined && meaning.projects.length > 1) {
+    const cause = `The Compose projects ${formatList(meaning.projects)} each have the name ${called.host}. Only that of ${meaning.project} was tested.`;
+    warnings.push({ code: 'short_name_ambiguous', cause, remedy: "Name the caller's container with -from." });
+  }
+  if (meaning.project !== undefined && access !== undefined && caller === undefined) {
+    const cause = `The name ${called.host} resolves only in the containers of the Compose project ${meaning.project}, and none of them runs on this host. ${dnsName} was tested instead.`;
+    warnings.push({ code: 'short_name_of_other_project', cause, remedy: "Run this command on the caller's host." });
+  }
+  if (caller !== undefined && caller.state !== 'running') {
+    const cause = `The container ${caller.name} is ${caller.state}. The test has used its networks and resolver settings.`;
+    warnings.push({ code: 'caller_not_running', cause, remedy: 'Read its logs:', command: logsCommand(caller.name) });
+  }
+  if (access === undefined && agentLookup?.error === 'no response') {
+    const cause = `This agent's DNS server did not respond to the query for ${dnsName}, so the name was not tested.`;
+    warnings.push({ code: 'lookup_failed', cause, remedy: 'Check the setting addresses.dns, and the firewall.' });
+  }
+  if (host === undefined) {
+    const cause = "The token lacks agent:read, so containers, crashes and the agent's DNS server were not examined.";
+    const remedy = `Pass a token such as ${everydayTokens.viewer.file} in CONSUL_HTTP_TOKEN or with -token.`;
+    warnings.push({ code: 'host_unknown', cause, remedy });
+  } else if (cluster.reportsGap !== '' && trace.target.kind === 'cluster' && !instances.some((it) => it.isUsed)) {
+    const remedy = 'Run "portolan ps" on the host where the service should run.';
+    warnings.push({ code: 'host_unknown', cause: asSentence(cluster.reportsGap), remedy });
+  }
+  return warnings.map(asWarning);
+}

@@ -1,0 +1,130 @@
+/** Explains a name that does not resolve. It follows the query from the caller's network to the agent and the catalog. */
+import { formatList } from '../../../views/index.ts';
+import { isOutsideName } from '../trace/called-name.ts';
+import { type LocalContainer, resolversOf, sharedNetworks } from '../trace/callers.ts';
+import { type CallTrace, isService } from '../trace/trace-call.ts';
+import { describeCaller, type Explanation, listUsableNames } from './explanation.ts';
+import { catalogFindings, shortNameRemedy, virtualAddressesOff } from './name-findings.ts';
+import { hostFindings, isolationOf } from './path-findings.ts';
+
+export function lookupFindings(trace: CallTrace, nowMs: number): readonly Explanation[] {
+  const { name, access, called, dnsName, instances } = trace;
+  const observed = `${name} does not resolve ${access ? 'in' : 'on'} ${describeCaller(trace)}.`;
+  const isUsed = instances.some((each) => each.isUsed);
+  const isOutside = !isService(trace) && isOutsideName(called);
+  const cause =
+    virtualAddressesOff(trace) ??
+    (access && resolverFinding(trace, access.agentResolver, observed)) ??
+    (name.toLowerCase() === dnsName.toLowerCase() ? undefined : otherNameFinding(trace, observed)) ??
+    (isOutside ? outsideFinding(trace, observed) : isUsed ? agentFinding(trace, observed) : undefined);
+  // Of the agent's problems, only that of its DNS server concerns an outside name.
+  const ofHosts = hostFindings(trace, true).filter(({ code }) => !isOutside || code === 'container_dns_failure');
+  // Without a usable instance, the call would fail again after the first cause has been removed.
+  const ofCatalog = cause === undefined || (instances.length > 0 && !isUsed) ? catalogFindings(trace, nowMs) : [];
+  return [...ofHosts, ...(cause ? [cause] : []), ...ofCatalog];
+}
+
+function resolversIn({ caller, resolvers }: CallTrace): readonly string[] {
+  const configured = caller === undefined ? [] : resolversOf(caller);
+  return configured.length > 0 ? configured : resolvers;
+}
+
+/** Finds what keeps the query from the resolver that knows the name. */
+function resolverFinding(trace: CallTrace, agent: string | undefined, observed: string): Explanation | undefined {
+  const { caller, called, instances, name, dnsName } = trace;
+  const code = 'caller_resolver';
+  if (trace.isResolvConfDenied) {
+    const cause = `${observed} Its /etc/resolv.conf is not readable for all users, so a program that does not run as root may find no resolver.`;
+    return { code, cause, remedy: 'Run "chmod 644 /etc/resolv.conf" as root in the container.' };
+  }
+  const needsAgent = instances.length > 0 || called.kind !== undefined;
+  const isolation = needsAgent || isOutsideName(called) ? isolationOf(caller, needsAgent, observed) : undefined;
+  if (isolation !== undefined) return isolation;
+  const resolvers = resolversIn(trace);
+  if (agent === undefined) {
+    const cause = `${observed} Its resolver probably does not send the query to the agent, and no DNS server for containers was found.`;
+    const remedy =
+      "Start the agent with -container-dns on the host's network, and give the container the default bridge's gateway as its resolver.";
+    return instances.length > 0 && name === dnsName ? { code, cause, remedy } : undefined;
+  }
+  if (trace.isAgentSilent && (needsAgent || resolvers.includes(agent))) {
+    const cause = `${observed} The agent's DNS server at ${agent}:53 does not respond to it. Unless the agent reports a problem, a firewall on this host probably blocks that port.`;
+    const remedy = `Allow UDP and TCP port 53 from the container networks to ${agent} in this host's INPUT chain, as in "ufw allow from 172.16.0.0/12 to ${agent} port 53".`;
+    return { code: 'caller_dns_blocked', cause, remedy };
+  }
+  if (!trace.isKnownToAgent) return undefined;
+  const settings = resolvers.length === 0 ? 'has no dns setting' : `asks ${resolvers.join(', then ')}`;
+  const cause = `${observed} The agent at ${agent} does resolve it. The container ${settings}.`;
+  const remedy = `Recreate the container with "dns: ${agent}" in Compose or "--dns ${agent}", as its first resolver and without ndots.`;
+  return { code, cause, remedy };
+}
+
+const networksOf = ({ name, networks }: LocalContainer): string =>
+  `${name} is attached to ${formatList(networks.map(({ Name = '' }) => Name)) || 'none'}`;
+
+/** Explains a name without the agent's domain, if a service or a container of this host has it. */
+function otherNameFinding(trace: CallTrace, observed: string): Explanation | undefined {
+  const { access, caller, called, dnsName, meaning, namedPorts, usableNames } = trace;
+  if (meaning.project === undefined && namedPorts.length > 0) {
+    const advice = usableNames.includes(dnsName)
+      ? `Call ${dnsName}.`
+      : 'That name does not resolve there either. Repeat the test with it.';
+    const shortName =
+      meaning.projects.length > meaning.withShortName.length
+        ? ` To keep the short name instead: ${shortNameRemedy}`
+        : '';
+    return {
+      code: 'full_name_needed',
+      cause: `${observed} The service has the name ${dnsName}.`,
+      remedy: advice + shortName,
+    };
+  }
+  const namesake = access?.containers
+    .filter(
+      ({ id, state, dnsNames }) =>
+        id !== caller?.id && state === 'running' && dnsNames.includes(called.host.toLowerCase()),
+    )
+    .find(({ project }) => (meaning.project ?? project) === project);
+  if (
+    caller === undefined ||
+    namesake === undefined ||
+    sharedNetworks(caller, namesake).some(({ Name }) => Name !== 'bridge' && Name !== 'host')
+  )
+    return undefined;
+  const code =
+    meaning.project === undefined && meaning.projects.length > 0 ? 'short_name_of_other_project' : 'caller_isolated';
+  const cause = `${observed} Docker resolves a container's name only on a shared user-defined network. ${networksOf(namesake)}, and ${networksOf(caller)}.${listUsableNames(trace)}`;
+  return {
+    code,
+    cause,
+    remedy: 'Attach both containers to one user-defined network. The default bridge has no names.',
+  };
+}
+
+function outsideFinding(trace: CallTrace, observed: string): Explanation {
+  const { name, lookup, hostLookup } = trace;
+  const asked = formatList(resolversIn(trace)) || 'its resolver';
+  const isMissing = lookup.error === 'NXDOMAIN';
+  const onHost = hostLookup?.addresses.length ? ` This host resolves it to ${formatList(hostLookup.addresses)}.` : '';
+  const cause = `${observed} ${isMissing ? `According to ${asked}, it does not exist` : `The query to ${asked} fails or gets no response`}.${onHost}${listUsableNames(trace)}`;
+  const remedy = /^host\.(?:docker|containers)\.internal$/i.test(name)
+    ? `On Linux, a container gets this name from "extra_hosts: ${name}:host-gateway".`
+    : 'Correct the name, or give the caller a resolver that it can reach on port 53 and that knows the name.';
+  return { code: onHost === '' ? (isMissing ? 'unknown_name' : 'lookup_failed') : 'caller_resolver', cause, remedy };
+}
+
+/** Explains why the agent has no address for a name that has a usable instance. */
+function agentFinding({ name, dnsName, usableNames, agentLookup }: CallTrace, observed: string): Explanation {
+  const code = 'lookup_failed';
+  if (name !== dnsName && usableNames.includes(dnsName)) {
+    const cause = `${observed} The agent probably cannot tell its project, as on the host's network or without Docker.`;
+    return { code, cause, remedy: `Call ${dnsName} instead.` };
+  }
+  const cause = `${observed} The service has an instance, and the agent responds to ${dnsName} on this host with ${agentLookup?.error ?? 'an address'}.`;
+  return {
+    code,
+    cause,
+    remedy:
+      "Check the caller's dns setting and that the agent's DNS token may read the service, and read the agent's log.",
+  };
+}

@@ -1,0 +1,163 @@
+/** Explains from the catalog and the hosts' reports why a name, or some of its instances, get no calls. */
+import { baseNameOf, mayBelongTo } from '../../../lib/index.ts';
+import { absenceFindings, findingsOf, formatList, shellQuote } from '../../../views/index.ts';
+import { suggestion } from '../../typo-suggestion.ts';
+import { firstLabelOf } from '../trace/read-name.ts';
+import type { TracedInstance } from '../trace/targets.ts';
+import type { CallTrace } from '../trace/trace-call.ts';
+import { asWarning, type Explanation, listUsableNames } from './explanation.ts';
+import { explainListeners } from './listener-findings.ts';
+
+export function catalogFindings(trace: CallTrace, nowMs: number): readonly Explanation[] {
+  const { cluster, catalogError, instances, downNodes } = trace;
+  if (catalogError !== undefined) {
+    const cause = `The instances are unknown, because the catalog cannot be read: ${catalogError}`;
+    return [{ code: 'cluster_unreadable', cause, remedy: 'For the reason, run:', command: 'portolan doctor' }];
+  }
+  const found = findingsOf(
+    instances.map(({ instance }) => instance),
+    cluster.reports,
+    nowMs,
+  );
+  if (instances.length > 0) {
+    const excluded = instances.filter((each) => each.excluded !== '').map(exclusionFinding);
+    return [...found.map((finding) => withListeners(finding, instances, nowMs)), ...downNodes, ...excluded];
+  }
+  const mismatch = projectFinding(trace) ?? tagFinding(trace) ?? portFinding(trace);
+  if (mismatch !== undefined) return [mismatch, ...found.map(asWarning)];
+  const explained = [...found, ...absenceFindings(trace.called.service, cluster.reports, found, nowMs)];
+  if (explained.length === 0) return [unknownNameFinding(trace)];
+  return explained.map((it) => ({
+    ...it,
+    severity: 'critical',
+    cause: it.code === 'registered_under_other_name' ? `${it.cause}${listUsableNames(trace)}` : it.cause,
+  }));
+}
+
+/** A check often fails for the same reason as a call, so its finding gets what the container listens on. */
+function withListeners(finding: Explanation, instances: readonly TracedInstance[], nowMs: number): Explanation {
+  const { target } =
+    instances.find(
+      (it) => it.instance.Node.Node === finding.node && it.target.name === finding.container && !it.isUsed,
+    ) ?? {};
+  if (finding.code !== 'check_failing' || target?.sockets === undefined) return finding;
+  const explained = explainListeners(target, nowMs);
+  return { ...finding, ...explained, cause: `${finding.cause} ${explained.cause}` };
+}
+
+function exclusionFinding({ instance: { Node, Service }, excluded }: TracedInstance): Explanation {
+  return {
+    code: 'instance_excluded',
+    node: Node.Node,
+    services: [Service.Service],
+    cause: `The instance ${Service.ID} on ${Node.Node} gets no calls from this host. ${excluded}`,
+    remedy: 'To see where its address comes from, run:',
+    command: `portolan ps ${shellQuote(Service.Service)}`,
+  };
+}
+
+function projectFinding(trace: CallTrace): Explanation | undefined {
+  const { called, meaning, cluster, from } = trace;
+  const { project, projects, withShortName } = meaning;
+  if (project === undefined) {
+    if (
+      from === undefined ||
+      projects.length === 0 ||
+      cluster.serviceNames.some((it) => mayBelongTo(called.service, it))
+    )
+      return undefined;
+    const fullName = trace.usableNames.find((name) => name.startsWith(`${projects[0]}-${called.host}.`));
+    const other =
+      fullName === undefined
+        ? 'give the service a full name with the label SERVICE_CLUSTER_PORTS and repeat this test'
+        : `call ${fullName}`;
+    return {
+      code: 'short_name_of_other_project',
+      cause: `The name ${called.host} belongs to the Compose project ${formatList(projects)}, and the container ${from} does not.`,
+      remedy: `Start the caller under that project's name, or ${other}.`,
+    };
+  }
+  if (withShortName.includes(project)) return undefined;
+  // A container that is stopped or misconfigured has a more specific finding.
+  const lacksLabel = cluster.reports.flatMap(({ node, status, containers }) =>
+    containers
+      .filter(({ compose, state }) => status === 'alive' && compose?.project === project && state === 'running')
+      .filter(({ warnings = [], skipped }) => warnings.length === 0 && skipped.every(({ meant }) => meant))
+      .map(({ name }) => ({ node, container: name })),
+  )[0];
+  return (
+    lacksLabel && {
+      ...lacksLabel,
+      code: 'short_name_missing',
+      cause: `The container ${lacksLabel.container} on ${lacksLabel.node} has no short name, so ${called.host} leads to it only from its own Docker network.`,
+      remedy: shortNameRemedy,
+    }
+  );
+}
+
+export const shortNameRemedy =
+  'Give that Compose service the label SERVICE_CLUSTER_PORTS with its port, and no label that sets its name. SERVICE_ALIAS adds further names.';
+
+function tagFinding(trace: CallTrace): Explanation | undefined {
+  const { service, tag } = trace.called;
+  const own = trace.cluster.instances.map(({ Service }) => Service).filter((it) => mayBelongTo(service, it.Service));
+  const tags = [...new Set(own.flatMap(({ Tags }) => Tags ?? []))];
+  if (tag === '' || own.length === 0 || tags.some((each) => each.toLowerCase() === tag.toLowerCase())) return undefined;
+  return {
+    code: 'unknown_tag',
+    cause: `No instance of ${service} has the tag ${tag}. ${tags.length === 0 ? 'They have no tags.' : `Their tags are ${formatList(tags)}.`}`,
+    remedy: 'Correct the tag in the name, or add it to SERVICE_TAGS.',
+  };
+}
+
+function portFinding(trace: CallTrace): Explanation | undefined {
+  const { called, isVirtual, namedPorts, cluster } = trace;
+  const { service, port } = called;
+  const names = cluster.instances
+    .map(({ Service }) => Service.Service)
+    .filter((name) => baseNameOf(name)?.toLowerCase() === service.toLowerCase());
+  if (isVirtual && namedPorts.length > 0) {
+    return {
+      code: 'unknown_port',
+      cause: `No instance of ${service} has port ${port}. The name serves only ${formatList(namedPorts.map(String))}.`,
+      remedy: 'Call one of these ports, or add the port to SERVICE_CLUSTER_PORTS. To follow a call, run:',
+      command: `portolan doctor ${shellQuote(`${called.host}:${namedPorts[0]}`)}`,
+    };
+  }
+  if (names.length === 0) return undefined;
+  return {
+    code: 'unknown_port',
+    cause: `The service ${service} has one name for each port. Its ports are registered as ${formatList([...new Set(names)])}.`,
+    remedy: 'Call one of these names, or follow a call to it:',
+    command: `portolan doctor ${shellQuote(names[0]!)}`,
+  };
+}
+
+function unknownNameFinding(trace: CallTrace): Explanation {
+  const { called, cluster, lookup, usableNames } = trace;
+  const code = 'unknown_name';
+  if (lookup.addresses.includes(called.host)) {
+    const cause = `${called.host} is a virtual address, but belongs to no name on this host.`;
+    return {
+      code,
+      cause,
+      remedy: 'Give the caller the name instead. An address is valid only on the host that chose it.',
+    };
+  }
+  const label = suggestion(called.service, usableNames.map(firstLabelOf));
+  const similar = usableNames.find((name) => firstLabelOf(name) === label);
+  const cause = `No service ${cluster.isFiltered ? 'that this token may read ' : ''}is named ${called.service}.`;
+  if (similar !== undefined)
+    return { code, cause: `${cause} Did you mean ${similar}?`, remedy: 'Correct the name in the caller.' };
+  const remedy = 'Correct the name, or start the service. To look for its container, run:';
+  return { code, cause: `${cause}${listUsableNames(trace)}`, remedy, command: 'portolan ps -cluster' };
+}
+
+export function virtualAddressesOff({ called, isVirtual, dnsName }: CallTrace): Explanation | undefined {
+  if (called.kind !== 'virtual' || isVirtual) return undefined;
+  return {
+    code: 'virtual_addresses_off',
+    cause: `${called.host} does not exist on this host, because its agent runs without -virtual-addresses.`,
+    remedy: `Start the agent with -virtual-addresses and -container-dns, or test ${dnsName} on its registered port.`,
+  };
+}

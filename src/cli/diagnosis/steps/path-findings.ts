@@ -1,0 +1,116 @@
+/** Explains a call that fails on its way: in the caller's network, in this host's rules or by an agent's problem. */
+import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../interfaces/index.ts';
+import { inNetwork } from '../../../lib/index.ts';
+import type { AgentProblem } from '../../../model/index.ts';
+import { formatList, problemFinding, revokedHostFinding, shellQuote } from '../../../views/index.ts';
+import type { LocalContainer } from '../trace/callers.ts';
+import type { CallTrace } from '../trace/trace-call.ts';
+import { endpointText } from '../trace/select-instances.ts';
+import { asWarning, type Explanation } from './explanation.ts';
+
+/** Recognizes the networks from which no packet leaves. @param needsHost whether it must also pass this host's rules. */
+export function isolationOf(
+  caller: LocalContainer | undefined,
+  needsHost: boolean,
+  observed: string,
+): Explanation | undefined {
+  if (caller === undefined || caller.owner.HostConfig?.NetworkMode === 'host') return undefined;
+  const { networks } = caller;
+  const drivers = needsHost ? ['null', 'macvlan', 'ipvlan'] : ['null'];
+  if (networks.some(({ Internal, Driver = '' }) => Internal !== true && !drivers.includes(Driver))) return undefined;
+  const kinds = networks
+    .filter(({ Driver }) => Driver !== 'null')
+    .map(({ Name, Internal, Driver }) => `the ${Internal === true ? 'internal' : Driver} network ${Name}`);
+  return {
+    code: 'caller_isolated',
+    cause: `${observed} It is attached ${kinds.length === 0 ? 'to no network' : `only to ${formatList(kinds)}, which has no path through this host`}.`,
+    remedy: 'Attach the container to a bridge network that is not internal.',
+  };
+}
+
+/** Explains a connection that fails from the container, although the host's own succeeds. */
+export function callerBlock({ host }: CallTrace, observed: string): Explanation {
+  const forwarding = host?.problems.find(({ code }) => code === 'ip_forwarding_disabled');
+  if (forwarding !== undefined) return problemFinding(forwarding, host!.name);
+  const code = 'caller_blocked';
+  if (host?.problems.some(({ subject }) => subject === 'docker-rules') === true) {
+    const cause = `${observed} The host itself connects, but Docker's firewall rules are missing.`;
+    return { code, cause, remedy: 'Restart Docker, which writes its rules again.' };
+  }
+  return {
+    code,
+    cause: `${observed} The host itself connects, so a rule on this host or in the container probably blocks the container's packets.`,
+    remedy:
+      "Allow them in the chains DOCKER-USER and FORWARD, or in INPUT for a program on the host's network. A VPN may add such rules too, as Tailscale's stateful filtering does. To list the rules, run this on the host:",
+    command: 'iptables -S; nft list ruleset',
+  };
+}
+
+/** Docker adds a route for each bridge network, even for one without containers. */
+export function overlapOf({ access }: CallTrace, address: string, observed: string): Explanation | undefined {
+  const network = access?.networks.find(
+    ({ Driver, IPAM }) => Driver === 'bridge' && IPAM?.Config?.some(({ Subnet = '' }) => inNetwork(address, Subnet)),
+  );
+  const cause = `${observed} The subnet of this host's Docker network ${network?.Name} contains ${address}, but no running container has that address.`;
+  const remedy =
+    'Call a container by its name, because its address changes. If another machine has the address, give the network another subnet. To see the route, run:';
+  return network && { code: 'instance_unreachable', cause, remedy, command: `ip route get ${shellQuote(address)}` };
+}
+
+/** Returns whether an agent or the catalog has told why connections between this host and a node fail. */
+export function hasKnownBlock({ host, cluster, revokedNodes }: CallTrace, node: string): boolean {
+  const problems = [...(host?.problems ?? []), ...(cluster.problemsByNode.get(node) ?? [])];
+  const isRevoked = node !== host?.name && revokedNodes.includes(host?.name ?? '');
+  return isRevoked || problems.some(({ code }) => code === 'ip_forwarding_disabled');
+}
+
+/** Returns the problems of this host and of the instances' hosts that can affect a call by name. */
+export function hostFindings(trace: CallTrace, hasFailure: boolean): readonly Explanation[] {
+  const { host, cluster, instances, revokedNodes } = trace;
+  const localNode = host?.name ?? '';
+  // These hosts explain an instance that fails. For a name without instances, they are only a hint.
+  const weigh = (finding: Explanation): Explanation =>
+    hasFailure && instances.length > 0 ? finding : asWarning(finding);
+  const local = (host?.problems ?? [])
+    .filter((problem) => ['all', 'both'].includes(effectOf(problem)) && !isAboutOtherDatagrams(problem, trace))
+    .map((problem) => problemFinding(problem, localNode));
+  // If the name has no instance, any host may have failed to register it.
+  const nodes = instances.length === 0 ? [...cluster.problemsByNode.keys()] : cluster.nodes.map(({ Node }) => Node);
+  const ofInstanceHosts = nodes.flatMap((node) => {
+    const effects = node === localNode || instances.length === 0 ? ['instances'] : ['instances', 'both'];
+    return (cluster.problemsByNode.get(node) ?? [])
+      .filter((problem) => effects.includes(effectOf(problem)) && !problem.subject.startsWith(datagramSubjectPrefix))
+      .map((problem) => problemFinding(problem, node))
+      .map((finding) => weigh({ ...finding, cause: `On ${node}: ${finding.cause}` }));
+  });
+  const revoked = revokedNodes
+    .filter((node) => node === localNode || instances.length === 0 || nodes.includes(node))
+    .map((node) => weigh({ ...revokedHostFinding(node), severity: 'critical' }));
+  return [...revoked, ...local, ...ofInstanceHosts];
+}
+
+/** Returns what the local agent has observed of real calls to the name. They may be older than this test. */
+export function observedCallFindings(trace: CallTrace): readonly Explanation[] {
+  const subjects = new Set([
+    ...subjectsOfName(trace),
+    ...trace.instances.map(({ endpoint }) => endpointText(endpoint)),
+  ]);
+  return (trace.host?.problems ?? [])
+    .filter((problem) => effectOf(problem) === 'subject' && subjects.has(problem.subject))
+    .map((problem) => asWarning(problemFinding(problem, trace.host!.name)));
+}
+
+/** A problem that only a later version knows may affect any call. */
+const effectOf = ({ code }: AgentProblem): string => problemKindOf(code)?.affectsCalls ?? 'all';
+
+function subjectsOfName({ called, meaning, dnsName, virtualAddress }: CallTrace): readonly string[] {
+  const names = [dnsName, nameSubject(called.host, meaning.project), virtualAddress?.name ?? dnsName];
+  return names.map((name) => name.toLowerCase());
+}
+
+function isAboutOtherDatagrams({ subject }: AgentProblem, trace: CallTrace): boolean {
+  return (
+    subject.startsWith(datagramSubjectPrefix) &&
+    !subjectsOfName(trace).includes(subject.slice(datagramSubjectPrefix.length))
+  );
+}

@@ -1,0 +1,195 @@
+/** Observes a call: it connects to the name's instances from this host, and makes the call from a container. */
+import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
+import { baseNameOf, inNetwork, ipFamily, readServiceMeta } from '../../../lib/index.ts';
+import { type Member, memberMetaKeys, type Node } from '../../../model/index.ts';
+import { type Finding, isNodeDown } from '../../../views/index.ts';
+import { fetchHost, type Host } from '../../host-view/index.ts';
+import { suggestion } from '../../typo-suggestion.ts';
+import { type DeadResolver, findDeadResolvers } from '../dead-resolvers.ts';
+import { explainDownNodes } from '../down-nodes.ts';
+import { isConnected, probeCall, type ProbeRequest, type ProbeResult } from '../probe/call-probe.ts';
+import { type Attempt, connectionsMax, type Lookup, type ProbeSystem } from '../probe/system.ts';
+import { type CalledName, isOutsideName, parseCalledName } from './called-name.ts';
+import { type Caller, chooseCaller, type LocalContainer, sharedNetworks } from './callers.ts';
+import {
+  accessContainers,
+  type ContainerAccess,
+  isOnHostOf,
+  type TraceOptions,
+  type Untested,
+} from './container-path.ts';
+import { askAgent, domainOf, firstLabelOf, type KnownName, readName } from './read-name.ts';
+import { isConnectable, portsOf } from './select-instances.ts';
+import { connectToEach, containerAt, examineTarget, type Target, type TracedInstance } from './targets.ts';
+
+/** The maximum number of a name's ports that are dialed if the user has named none. */
+const portsMax = 8;
+/** The maximum number of names that are looked up as alternatives. */
+const alternativesMax = 10;
+
+interface Test extends ProbeResult {
+  /** The name that was resolved. */
+  readonly name: string;
+  /** Either the containers, or the reason why the call was made from the host. */
+  readonly access?: ContainerAccess;
+  readonly untested?: Untested;
+  /** It is also undefined for a new container on the default bridge. */
+  readonly caller?: Caller | undefined;
+  /** Without `-from`, the test covers one container, but this mistake is visible in the settings of the others. */
+  readonly deadResolvers?: readonly DeadResolver[];
+}
+
+export interface CallTrace extends KnownName, Test {
+  /** The value of `-from`. */
+  readonly from: string | undefined;
+  readonly instances: readonly TracedInstance[];
+  readonly downNodes: readonly Finding[];
+  readonly revokedNodes: readonly string[];
+  /** The connection that is explained: a failed one if there is one, and preferably one with IPv4. */
+  readonly attempt: Attempt | undefined;
+  readonly target: Target;
+  /** The same connection or lookup on this host, where that tells whether the container is the cause. */
+  readonly hostAttempt: Attempt | undefined;
+  readonly hostLookup: Lookup | undefined;
+}
+
+export async function traceCall(agent: AgentClient, text: string, options: TraceOptions): Promise<CallTrace> {
+  const { from, system } = options;
+  const host = await fetchHost(agent).catch((error: unknown) => {
+    if (error instanceof UnexpectedResponseError && error.status === 403) return undefined;
+    throw error;
+  });
+  const parsed = withNameOfAddress(parseCalledName(text, domainOf(host)), host);
+  const dc = parsed.datacenter === host?.datacenter ? undefined : parsed.datacenter;
+  const query = { stale: true, 'node-meta': `${memberMetaKeys.revoked}:true` };
+  const [containers, members, revoked] = await Promise.all([
+    accessContainers(host, options),
+    dc === undefined ? agent.json<readonly Member[]>('GET', '/v1/agent/members') : [],
+    // A catalog that cannot be read is reported when the instances are read.
+    agent.json<readonly Node[]>('GET', '/v1/catalog/nodes', { query }).catch(() => []),
+  ]);
+  const known = await readName(agent, system, parsed, {
+    dc,
+    host,
+    named: 'reason' in containers ? undefined : containers.named,
+  });
+  const { selected, cluster } = known;
+  const down = cluster.nodes.filter(
+    ({ Node, Checks }) => isNodeDown(Checks) && selected.some((it) => it.instance.Node.Node === Node),
+  );
+  const [instances, downNodes, test] = await Promise.all([
+    connectToEach(system, agent, selected, { reports: cluster.reports, dc }),
+    explainDownNodes(system, down, members),
+    'reason' in containers ? callFromHost(system, known, containers) : callFromContainer(system, known, containers),
+  ]);
+
+  const { name, lookup, attempts, access, caller } = test;
+  const attempt =
+    attempts.find((it) => !isConnected(it) && ipFamily(it.host) === 4) ?? attempts.find(isConnected) ?? attempts[0];
+  const address = attempt?.host ?? lookup.addresses[0];
+  const target: Target =
+    address === undefined || isClusterAddress(address, known, test)
+      ? { kind: 'cluster', name, port: 0 }
+      : await examineTarget(address, attempt, { system, agent, members, access, caller });
+  const isUnexplained =
+    attempt?.result !== 'connected' && instances.every((it) => !it.isUsed || it.attempt?.result === 'connected');
+  const isCompared =
+    access?.isOnHostNetwork === true && (target.kind === 'outside' || (target.kind === 'cluster' && isUnexplained));
+  const hostAttempt = attempt && isCompared ? await system.connect(attempt) : undefined;
+  const hostLookup = access && lookup.error && isOutsideName(known.called) ? await system.resolve(name) : undefined;
+  const revokedNodes = revoked.map((node) => node.Node);
+  return { ...known, ...test, from, instances, downNodes, revokedNodes, attempt, target, hostAttempt, hostLookup };
+}
+
+/** Many error messages show only the address that the name has resolved to. */
+function withNameOfAddress(called: CalledName, host: Host | undefined): CalledName {
+  const known = host?.virtualAddresses?.find(({ address }) => address === called.host);
+  const { port, scheme } = called;
+  return known === undefined ? called : { ...parseCalledName(known.name, domainOf(host)), port, scheme };
+}
+
+/** Returns whether the user asks about a service, and not about a name that only the caller's resolver can judge. */
+export const isService = ({ called, meaning, namedPorts, cluster }: KnownName): boolean =>
+  (called.kind ?? meaning.project) !== undefined || namedPorts.length > 0 || (cluster.nodes.length > 0 && !called.port);
+
+function requestFor(name: string, { called, dnsName, isVirtual, selected, fullNames, host }: KnownName): ProbeRequest {
+  const used = selected.filter(({ isUsed }) => isUsed);
+  const isFull = name === dnsName;
+  const isUdp = called.scheme === 'udp' || (isFull && used.length > 0 && !used.some(isConnectable));
+  const own = isVirtual ? portsOf(used.length > 0 ? used : selected).slice(0, portsMax) : [];
+  const ports = called.port === undefined ? own : [called.port];
+  return {
+    name,
+    // The port of a name such as `web:80` says nothing about the published port that its `.service` name needs.
+    ports: isUdp || (isFull && !isVirtual && called.kind !== 'service') ? [] : ports,
+    // A client that reads SRV records connects to the instances' own ports.
+    targets: (isUdp || !isFull ? [] : used.filter(isConnectable)).slice(0, connectionsMax).map((it) => it.endpoint),
+    hosts: [],
+    agentResolver: undefined,
+    agentName: `consul.service.${domainOf(host)}`,
+    alternatives: [...new Set(fullNames)].filter((each) => each !== name).slice(0, alternativesMax),
+  };
+}
+
+async function callFromHost(system: ProbeSystem, known: KnownName, untested: Untested): Promise<Test> {
+  const { called, dnsName, host } = known;
+  const name = isService(known) || !isOutsideName(called) ? dnsName : called.host;
+  // The agent's DNS server may listen on another address than its HTTP API, so its silence proves nothing.
+  const query = async (each: string): Promise<Lookup> =>
+    (known.agentLookup?.error === 'no response' ? undefined : await askAgent(system, host, each)) ?? { addresses: [] };
+  const request = requestFor(name, known);
+  const ports = name === dnsName && (host === undefined || !isOnHostOf(host, system)) ? [] : request.ports;
+  const resolve = name === dnsName ? query : (each: string) => system.resolve(each);
+  return { ...(await probeCall({ ...system, query, resolve }, { ...request, ports })), name, untested };
+}
+
+async function callFromContainer(system: ProbeSystem, known: KnownName, access: ContainerAccess): Promise<Test> {
+  const { agentResolver, named, containers, networks } = access;
+  const { called, dnsName, cluster, selected } = known;
+  const { project } = known.meaning;
+  const instanceIds = new Set(cluster.instances.map(({ Service }) => readServiceMeta(Service.Meta).container));
+  const wanted = isService(known) && project === undefined ? dnsName : called.host;
+  const caller =
+    named ?? chooseCaller(containers, { name: wanted, project, agentResolver: agentResolver!, instanceIds });
+  const neighbors = containers.filter((it) => caller && it.id !== caller.id && sharedNetworks(caller, it).length > 0);
+  // `doctor db` asks about the service. With a port or such a neighbor, the name comes from the caller's configuration.
+  const isNeighbor = neighbors.some(({ dnsNames }) => dnsNames.includes(called.host.toLowerCase()));
+  const isTyped = named && (called.port !== undefined || isNeighbor || known.namedPorts.length === 0);
+  const name = isTyped ? called.host : project !== undefined && caller === undefined ? dnsName : wanted;
+
+  const own = namesOfProject(known, caller, neighbors);
+  const fullNames = [suggestion(firstLabelOf(called.host), own) ?? [], known.fullNames, own].flat();
+  const onNodes = selected.filter(
+    ({ isUsed, instance, endpoint }) => isUsed && endpoint.host === instance.Node.Address,
+  );
+  const hosts = [...new Set(onNodes.map(({ endpoint }) => endpoint.host))].filter((host) => ipFamily(host) === 4);
+  const others = named === undefined ? containers.filter(({ id }) => id !== caller?.id) : [];
+  const [result, deadResolvers] = await Promise.all([
+    access.probe(caller, { ...requestFor(name, { ...known, fullNames }), hosts, agentResolver }),
+    findDeadResolvers(system, { containers: others, networks, ownResolvers: [] }),
+  ]);
+  return 'reason' in result ? callFromHost(system, known, result) : { ...result, name, access, caller, deadResolvers };
+}
+
+function namesOfProject(
+  { cluster }: KnownName,
+  caller: Caller | undefined,
+  neighbors: readonly LocalContainer[],
+): string[] {
+  const prefix = `${caller?.project}-`;
+  const services = cluster.serviceNames.filter((name) => name.startsWith(prefix));
+  return [
+    ...services.map((it) => (baseNameOf(it) ?? it).slice(prefix.length)),
+    ...neighbors.map((it) => it.dnsNames[0]!),
+  ];
+}
+
+function isClusterAddress(address: string, known: KnownName, { name, lookup, access }: Test): boolean {
+  const { host, dnsName, isVirtual, agentLookup, selected } = known;
+  if (name !== dnsName && containerAt(address, access?.containers ?? []) !== undefined) return false;
+  const range = host?.virtualAddresses && (host.settings['virtualAddresses.range'] as string | undefined);
+  if (inNetwork(address, range ?? '') || agentLookup?.addresses.includes(address) === true) return true;
+  return (
+    (!isVirtual || !lookup.addresses.includes(address)) && selected.some(({ endpoint }) => endpoint.host === address)
+  );
+}

@@ -1,0 +1,40 @@
+/** Finds the listening sockets in the kernel's tables of one network namespace. */
+import { formatIpBytes, unmappedAddress } from './ip.ts';
+
+export const socketTablePaths: readonly string[] = ['tcp', 'tcp6', 'udp', 'udp6'].map((name) => `/proc/net/${name}`);
+
+/** The maximum number of listeners in a result, which must fit into one gossip packet. */
+const listenersMax = 8;
+/** Docker's resolver listens on this address in each container of a user-defined network. */
+export const dockerResolver = '127.0.0.11';
+/** Matches a TCP socket in the state LISTEN (0A) or an unconnected UDP socket (07), with its address in hexadecimal. */
+const listening = /^ *\d+: ([\dA-F]{8}|[\dA-F]{32}):([\dA-F]{4}) 0+:0000 0([7A]) /gm;
+
+export interface Listener {
+  readonly address: string;
+  readonly port: number;
+  readonly protocol: 'tcp' | 'udp';
+}
+
+export interface ListeningSockets {
+  readonly listeners: readonly Listener[];
+  /** Why the sockets cannot be read, or "". */
+  readonly error: string;
+}
+
+export const unreadSockets = (error: string): ListeningSockets => ({ listeners: [], error });
+
+/** Returns the listeners on `port` first, and then the other TCP listeners. */
+export function parseSocketTables(tables: string, port: number): ListeningSockets {
+  if (!tables.includes('local_address')) return unreadSockets('the socket tables are not available');
+  const found = new Map<string, Listener>();
+  for (const [, hexAddress, hexPort, state] of tables.matchAll(listening)) {
+    // The kernel prints each group of four bytes in little-endian order.
+    const address = unmappedAddress(formatIpBytes(Buffer.from(hexAddress!, 'hex').swap32()));
+    const listener = { address, port: Number.parseInt(hexPort!, 16), protocol: state === 'A' ? 'tcp' : 'udp' } as const;
+    if (address !== dockerResolver && (listener.protocol === 'tcp' || listener.port === port))
+      found.set(JSON.stringify(listener), listener);
+  }
+  const listeners = [...found.values()].sort((a, b) => Number(b.port === port) - Number(a.port === port));
+  return { listeners: listeners.slice(0, listenersMax), error: '' };
+}

@@ -1,0 +1,816 @@
+// Tests the steps of `doctor NAME` on a simulated host. test/engine/diagnosis.test.ts makes real calls.
+import { describe, expect, test } from 'vitest';
+import { drainReason, stateNotePrefixes } from '../../../../src/lib/index.ts';
+import {
+  clusterPort,
+  container,
+  diagnose,
+  exit,
+  instance,
+  problem,
+  reported,
+  resolver,
+  type Scene,
+  socketTable,
+  virtual,
+} from './scene.ts';
+
+const web = 'web.virtual.consul:80';
+const atName = `${virtual}:80`;
+const refused: Scene = { fromHost: { [clusterPort]: 'refused' } };
+const blocked: Scene = { fromCaller: { [atName]: 'timed out' } };
+const silent = async () => ({ addresses: [], error: 'no response' }) as const;
+const file = (path: string, text: string | undefined) => ({
+  readFile: async (wanted: string) => (wanted === path ? text : ''),
+});
+const failing = (check: object, port = 80) => [instance('web', { check: { Status: 'critical', ...check }, port })];
+const inShop = container('app', { project: 'shop' });
+const withProxy = (...Env: string[]) => container('app', { Env: ['http_proxy=http://proxy', ...Env] });
+const inCompose = (project: string, service: string) => ({
+  containers: [reported(`${project}-${service}-1`, { compose: { project, service } })],
+});
+
+/** Returns a scene in which Docker resolves `db` to a container on the caller's network. */
+const neighbor = (options: Parameters<typeof container>[1] = {}, fromCaller: Scene['fromCaller'] = {}): Scene => ({
+  neighbors: [container('db', { networks: { apps: '172.18.0.9' }, ...options })],
+  names: { db: ['172.18.0.9'] },
+  fromCaller,
+});
+const outside = (result?: 'refused' | 'timed out', onHost = result): Scene => ({
+  names: { 'db.example.test': ['192.0.2.7'] },
+  fromCaller: result ? { '192.0.2.7:5432': result } : {},
+  fromHost: onHost ? { '192.0.2.7:5432': onHost } : {},
+});
+
+type Cause = readonly [title: string, call: string, scene: Scene, code: string, says: RegExp];
+
+async function expectCause(...[, call, scene, code, says]: Cause): Promise<void> {
+  const { verdict, hasFailed, findings, output } = await diagnose(call, scene);
+  expect({ verdict, hasFailed, code: findings[0]?.code }, output).toEqual({
+    verdict: expect.stringMatching(/^Calls to \S+ fail:$/),
+    hasFailed: true,
+    code,
+  });
+  expect([findings[0]!.cause, findings[0]!.remedy, findings[0]!.command].join('\n')).toMatch(says);
+}
+
+describe('a failed lookup', () => {
+  test.each<Cause>([
+    [
+      'a crash',
+      web,
+      { instances: [], report: { exits: [exit('web', 'crashed', 3)] } },
+      'container_crashed',
+      /web-1 of web on h2 crashed 5 s ago, with exit code 3/,
+    ],
+    [
+      'a lack of memory',
+      web,
+      { instances: [], report: { exits: [exit('web', 'out-of-memory', 137)] } },
+      'container_out_of_memory',
+      /ran out of memory/,
+    ],
+    [
+      'a stopped container',
+      web,
+      { instances: [], report: { exits: [exit('web', 'stopped', 0)] } },
+      'container_stopped',
+      /was stopped .*\n.*\ndocker start web-1/,
+    ],
+    [
+      'a container that cannot start',
+      web,
+      { instances: [], report: { containers: [reported('web', { startedAt: '', startError: 'no /missing' })] } },
+      'container_start_failed',
+      /could not be started: no \/missing/,
+    ],
+    [
+      'a port that is not published',
+      web,
+      {
+        instances: [],
+        report: {
+          containers: [
+            reported('web', {
+              skipped: [{ port: '80/tcp', reason: 'not published', hint: 'publish it', meant: false }],
+            }),
+          ],
+        },
+      },
+      'container_not_registered',
+      /Port 80\/tcp: not published/,
+    ],
+    [
+      'a misspelled name',
+      'wbe.virtual.consul:80',
+      {},
+      'unknown_name',
+      /^No service is named wbe\. Did you mean web\.virtual\.consul\?/,
+    ],
+    [
+      'a misspelled short name',
+      'payment:80',
+      {
+        caller: inShop,
+        instances: [instance('shop-payments', { shortName: 'payments' })],
+        names: { payments: [virtual] },
+      },
+      'unknown_name',
+      /Did you mean payments\?/,
+    ],
+    ['a misspelled neighbor', 'dbb:80', neighbor(), 'unknown_name', /Did you mean db\?/],
+    ['a name that resembles no other', 'database:80', neighbor(), 'unknown_name', /can use these names: db\./],
+    [
+      'a service name without its domain',
+      'web:80',
+      {},
+      'full_name_needed',
+      /^web does not resolve in the container app.*\nCall web\.virtual\.consul\./,
+    ],
+    [
+      'a short name that SERVICE_NAME has replaced',
+      'web:80',
+      { caller: inShop, report: inCompose('shop', 'web') },
+      'full_name_needed',
+      /\n.* no label that sets its name/,
+    ],
+    [
+      'a Compose service without a cluster port',
+      'queue:80',
+      { caller: inShop, report: inCompose('shop', 'queue') },
+      'short_name_missing',
+      /^The container shop-queue-1 on h2 has no short name/,
+    ],
+    [
+      'a short name of another project',
+      'feed:80',
+      { caller: inShop, instances: [instance('blog-feed', { shortName: 'feed' })] },
+      'short_name_of_other_project',
+      /project blog, and the container app does not\.\n.* call blog-feed\.virtual\.consul/,
+    ],
+    [
+      'a container on another network',
+      'db:80',
+      { neighbors: [container('db', { networks: { other: '172.19.0.2' } })] },
+      'caller_isolated',
+      /db is attached to other, and app is attached to apps/,
+    ],
+    [
+      'such a container without a port',
+      'db',
+      { neighbors: [container('db', { networks: { other: '172.19.0.2' } })], report: { containers: [reported('db')] } },
+      'caller_isolated',
+      /db is attached to other/,
+    ],
+    [
+      'two containers on the default bridge',
+      'db:80',
+      {
+        caller: container('app', { networks: { bridge: '172.17.0.2' } }),
+        neighbors: [container('db', { networks: { bridge: '172.17.0.3' } })],
+      },
+      'caller_isolated',
+      /only on a shared user-defined network/,
+    ],
+    [
+      'a caller without the dns setting',
+      web,
+      { caller: container('app', { Dns: [] }) },
+      'caller_resolver',
+      /The agent at 172\.17\.0\.1 does resolve it\. The container has no dns setting\.\n.*"--dns 172\.17\.0\.1"/,
+    ],
+    [
+      'a caller on an internal network',
+      web,
+      { networks: { apps: { Internal: true } }, callerSystem: { resolve: silent } },
+      'caller_isolated',
+      /only to the internal network apps/,
+    ],
+    [
+      'a blocked port 53',
+      web,
+      { callerSystem: { resolve: silent, query: silent } },
+      'caller_dns_blocked',
+      /172\.17\.0\.1:53 does not respond/,
+    ],
+    [
+      'an unreadable resolv.conf',
+      web,
+      { callerSystem: { resolve: silent, ...file('/etc/resolv.conf', undefined) } },
+      'caller_resolver',
+      /chmod 644/,
+    ],
+    [
+      'an outside name that does not exist',
+      'db.example.test:5432',
+      {},
+      'unknown_name',
+      /According to 172\.17\.0\.1, it does not exist/,
+    ],
+    [
+      'an outside name that only the host knows',
+      'db.example.test:5432',
+      { hostSystem: { resolve: async () => ({ addresses: ['192.0.2.7'] }) } },
+      'caller_resolver',
+      /This host resolves it to 192\.0\.2\.7/,
+    ],
+    [
+      "Docker Desktop's name for the host",
+      'host.docker.internal:80',
+      {},
+      'unknown_name',
+      /extra_hosts: host\.docker\.internal:host-gateway/,
+    ],
+    [
+      'an agent without virtual addresses',
+      web,
+      { api: { 'agent/virtual-addresses': 404 }, callerSystem: { resolve: silent } },
+      'virtual_addresses_off',
+      /without -virtual-addresses/,
+    ],
+  ])('is explained by %s', expectCause);
+
+  test.each<[string, string, Scene]>([
+    ['has no such service', 'ledger:80', { caller: inShop, report: inCompose('blog', 'ledger') }],
+    ['cannot resolve a similar name', 'wbe:80', { caller: container('app', { Dns: [] }) }],
+    ['cannot resolve the full name', 'web:80', { caller: container('app', { Dns: [] }) }],
+  ])('recommends no name if the caller %s', async (_, call, scene) => {
+    const { hasFailed, output } = await diagnose(call, scene);
+    expect([hasFailed, output]).toEqual([true, expect.not.stringMatching(/(?:call|mean|names:) \S+\.virtual/i)]);
+  });
+
+  test("does not blame a firewall if only the agent's own resolver is silent", async () => {
+    const query = async (name: string) => (name.endsWith('.consul') ? { addresses: ['10.0.0.1'] } : silent());
+    const { findings } = await diagnose('db.example.test:5432', { callerSystem: { resolve: silent, query } });
+    expect(findings.map(({ code }) => code)).toEqual(['lookup_failed']);
+  });
+});
+
+describe('a failed connection', () => {
+  const localhost = {
+    names: { localhost: ['::1', '127.0.0.1'], db: ['172.18.0.9'] },
+    fromCaller: { '::1:8080': 'refused', '127.0.0.1:8080': 'refused' },
+  } as const;
+  const toDb = { '172.18.0.9:80': 'timed out' } as const;
+
+  test.each<Cause>([
+    [
+      'a program on loopback',
+      web,
+      { ...refused, listens: ['127.0.0.1:80'] },
+      'connection_refused',
+      /instance web-1 on h2\. web-1 listens only on 127\.0\.0\.1:80, .* started 12 s ago\.\nMake it listen on 0\.0\.0\.0:80/,
+    ],
+    [
+      'a program on another port',
+      web,
+      { ...refused, listens: ['0.0.0.0:8080'] },
+      'connection_refused',
+      /listens on 0\.0\.0\.0:8080, and not on port 80\./,
+    ],
+    [
+      'a program that is still starting',
+      web,
+      { ...refused, listens: ['127.0.0.11:40000'] },
+      'connection_refused',
+      /listens on no TCP port\. It was started 12 s ago/,
+    ],
+    [
+      'a firewall that rejects',
+      web,
+      { ...refused, listens: ['0.0.0.0:80'] },
+      'connection_refused',
+      /listens on 0\.0\.0\.0:80\. .*\nLook for a firewall rule/,
+    ],
+    ['sockets that cannot be read', web, refused, 'connection_refused', /What web-1 listens on cannot be read/],
+    [
+      'a program that closes every connection',
+      web,
+      { fromHost: { [clusterPort]: 'closed' } },
+      'connection_closed',
+      /is accepted and closed at once/,
+    ],
+    [
+      'a check of the wrong port',
+      web,
+      { ...refused, instances: failing({ Output: 'refused' }, 3000), listens: ['0.0.0.0:8080'] },
+      'check_failing',
+      /Refused\. web-1 listens on 0\.0\.0\.0:8080, and not on port 3000/,
+    ],
+    [
+      'a failing check',
+      web,
+      { instances: failing({ Output: 'HTTP GET http://a/x: 404 Not Found' }) },
+      'check_failing',
+      /fails the check "probe": 404 Not Found for GET \/x/,
+    ],
+    [
+      'a failing HEALTHCHECK',
+      web,
+      { instances: failing({ CheckID: 'service:h2:web-1:80:health', Output: 'no database' }) },
+      'check_failing',
+      /fails its HEALTHCHECK: No database/,
+    ],
+    [
+      'a restart loop',
+      web,
+      { ...refused, instances: failing({ CheckID: 'service:x:container', Output: stateNotePrefixes.restartLoop }) },
+      'restart_loop',
+      /is in a restart loop/,
+    ],
+    [
+      'a forgotten drain',
+      web,
+      { instances: failing({ CheckID: '_service_maintenance:x', Notes: drainReason(0) }) },
+      'instance_drained',
+      /\nportolan drain -undo web-1/,
+    ],
+    [
+      'a port that the name does not serve',
+      'web.virtual.consul:8080',
+      { instances: [instance('web'), instance('web', { port: 81 })], fromCaller: { [`${virtual}:8080`]: 'refused' } },
+      'unknown_port',
+      /^No instance of web has port 8080\. The name serves only 80 and 81\./,
+    ],
+    [
+      'the container port with a .service name',
+      'web.service.consul:80',
+      { fromCaller: { '10.0.0.2:80': 'refused' } },
+      'unknown_port',
+      /does not translate ports.*\n.* virtual name\. .*web\.virtual\.consul/,
+    ],
+    [
+      'a firewall between the hosts',
+      web,
+      { fromHost: { [clusterPort]: 'timed out' } },
+      'instance_unreachable',
+      /times out\. .* A firewall .*\nAllow TCP ports 56000-60999 /,
+    ],
+    [
+      'a wrong registered address',
+      web,
+      {
+        ...blocked,
+        instances: [instance('web', { service: { Address: '10.0.0.77' } })],
+        fromHost: { '10.0.0.77:56000': 'unreachable' },
+      },
+      'instance_unreachable',
+      /SERVICE_IP/,
+    ],
+    [
+      'a network that contains the address of a node',
+      web,
+      {
+        fromHost: { [clusterPort]: 'unreachable' },
+        networks: { other: { IPAM: { Config: [{ Subnet: '10.0.0.0/28' }] } } },
+      },
+      'instance_unreachable',
+      /Docker network other contains 10\.0\.0\.2/,
+    ],
+    [
+      'a firewall, although a macvlan network contains that address',
+      web,
+      {
+        fromHost: { [clusterPort]: 'unreachable' },
+        networks: { other: { Driver: 'macvlan', IPAM: { Config: [{ Subnet: '10.0.0.0/28' }] } } },
+      },
+      'instance_unreachable',
+      /A firewall or a missing route/,
+    ],
+    [
+      'a host that is down',
+      web,
+      {
+        instances: [instance('web', { node: 'critical' })],
+        fromHost: { [clusterPort]: 'timed out', '10.0.0.2:8301': 'timed out' },
+      },
+      'host_down',
+      /^The host h2 .* is down/,
+    ],
+    [
+      "a rule for the containers' packets",
+      web,
+      blocked,
+      'caller_blocked',
+      /times out\. The host itself connects.*\n.* DOCKER-USER/,
+    ],
+    [
+      "the loss of Docker's rules",
+      web,
+      { ...blocked, problems: [problem('virtual_addresses_limited', 'docker-rules')] },
+      'caller_blocked',
+      /Restart Docker/,
+    ],
+    [
+      'missing rules of the agent',
+      web,
+      { ...blocked, fromHost: { [atName]: 'timed out' } },
+      'translation_failed',
+      /nft list ruleset/,
+    ],
+    [
+      "ip_forward=0 on the caller's host",
+      web,
+      { ...blocked, problems: [problem('ip_forwarding_disabled')] },
+      'ip_forwarding_disabled',
+      /^IP forwarding is off/,
+    ],
+    [
+      "ip_forward=0 on the instance's host",
+      web,
+      { fromHost: { [clusterPort]: 'timed out' }, report: { problems: [problem('ip_forwarding_disabled')] } },
+      'ip_forwarding_disabled',
+      /^On h2: IP forwarding is off/,
+    ],
+    [
+      'a revoked host',
+      web,
+      { ...refused, api: { 'catalog/nodes': [{ Node: 'h1' }] } },
+      'host_revoked',
+      /^The secret of h1 was revoked/,
+    ],
+    [
+      'exhausted ephemeral ports',
+      web,
+      { fromCaller: { [atName]: 'no local port' } },
+      'caller_blocked',
+      /ip_local_port_range/,
+    ],
+    [
+      'a virtual address of another host',
+      '198.18.9.9:80',
+      { fromCaller: { '198.18.9.9:80': 'refused' } },
+      'unknown_name',
+      /belongs to no name on this host/,
+    ],
+    [
+      'an outdated extra_hosts entry',
+      web,
+      {
+        names: { 'web.virtual.consul': ['10.0.0.9'] },
+        fromCaller: { '10.0.0.9:80': 'refused' },
+        callerSystem: file('/etc/hosts', '10.0.0.9\tweb.virtual.consul'),
+      },
+      'unexpected_address',
+      /resolves to 10\.0\.0\.9 there\. That comes from an extra_hosts entry/,
+    ],
+    [
+      'localhost',
+      'localhost:8080',
+      { ...neighbor(), ...localhost },
+      'unexpected_address',
+      /127\.0\.0\.1:8080 is refused\. That address is the container itself.* can use these names: db\./,
+    ],
+    [
+      'a neighbor on loopback',
+      'db:80',
+      neighbor({ listens: ['127.0.0.1:80'] }, { '172.18.0.9:80': 'refused' }),
+      'connection_refused',
+      /db listens only on 127\.0\.0\.1:80/,
+    ],
+    [
+      'the published port of a neighbor',
+      'db:8080',
+      neighbor({ Ports: { '80/tcp': [{ HostPort: '8080' }] } }, { '172.18.0.9:8080': 'refused' }),
+      'unknown_port',
+      /\nCall db:80\./,
+    ],
+    [
+      'a network without inter-container communication',
+      'db:80',
+      { ...neighbor({}, toDb), networks: { apps: { Options: { 'com.docker.network.bridge.enable_icc': 'false' } } } },
+      'caller_isolated',
+      /The network apps does not let its containers reach each other/,
+    ],
+    ['a rule between neighbors', 'db:80', neighbor({}, toDb), 'caller_blocked', /Both are on the network apps/],
+    [
+      'the address of a container on another network',
+      '172.18.0.9:80',
+      { ...neighbor({}, toDb), caller: container('app', { networks: { other: '172.19.0.2' } }) },
+      'caller_isolated',
+      /The caller is not on its network/,
+    ],
+    [
+      'the former address of a container',
+      '172.18.0.9:80',
+      { fromCaller: toDb, fromHost: toDb },
+      'instance_unreachable',
+      /no running container has that address\.\nCall a container by its name/,
+    ],
+    [
+      "a program on the host's loopback",
+      `${resolver}:5432`,
+      {
+        fromCaller: { [`${resolver}:5432`]: 'refused' },
+        hostSystem: file('/proc/net/tcp', socketTable('127.0.0.1:5432')),
+      },
+      'connection_refused',
+      /The host listens only on 127\.0\.0\.1:5432/,
+    ],
+    [
+      'a published container on loopback',
+      `${resolver}:8080`,
+      neighbor(
+        { Ports: { '80/tcp': [{ HostPort: '8080' }] }, listens: ['127.0.0.1:80'] },
+        { [`${resolver}:8080`]: 'closed' },
+      ),
+      'connection_closed',
+      /db listens only on 127\.0\.0\.1:80/,
+    ],
+    [
+      "the host's firewall",
+      '172.18.0.1:5432',
+      { fromCaller: { '172.18.0.1:5432': 'timed out' } },
+      'caller_blocked',
+      /INPUT chain/,
+    ],
+    [
+      'a published port of another host',
+      '10.0.0.2:56000',
+      {
+        fromCaller: { [clusterPort]: 'refused' },
+        ...refused,
+        listens: ['127.0.0.1:80'],
+        api: { 'catalog/node-services/h2': { Services: [instance('web').Service] } },
+      },
+      'connection_refused',
+      /The service web on h2 listens only on 127\.0\.0\.1:80/,
+    ],
+    [
+      'an outside firewall, although the caller is on a macvlan network',
+      'db.example.test:5432',
+      { ...outside('timed out'), networks: { apps: { Driver: 'macvlan' } } },
+      'instance_unreachable',
+      /security group/,
+    ],
+    [
+      'a closed outside port',
+      'db.example.test:5432',
+      outside('refused'),
+      'connection_refused',
+      /192\.0\.2\.7:5432 is refused\. What 192\.0\.2\.7 listens on cannot be read/,
+    ],
+    [
+      'an outside firewall',
+      'db.example.test:5432',
+      outside('timed out'),
+      'instance_unreachable',
+      /from this host to 192\.0\.2\.7:5432 times out/,
+    ],
+    [
+      'an outside address that only the host reaches',
+      'db.example.test:5432',
+      { ...outside('timed out'), fromHost: {} },
+      'caller_blocked',
+      /The host itself connects/,
+    ],
+  ])('is explained by %s', expectCause);
+
+  test('to a neighbor is not attributed to a missing registration', async () => {
+    const report = {
+      containers: [reported('db', { skipped: [{ port: '', reason: 'no port', hint: 'add one', meant: false }] })],
+    };
+    const { findings } = await diagnose('db:80', { ...neighbor({}, { '172.18.0.9:80': 'refused' }), report });
+    expect(findings.map(({ code }) => code)).toEqual(['connection_refused']);
+  });
+});
+
+const [reach, canFail, untested] = [
+  'Connections to web reach 1 of 1 instance.',
+  'Calls to web can fail:',
+  'Calls to web were not tested:',
+];
+const [reachDb, dbUntested] = [
+  'Connections to db reach the container db without the agent.',
+  'Calls to db were not tested:',
+];
+const noDocker = { engine: { runHelper: undefined } };
+const onlyIpv4 = (...addresses: string[]): Scene => ({
+  ...neighbor({}, { 'fd00::9:80': 'refused' }),
+  names: { db: addresses },
+});
+
+test.each<[string, string, Scene, ...string[]]>([
+  ['a working call', web, {}, reach],
+  ['a service without -from', 'web', { from: undefined }, reach],
+  [
+    'a short name',
+    'db:80',
+    { caller: inShop, instances: [instance('shop-db', { shortName: 'db' })], names: { db: [virtual] } },
+    'Connections to db reach 1 of 1 instance.',
+  ],
+  ['an outside database', 'postgres://db.example.test/x', outside(), 'Connections to db.example.test reach 192.0.2.7.'],
+  ['a neighbor', 'db:80', neighbor(), reachDb],
+  ['a URL for SRV records', 'mongodb+srv://db', {}, dbUntested, 'warning caller_not_tested'],
+  ['a neighbor without a port', 'db', neighbor(), dbUntested, 'warning caller_not_tested'],
+  [
+    'a UDP URL',
+    'udp://db:8125',
+    neighbor({}, { '172.18.0.9:8125': 'refused' }),
+    dbUntested,
+    'warning caller_not_tested',
+  ],
+  [
+    'a port that is open only for UDP',
+    'db:8125',
+    neighbor({ listens: ['0.0.0.0:8125/udp'] }, { '172.18.0.9:8125': 'refused' }),
+    dbUntested,
+    'warning connection_refused',
+  ],
+  ['UDP to a virtual address', `udp://${web}`, {}, untested, 'critical virtual_addresses_limited'],
+  ['a failing IPv6 address after a working one', 'db:80', onlyIpv4('172.18.0.9', 'fd00::9'), reachDb],
+  [
+    'a failing IPv6 address before a working one',
+    'db:80',
+    onlyIpv4('fd00::9', '172.18.0.9'),
+    reachDb,
+    'warning connection_refused',
+  ],
+  [
+    'one of two addresses that fails',
+    'db:80',
+    { ...neighbor({}, { '172.18.0.9:80': 'refused' }), names: { db: ['172.18.0.8', '172.18.0.9'] } },
+    'Calls to db can fail:',
+    'critical connection_refused',
+  ],
+  [
+    'a neighbor that is paused',
+    'db:80',
+    neighbor({ Status: 'paused' }),
+    'Calls to db can fail:',
+    'critical container_stopped',
+  ],
+  [
+    'a caller that has exited',
+    web,
+    { caller: container('app', { Status: 'exited' }) },
+    reach,
+    'warning caller_not_running',
+  ],
+  [
+    'a path that loses large packets',
+    web,
+    { callerSystem: { isDatagramRefused: async (_, bytes) => bytes < 100 } },
+    canFail,
+    'critical large_packets_lost',
+  ],
+  [
+    'a failure of container DNS',
+    web,
+    { problems: [problem('container_dns_failure')] },
+    canFail,
+    'critical container_dns_failure',
+  ],
+  [
+    'a limit of the table',
+    web,
+    { problems: [problem('virtual_addresses_limited', 'networks')] },
+    reach,
+    'warning virtual_addresses_limited',
+  ],
+  [
+    'problems of other names and of the agent itself',
+    web,
+    {
+      problems: [
+        problem('virtual_addresses_limited', 'udp logs.virtual.consul'),
+        problem('name_without_instance', 'db.virtual.consul'),
+        problem('instance_unreachable', '10.0.0.3:56000'),
+        problem('reload_failed'),
+      ],
+    },
+    reach,
+  ],
+  [
+    'failed calls of other containers',
+    web,
+    {
+      problems: [problem('instance_unreachable', clusterPort), problem('name_without_instance', 'web.virtual.consul')],
+    },
+    reach,
+    'warning instance_unreachable',
+    'warning name_without_instance',
+  ],
+  [
+    "a problem of the instance's host",
+    web,
+    { report: { problems: [problem('docker_unreachable')] } },
+    reach,
+    'warning docker_unreachable',
+  ],
+  ['a port that leads to another one', 'https://web.virtual.consul/', {}, reach, 'warning port_translated'],
+  [
+    'two resolvers on the default bridge',
+    web,
+    {
+      caller: container('app', { networks: { bridge: '172.17.0.2' } }),
+      callerSystem: file('/etc/resolv.conf', `nameserver ${resolver}\nnameserver 10.0.0.53`),
+    },
+    reach,
+    'warning caller_resolver',
+  ],
+  [
+    'other containers with the wrong gateway',
+    'web',
+    {
+      from: undefined,
+      neighbors: [container('old', { Dns: ['172.19.0.1'] })],
+      hostSystem: { query: async (name) => (name === 'localhost' ? silent() : { addresses: [virtual] }) },
+    },
+    reach,
+    'warning caller_resolver',
+  ],
+  [
+    "a block of only the host's own connections",
+    web,
+    { fromHost: { [clusterPort]: 'timed out' }, fromCaller: { [atName]: 'connected' } },
+    reach,
+    'warning instance_unreachable',
+  ],
+  ['a proxy', web, { caller: withProxy() }, canFail, 'critical caller_uses_proxy'],
+  ['a proxy with an exception', web, { caller: withProxy('NO_PROXY=localhost,.consul') }, reach],
+  ['a proxy and a database', 'db:5432', { ...neighbor(), caller: withProxy() }, reachDb],
+  [
+    'a proxy and a closed outside path',
+    'https://api.example.test/',
+    { caller: withProxy() },
+    'Calls to api.example.test were not tested:',
+    'warning caller_uses_proxy',
+    'warning unknown_name',
+  ],
+  [
+    "a neighbor with a service's name",
+    'db:80',
+    { ...neighbor(), instances: [instance('db')] },
+    reachDb,
+    'warning unexpected_address',
+  ],
+  ['a name with a port and without its domain', 'web:80', { from: undefined }, reach, 'warning full_name_needed'],
+  ['no access to Docker', web, { ...noDocker, from: undefined }, reach, 'warning caller_not_tested'],
+  ['a named container that cannot be used', web, noDocker, untested, 'critical caller_not_tested'],
+  [
+    'a token that may not read the agent',
+    web,
+    { from: undefined, api: { 'agent/self': 403 } },
+    reach,
+    'warning host_unknown',
+  ],
+  [
+    'a DNS server that does not respond',
+    web,
+    { ...noDocker, from: undefined, hostSystem: { query: silent } },
+    reach,
+    'warning caller_not_tested',
+    'warning lookup_failed',
+  ],
+])('the verdict for %s', async (_, call, scene, ...expected) => {
+  const { verdict, hasFailed, findings, output } = await diagnose(call, scene);
+  expect([verdict, ...findings.map(({ severity, code }) => `${severity} ${code}`)], output).toEqual(expected);
+  expect(hasFailed).toBe(expected.some((line) => line.startsWith('critical')));
+});
+
+describe('success', () => {
+  test('claims only the connection, and shows the greeting, the source address and both logs', async () => {
+    const { output, details } = await diagnose(web, {
+      callerSystem: { connect: async (endpoint) => ({ ...endpoint, result: 'connected', greeting: '-DENIED' }) },
+    });
+    expect(output).toMatch(/No request was sent.*\n.*sent: -DENIED\n.* sees is 10\.0\.0\.1\./);
+    expect(output).toMatch(/On h2: docker logs --tail 50 web-1\n +On this host: docker logs --tail 50 app\n/);
+    expect(output).not.toContain('No problems found');
+    expect(details).toMatchObject({
+      sourceAddresses: ['10.0.0.1'],
+      containerCall: { container: 'app', addresses: [virtual] },
+    });
+  });
+
+  test.each<[string, string, Scene, string[]]>([
+    ['a neighbor', 'db:80', neighbor(), ['172.18.0.2']],
+    ['an outside server', 'db.example.test:5432', outside(), ['10.0.0.1']],
+    [
+      'the neighbor of an exited caller',
+      'db:80',
+      { ...neighbor(), caller: container('app', { Status: 'exited' }) },
+      [],
+    ],
+  ])('shows the source address that %s sees', async (_, call, scene, sourceAddresses) => {
+    expect((await diagnose(call, scene)).details).toMatchObject({ sourceAddresses });
+  });
+});
+
+test('an unknown caller is an error', async () => {
+  await expect(diagnose(web, { from: 'absent' })).rejects.toThrow('This host has no container absent.');
+});
+
+test('the default caller is the one most likely to make the call, and to fail', async () => {
+  const Env = ['URL=http://web.virtual.consul/'];
+  const others = [container('resolves'), container('calls', { Env }), container('cannot-resolve', { Dns: [], Env })];
+  const chosen = [0, 1, 2, 3].map(async (count) => {
+    const { details } = await diagnose('web', {
+      from: undefined,
+      caller: container('unrelated', { Dns: [] }),
+      neighbors: others.slice(0, count),
+    });
+    return (details as { containerCall: { container: string | null } }).containerCall.container;
+  });
+  expect(await Promise.all(chosen)).toEqual([null, 'resolves', 'calls', 'cannot-resolve']);
+});

@@ -1,0 +1,156 @@
+// Tests the probe of `doctor NAME`, and the container in which it runs.
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { nodeSystem, probeCall, type ProbeRequest } from '../../../../src/cli/diagnosis/index.ts';
+import { losesLargePackets } from '../../../../src/cli/diagnosis/probe/packet-size.ts';
+import { probeInContainer } from '../../../../src/cli/diagnosis/probe/probe-container.ts';
+import type { Connection, Lookup, ProbeSystem } from '../../../../src/cli/diagnosis/probe/system.ts';
+import { describeContainer } from '../../../../src/cli/diagnosis/trace/callers.ts';
+import type { HelperContainer } from '../../../../src/interfaces/index.ts';
+import { container, emptySystem, engineOf, resolver } from './scene.ts';
+
+const request: ProbeRequest = {
+  name: 'db',
+  ports: [80],
+  targets: [],
+  hosts: [],
+  agentResolver: resolver,
+  agentName: 'consul.service.consul',
+  alternatives: [],
+};
+const probe = (changes: Partial<ProbeSystem>) => probeCall(emptySystem(changes), request);
+const [found, failed]: readonly [Lookup, Lookup] = [
+  { addresses: ['10.0.0.9'] },
+  { addresses: [], error: 'temporary failure' },
+];
+
+/** Returns a function that gives these results in turn, and then repeats the last. */
+function inTurn<T>(...results: readonly T[]): () => Promise<T> {
+  let calls = 0;
+  return async () => results[Math.min(calls++, results.length - 1)]!;
+}
+
+describe('the call', () => {
+  test.each([
+    [
+      'the default bridge',
+      'search lan\nnameserver 172.17.0.1\nnameserver fd00::53\n# nameserver 10.0.0.9',
+      [resolver, 'fd00::53'],
+    ],
+    ['a Compose network', 'nameserver 127.0.0.11\n# ExtServers: [172.17.0.1 host(10.0.0.53)]', [resolver, '10.0.0.53']],
+    ['a Compose network before Docker 26', 'nameserver 127.0.0.11\noptions ndots:0', []],
+  ])('reads the resolvers of %s', async (_, text, resolvers) => {
+    expect(await probe({ readFile: async () => text })).toMatchObject({ resolvers, isResolvConfDenied: false });
+  });
+
+  test.each([
+    ['10.0.0.9 other DB', true],
+    ['10.0.0.9 db-1 # db', false],
+  ])('finds the name in the hosts file %j: %s', async (text, isInHostsFile) => {
+    expect(await probe({ readFile: async () => text })).toMatchObject({ isInHostsFile });
+  });
+
+  test('repeats a failed lookup and a failed connection', async () => {
+    const results = inTurn<Connection>('timed out', 'refused', 'connected');
+    const connect: ProbeSystem['connect'] = async (endpoint) => ({ ...endpoint, result: await results() });
+    expect(await probe({ resolve: inTurn(failed, failed, found), connect })).toMatchObject({
+      lookup: found,
+      attempts: [{ result: 'connected' }],
+    });
+  });
+
+  test('does not repeat a lookup that the resolver has repeated itself', async () => {
+    let nowMs = 0;
+    const clock = { ...emptySystem().clock, monotonicMs: () => (nowMs += 10_000) };
+    expect(await probe({ clock, resolve: inTurn(failed, found) })).toMatchObject({ lookup: failed });
+  });
+
+  test("repeats the lookup once more if the caller's resolver turns out to respond", async () => {
+    const readFile = async (): Promise<string> => `nameserver ${resolver}`;
+    const result = await probe({ resolve: inTurn(failed, failed, failed, found), query: async () => found, readFile });
+    expect(result).toMatchObject({ lookup: found, attempts: [{ host: '10.0.0.9' }] });
+  });
+});
+
+test.each([
+  ['refuses both sizes', [true], true, false],
+  ['drops all datagrams', [false], false, false],
+  ['loses only the first large datagrams', [false, false, true], true, false],
+  ['loses all large datagrams', [false], true, true],
+])('the MTU of a path that %s is judged', async (_, large, small, isLost) => {
+  const isLargeRefused = inTurn(...large);
+  const system = emptySystem({ isDatagramRefused: async (_to, bytes) => (bytes > 1_400 ? isLargeRefused() : small) });
+  expect(await losesLargePackets(system, '10.0.0.2')).toBe(isLost);
+});
+
+describe("the probe's container", () => {
+  const networks = { apps: '172.18.0.2', other: '172.19.0.2' };
+  const joined = { hostConfig: { NetworkMode: 'container:app' } };
+  const copied = {
+    hostConfig: { NetworkMode: 'apps', Dns: [resolver] },
+    networks: ['other'],
+    labels: { 'com.docker.compose.project': 'shop' },
+  };
+
+  /** @param meanwhile runs during each probe. */
+  async function helpersFor(Status: string, meanwhile?: (state: { StartedAt: string; Running: boolean }) => void) {
+    const app = container('app', { networks, project: 'shop', Status });
+    const helpers: HelperContainer[] = [];
+    const engine = engineOf([app], emptySystem(), helpers);
+    const runHelper = async (helper: HelperContainer) => {
+      const lines = await engine.runHelper(helper);
+      if (helpers.length === 1) meanwhile?.(app.State);
+      return lines;
+    };
+    const { signal } = new AbortController();
+    await probeInContainer(
+      { ...engine, runHelper } as never,
+      await describeContainer(engine as never, 'app', [], signal),
+      request,
+      signal,
+    );
+    return helpers;
+  }
+
+  test.each([
+    ['running', joined],
+    ['paused', joined],
+    ['restarting', copied],
+    ['exited', copied],
+  ])('gets the networks of a caller that is %s', async (state, expected) => {
+    expect(await helpersFor(state)).toMatchObject([expected]);
+  });
+
+  test('runs again if the caller has restarted meanwhile', async () => {
+    expect(await helpersFor('running', (state) => (state.StartedAt = 'later'))).toMatchObject([joined, copied]);
+  });
+
+  test('runs again if it could not join a caller that has just exited', async () => {
+    const fail = (state: { Running: boolean }): never => {
+      state.Running = false;
+      throw new Error('cannot join network');
+    };
+    expect(await helpersFor('running', fail)).toMatchObject([joined, copied]);
+  });
+});
+
+test.each([
+  [
+    'a line',
+    (socket: Socket) => socket.end('-DENIED protected mode\r\nmore'),
+    { result: 'connected', greeting: '-DENIED protected mode' },
+  ],
+  [
+    'a binary header',
+    (socket: Socket) => socket.write('E\0\0\0\u001Bj\u0004Host is blocked'),
+    { greeting: 'Host is blocked' },
+  ],
+  ['nothing and closes', (socket: Socket) => socket.end(), { result: 'closed' }],
+])('a real connection to a server that sends %s', async (_, greet, expected) => {
+  const server = createServer((socket) => greet(socket.on('error', () => undefined)));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const attempt = await nodeSystem.connect({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
+  expect(attempt).toMatchObject({ ...expected, source: '127.0.0.1' });
+});
