@@ -202,6 +202,7 @@ export class AgentLifecycle {
       () => role.start(),
       // The definitions are read again here, because a reload can happen while an earlier step is waiting.
       () => registry.restore(this.#settings.config.services, this.#settings.config.checks),
+      () => components.virtualAddresses?.restore(),
       () => {
         components.restoredContainers.start();
         sync.start();

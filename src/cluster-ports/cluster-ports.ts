@@ -3,10 +3,10 @@
  * one container. Unlike a port that Docker chooses, it always leads to the same service.
  */
 import { createHash } from 'node:crypto';
+import type { HostModel } from '../host-model/index.ts';
 import type { FileStore, Logger, StreamNetwork } from '../interfaces/index.ts';
 import { messageOf, type StateFile } from '../lib/index.ts';
 import { assignmentFile } from './assignment-file.ts';
-import type { ContainerPortList } from './container-port-list.ts';
 import { type Assignment, PortAssignments, type PortRange } from './port-assignments.ts';
 import { PortReservations } from './port-reservations.ts';
 
@@ -44,7 +44,7 @@ interface ClusterPortsDeps {
   readonly range: PortRange;
   readonly files: FileStore | undefined;
   readonly network: Pick<StreamNetwork, 'listen'>;
-  readonly list: ContainerPortList;
+  readonly registrations: Pick<HostModel['registrations'], 'scanned' | 'removeClusterPort'>;
   readonly logger: Logger;
   /** Returns the cluster ports of the registered services. It is called once, before the first assignment. */
   readonly registeredPorts: () => readonly number[];
@@ -144,7 +144,7 @@ export class ClusterPorts {
   #restore(): Promise<void> {
     this.#restoring ??= this.#file.read().then(async (stored) => {
       this.#assignments.restore(stored.value ?? [], this.#deps.registeredPorts());
-      void this.#deps.list.completed().then(() => this.#assignments.endRestore());
+      void this.#deps.registrations.scanned.then(() => this.#assignments.endRestore());
       await this.#updateReservations();
     });
     return this.#restoring;
@@ -174,12 +174,12 @@ export class ClusterPorts {
   }
 
   #takeFromHolder(port: number): void {
-    for (const [container, held] of this.#held) {
+    this.#deps.registrations.removeClusterPort(port);
+    for (const held of this.#held.values()) {
       const key = [...held].find(([, each]) => each.port === port)?.[0];
       if (key === undefined) continue;
       held.delete(key);
       this.#assignments.free(port);
-      this.#deps.list.removeClusterPort(container, port);
       this.#deps.onPortLost();
     }
   }

@@ -37,8 +37,6 @@ export interface ContainerDnsOptions
      */
     isLocal(address: string): boolean | Promise<boolean>;
   };
-  /** Returns a promise if the query of a local client must wait until its network can connect. It must not reject. */
-  readonly prepareFor?: (client: string) => Promise<void> | undefined;
   /** Is awaited before the socket at `address` is closed. It must not reject. */
   readonly beforeClose?: ((address: string) => Promise<void>) | undefined;
   /** Containers can use only the default, which is 53. */
@@ -179,17 +177,17 @@ export class ContainerDns {
   /** Only local clients are served, because the server would otherwise be an open resolver. */
   #admits(client: string): boolean | Promise<boolean> {
     const { networks, prepareFor } = this.#deps;
-    const admit = (isLocal: boolean): boolean | Promise<boolean> =>
-      isLocal && (prepareFor?.(client)?.then(() => true) ?? true);
     const isLocal = networks.isLocal(client);
-    return typeof isLocal === 'boolean' ? admit(isLocal) : isLocal.then(admit);
+    const preparing = isLocal === true ? prepareFor?.(client)?.catch(() => undefined) : undefined;
+    // A cached virtual address must not reach a client whose network the table lacks.
+    return preparing === undefined ? isLocal : Promise.resolve(true);
   }
 
   async #listen(address: string, options: DnsOptions): Promise<void> {
     const admits = (client: string, packet?: Buffer): boolean | Promise<boolean> =>
       (packet === undefined || !this.#resolvers.isProbe(packet)) && this.#admits(client);
-    const { shortNames, projectOf } = this.#deps;
-    const containers = { gate: this.#gate, shortNames, projectOf };
+    const { shortNames, projectOf, prepareFor } = this.#deps;
+    const containers = { gate: this.#gate, shortNames, projectOf, prepareFor };
     const server = createDnsServer({ ...this.#deps, options, admits, containers });
     await server.start([{ host: address, port: this.#port }]);
     await this.#listening?.server.stop();

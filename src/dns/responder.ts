@@ -86,14 +86,14 @@ export class Responder {
   }
 
   /** Returns the response to `packet`, or null if none is to be sent. Never rejects. */
-  async respond(packet: Buffer, transport: Transport, client: string): Promise<Buffer | null> {
+  async respond(packet: Buffer, transport: Transport, client: string, receivedAtMs?: number): Promise<Buffer | null> {
     let query: Query | undefined;
     try {
       const received = parseQuery(packet);
       if (received.kind === 'ignore') return null;
       if (received.kind === 'reject') return received.reply;
       query = received.query;
-      return await this.#respondTo(query, transport, client);
+      return await this.#respondTo(query, transport, client, receivedAtMs);
     } catch (error) {
       this.#logger.warn('failed to respond', { error: String(error) });
       if (query === undefined) return null;
@@ -102,7 +102,7 @@ export class Responder {
     }
   }
 
-  #respondTo(query: Query, transport: Transport, client: string): Promise<Buffer | null> {
+  #respondTo(query: Query, transport: Transport, client: string, receivedAtMs?: number): Promise<Buffer | null> {
     const labels = lookupLabels(query.name);
     const zone = zoneOf(labels, this.#domains);
     if (this.#containers === undefined) return this.#respondInZone(zone, query, labels, transport, client);
@@ -111,6 +111,8 @@ export class Responder {
       zone,
       type: query.type,
       caller: addressOf(client),
+      receivedAtMs: receivedAtMs ?? this.#clock.monotonicMs(),
+      isVirtual: zone === 'consul' && lookupOf(labels, query.type, this.#domains).kind === 'virtual',
       respondOrdinarily: () => this.#respondInZone(zone, query, labels, transport, client),
       // These responses claim no authority, because no zone contains a short name.
       encode: (response) =>

@@ -1,9 +1,9 @@
 /**
  * Makes lookups wait while the agent starts or stops. A stub resolver treats SERVFAIL as final, whereas it waits several
- * seconds for a response and then repeats the query.
+ * seconds for a response and then repeats the query. At any other time, a lookup has one deadline for all of its waits.
  */
 import { type Clock, sleep } from '../interfaces/index.ts';
-import { waitAtMost } from '../lib/index.ts';
+import { waitAtMost, withTimeout } from '../lib/index.ts';
 import { responseCode, responseCodeOf } from './wire/message.ts';
 
 /** How long queries are held during a start, in ms. A start that takes longer is probably waiting for an operator. */
@@ -11,6 +11,10 @@ const startMsMax = 15_000;
 /** How long failed lookups are repeated after the start, in ms. The agent finds its servers only once it is running. */
 const retryPeriodMs = 5000;
 const retryIntervalMs = 250;
+/** The time from the arrival of a query until its response, in ms. Docker's resolver gives up after four seconds. */
+const deadlineMs = 3500;
+
+const timedOut = new Error('the deadline of the query has passed');
 
 export class RestartGate {
   readonly #clock: Clock;
@@ -51,16 +55,21 @@ export class RestartGate {
 
   /**
    * Runs a lookup that needs a running agent.
-   * @param failure returns the SERVFAIL response, for a start that takes too long.
+   * @param failure returns the SERVFAIL response, for a start or a lookup that takes too long.
    * @returns null if the lookup fails during a stop, so that the client sends its query to the next agent.
    */
   async run<Reply extends Buffer | undefined>(
     lookUp: () => Promise<Reply>,
     failure: () => Buffer,
+    receivedAtMs: number,
   ): Promise<Reply | Buffer | null> {
     if (!this.isReady && !(await this.waitUntilReady())) return this.#isStopping ? null : failure();
+    const endMs = Math.max(receivedAtMs + deadlineMs, this.#readyAtMs! + retryPeriodMs);
     for (;;) {
-      const reply = await lookUp();
+      const remainingMs = Math.max(retryIntervalMs, endMs - this.#clock.monotonicMs());
+      const reply = await withTimeout(this.#clock, remainingMs, () => timedOut, undefined, lookUp).catch(
+        (error: unknown) => (error === timedOut ? failure() : Promise.reject(error as Error)),
+      );
       if (reply === undefined || responseCodeOf(reply) !== responseCode.SERVFAIL) return reply;
       if (this.#isStopping) return null;
       if (this.#clock.monotonicMs() - this.#readyAtMs! >= retryPeriodMs) return reply;

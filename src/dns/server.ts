@@ -94,7 +94,8 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
         clock,
         logger,
         metrics,
-        respond: (packet, transport, client) => responder.respond(packet, transport, client),
+        respond: (packet, transport, client, receivedAtMs) =>
+          responder.respond(packet, transport, client, receivedAtMs),
         cache: () => responder,
         admits: dependencies.admits,
         isFair: dependencies.containers !== undefined,

@@ -1,5 +1,6 @@
 /** Parses the kernel's main routing tables, `/proc/net/route` and `/proc/net/ipv6_route`. */
-import type { Cidr } from '../lib/index.ts';
+import { type Cidr, cidrContains, parseIp } from '../lib/index.ts';
+import type { InterfaceAddress } from '../model/index.ts';
 
 export interface Route {
   readonly device: string;
@@ -25,6 +26,24 @@ export function parseRoutes(text: string): readonly Route[] {
       isDirect: Number.parseInt(gateway, 16) === 0,
       metric: Number(metric),
     }));
+}
+
+/** Returns the host's addresses on its direct routes. @param trie the content of `/proc/net/fib_trie`. */
+export function addressesOnRoutes(routes: readonly Route[], trie: string): readonly InterfaceAddress[] {
+  const texts = new Set([...trie.matchAll(/\|-- ([\d.]+)\n\s*\/32 host LOCAL/g)].map(([, address]) => address!));
+  const addresses = [...texts].map((address) => ({ address, ip: parseIp(address)! }));
+  return routes.flatMap(({ device: name, destination, isDirect }) =>
+    addresses
+      .filter(({ ip }) => isDirect && cidrContains(destination, ip))
+      .map(({ address }) => ({
+        name,
+        address,
+        prefixLength: destination.prefixLength,
+        family: 4,
+        up: true,
+        loopback: false,
+      })),
+  );
 }
 
 /** Returns the interface of the default route with the lowest metric in `/proc/net/route`, or null if there is none. */

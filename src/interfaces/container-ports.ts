@@ -14,8 +14,6 @@ export interface ContainerPort {
   readonly hardwareAddress: string;
   /** It differs between two runs of a container, even if they have the same addresses. */
   readonly run: string;
-  /** When that run started, in ms since the epoch. The table of an earlier process does not tell it. */
-  readonly startedAtMs?: number | undefined;
   readonly engine: 'docker' | 'podman';
   /** The firewall that Docker uses, if it is known. */
   readonly firewall?: DockerFirewall | undefined;
@@ -25,21 +23,14 @@ export interface ContainerPort {
   readonly publishedOn: string | undefined;
 }
 
-export interface ContainerPortSource {
-  /** Returns undefined until the registrations have been compared with the engines for the first time. */
-  list(): readonly ContainerPort[] | undefined;
-  /** Returns the registered services that {@link list} does not cover yet, because their containers cannot be inspected. */
-  uncomparedIds(): ReadonlySet<string>;
-  /** Whether the service is a port of Swarm's routing mesh, which the table cannot translate on this host. */
-  isRoutingMesh(serviceId: string): boolean;
-  onChange(listener: () => void): void;
-}
-
 export interface ClusterPortTable {
   /** Whether this host translates cluster ports. No service gets one otherwise. */
   readonly hasClusterPorts: boolean;
   /** Calls the listener when {@link hasClusterPorts} has changed. */
   onSupportChange(listener: () => void): void;
-  /** Resolves when the kernel has the ports that were listed at the last change, or when that write has failed. */
-  flushed(): Promise<void>;
+  /**
+   * Resolves when the kernel has the changes of the ports so far.
+   * @throws Error if they cannot be written, or if one of these services has no port in the table.
+   */
+  applied(serviceIds: readonly string[]): Promise<void>;
 }

@@ -1,4 +1,5 @@
 /** Defines the registrator's public interface. `reconcile/reconciler.ts` implements it. */
+import type { HostModel } from '../host-model/index.ts';
 import type { Clock, DockerEngine, EcsAgent, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { RegistrationBackend } from './backend-interface.ts';
 import type { OpenConnections } from './engine/open-connections.ts';
@@ -17,6 +18,8 @@ export interface RegistratorDeps {
   readonly metrics: Metrics;
   /** The host's ECS agent. It gets requests only while the engine runs containers of ECS tasks. */
   readonly ecsAgent?: EcsAgent;
+  /** The agent's model of its host, which learns of each inspection and of each comparison of a service. */
+  readonly host?: HostModel | undefined;
   /** Assigns cluster ports and lists the containers' ports for the agent's table. Only an agent with virtual addresses has it. */
   readonly hostPorts?: HostPorts | undefined;
   /** The registrators of the agent's engines that precede this one in the configuration. */
@@ -25,15 +28,13 @@ export interface RegistratorDeps {
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */
   readonly onEngineUp?: () => void;
-  /** Called after a container has been inspected and its services have been written, with their IDs. */
-  readonly onServicesCompared?: (serviceIds: readonly string[]) => void;
   /** Called after a connection to the engine, with the services whose host ports now belong to other containers. */
-  readonly onServicesOutdated?: (engineId: string, serviceIds: readonly string[]) => void;
+  readonly onServicesOutdated?: (serviceIds: readonly string[]) => void;
   /**
    * Called after each full reconciliation, with the engine ID of the ownership metadata.
-   * @param uncompared The services of the containers for which no step has succeeded since the engine was connected.
+   * @param tracked The services of the containers that the registrator compares.
    */
-  readonly onReconciled?: (engineId: string, uncompared: ReadonlySet<string>) => void;
+  readonly onReconciled?: (engineId: string, tracked: ReadonlySet<string>) => void;
   /** Called for each failed attempt to reach the engine. */
   readonly onEngineDown?: (error: Error) => void;
   /**

@@ -4,16 +4,15 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { ShortNames, VirtualName, VirtualZone } from '../dns/index.ts';
-import type { ContainerNetworks } from '../environment/index.ts';
+import type { HostSnapshot } from '../host-model/index.ts';
 import { type ClusterPortTable, type Metrics, sleep } from '../interfaces/index.ts';
 import { waitAtMost } from '../lib/index.ts';
-import type { InterfaceAddress, VirtualAddress } from '../model/index.ts';
+import type { VirtualAddress } from '../model/index.ts';
 import { CatalogReader, type CatalogReaderOptions } from './catalog-reader.ts';
 import { DeadHosts, type DeadHostsOptions } from './failures/dead-hosts.ts';
 import { FailedCalls } from './failures/failed-calls.ts';
-import { LocalContainers, type LocalContainersOptions } from './host/local-containers.ts';
+import { HostRules, type HostRulesOptions } from './host/host-rules.ts';
 import { memberMetaOf } from './host/members.ts';
-import { NetworkRules, type NetworkRulesOptions } from './host/network-rules.ts';
 import { NameTable, type NameTableOptions } from './names/name-table.ts';
 import type { HostFacts } from './names/targets.ts';
 import { domainNameOf } from './names/watched-name.ts';
@@ -29,25 +28,21 @@ const failedCallsIntervalMs = { reported: checkIntervalMs, usual: 10_000, unused
 const countIntervalMs = { busy: 60_000, idle: 3_600_000 } as const;
 /** How long the kernel hides the closed DNS port of a stopped agent, in seconds. A second resolver waits meanwhile. */
 const restartSeconds = 15;
-/** How long a DNS query waits for the table, in ms. Docker's resolver gives up after four seconds. */
-const queryWaitMs = 1500;
 /** How long the agent's stop waits for the table, in ms. Docker kills a container after ten seconds. */
 const stopWaitMs = 3000;
 
 type PartOptions = CatalogReaderOptions &
   DeadHostsOptions &
   KernelTableOptions &
-  LocalContainersOptions &
+  HostRulesOptions &
   NameTableOptions &
-  NetworkRulesOptions &
   RoutingPolicyOptions;
 
 export interface VirtualAddressesOptions extends Omit<PartOptions, 'nft'> {
   /** `virtual_addresses.last_resort`. */
   readonly usesLastResort: boolean;
   readonly nodeAddress: string;
-  readonly interfaces: () => readonly InterfaceAddress[];
-  /** Receives the node metadata that tells other hosts this one's addresses. It is called at each check. */
+  /** Receives the node metadata that tells other hosts this one's addresses. */
   readonly onNodeMeta: (meta: Readonly<Record<string, string>>) => void;
   readonly metrics: Metrics;
   /** Removes all series of a gauge. */
@@ -59,14 +54,13 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
   readonly #stop = new AbortController();
   readonly #catalog: CatalogReader;
   readonly #kernel: KernelTable;
-  readonly #networkRules: NetworkRules;
   readonly #routing: RoutingPolicy;
-  readonly #containers: LocalContainers;
+  readonly #rules: HostRules;
   readonly #names: NameTable;
   readonly #deadHosts: DeadHosts;
   readonly #failedCalls: FailedCalls;
-  #host: { readonly bridges: ContainerNetworks['bridges']; readonly facts: HostFacts } | undefined;
-  #ownAddresses: ReadonlySet<string> = new Set();
+  #host: { readonly bridges: HostSnapshot['bridges']; readonly facts: HostFacts } | undefined;
+  #hasInheritedTable = false;
   #isStarted = false;
   #failedCallsAtMs = Number.NEGATIVE_INFINITY;
   #countedAtMs = Number.NEGATIVE_INFINITY;
@@ -81,20 +75,19 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     this.#options = options;
     this.#catalog = catalog;
     this.#kernel = kernel;
-    this.#networkRules = new NetworkRules(options, kernel);
     this.#routing = new RoutingPolicy(options, kernel);
     this.#failedCalls = new FailedCalls(options, kernel, (refused) => this.#names.noteRefusals(refused));
     this.#deadHosts = new DeadHosts(options, kernel, signal);
-    const onChange = (): void => this.#names.ownServicesChanged();
-    this.#containers = new LocalContainers(options, { kernel, catalog, signal, onChange });
+    const onChange = (serviceIds: readonly string[]): void => this.#names.ownServicesChanged(serviceIds);
+    this.#rules = new HostRules(options, { kernel, catalog, signal, onChange });
     this.#names = new NameTable(options, {
       kernel,
       catalog,
       signal,
       facts: () => this.#host!.facts,
-      realNetworks: () => this.#networkRules.realNetworks,
-      containersSettled: () => this.#containers.settled(),
-      isLocalAddress: (address) => this.#ownAddresses.has(address) || options.networks.bridgeOf(address) !== undefined,
+      realNetworks: () => this.#rules.part.realNetworks.map(({ destination }) => destination),
+      containersSettled: () => this.#rules.derived(),
+      isLocalAddress: (address) => this.#isLocalAddress(address),
       onNodes: (name, failed, alive) =>
         this.#deadHosts.report(name, name.entry.name.datacenter === options.datacenter, failed, alive),
     });
@@ -122,26 +115,28 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     });
   }
 
-  async flushed(): Promise<void> {
-    await this.#containers.settled();
-    await this.#kernel.flushed();
+  applied(serviceIds: readonly string[]): Promise<void> {
+    return this.#rules.portsApplied(serviceIds);
+  }
+
+  /** Tells the model of the host what the table of an earlier process has. The local services must have been restored. */
+  async restore(): Promise<void> {
+    this.#hasInheritedTable = await this.#rules.restore();
   }
 
   /** Replaces the table of an earlier process. Its targets stay until the catalog responds, even during an outage. */
   async start(): Promise<void> {
-    const [inherited] = await Promise.all([
-      this.#kernel.inherit(),
-      this.#names.load(),
-      this.#options.networks.settled(),
-    ]);
-    await this.#containers.start(inherited !== undefined);
-    this.#readHost();
+    const { host } = this.#options;
+    const inheritance = this.#hasInheritedTable ? this.#kernel.inherit() : undefined;
+    const [inherited] = await Promise.all([inheritance, this.#names.load(), host.networks.refresh()]);
+    this.#followNetworks();
     this.#followMembers();
+    this.#rules.start();
     this.#names.start(inherited);
-    this.#networkRules.inherit(inherited?.interfaces ?? []);
-    this.#networkRules.update();
+    host.onChange(({ kind }) => kind === 'networks' && !this.#stop.signal.aborted && this.#followNetworks());
     this.#isStarted = true;
-    await this.#kernel.flushed();
+    // A failure is reported as a problem, and the write is repeated.
+    await this.#kernel.applied().catch(() => undefined);
     await this.#routing.update(true);
     void this.#checkUntilStopped();
   }
@@ -155,19 +150,17 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     return this.#names.addressOf(name);
   }
 
-  /** Returns a promise if the client is on a new network, which the table must learn first. */
+  /** Returns a promise if the table does not serve the client's network yet. It rejects if the table cannot do so. */
   prepareFor(client: string): Promise<void> | undefined {
-    const bridge = this.#options.networks.bridgeOf(client);
-    if (!this.#isStarted || bridge?.isInternal !== false) return undefined;
-    const batch = this.#networkRules.admit(bridge.name);
-    return batch && waitAtMost(this.#options.clock, queryWaitMs, batch);
+    const bridge = this.#options.host.networks.bridgeOf(client);
+    return this.#isStarted && bridge !== undefined ? this.#rules.bridgeApplied(bridge.name) : undefined;
   }
 
   /** Makes the resolvers of containers wait for the next agent, instead of failing at its closed port. */
   async holdLookups(gateway: string): Promise<void> {
     if (!this.#isStarted) return;
     this.#kernel.setExpiring('restarting', [gateway], restartSeconds);
-    await waitAtMost(this.#options.clock, stopWaitMs, this.#kernel.flushed());
+    await waitAtMost(this.#options.clock, stopWaitMs, this.#kernel.applied());
   }
 
   async status(): Promise<readonly VirtualAddress[]> {
@@ -201,15 +194,22 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     }
   }
 
-  /** Reads the host's addresses and networks. @returns whether the choice of targets may have changed. */
-  #readHost(): boolean {
-    const { networks, dns, range, usesLastResort, nodeAddress, onNodeMeta } = this.#options;
-    const { bridges } = networks;
-    const interfaces = this.#options.interfaces();
-    this.#ownAddresses = new Set([nodeAddress, ...interfaces.map(({ address }) => address)]);
+  /** A restored port tells the address of a container whose network was removed while no agent was running. */
+  #isLocalAddress(address: string): boolean {
+    const { host, nodeAddress } = this.#options;
+    if (address === nodeAddress || host.interfaces.has(address)) return true;
+    return (
+      host.networks.bridgeOf(address) !== undefined || host.snapshot.ports.some((port) => port.address === address)
+    );
+  }
+
+  /** Announces the host's addresses, and chooses all targets again if its container networks have changed. */
+  #followNetworks(): void {
+    const { host, dns, range, usesLastResort, nodeAddress, onNodeMeta } = this.#options;
+    const { bridges, interfaces } = host.snapshot;
     const bridgeNames = bridges.map(({ name }) => name);
     onNodeMeta(memberMetaOf(interfaces, bridgeNames, nodeAddress));
-    if (bridges === this.#host?.bridges) return false;
+    if (bridges === this.#host?.bridges) return;
     const { nodeName, datacenter } = dns();
     const facts: HostFacts = {
       nodeName,
@@ -217,13 +217,13 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       range,
       usesLastResort,
       containerSubnets: bridges.flatMap(({ subnets }) => subnets),
-      pathTo: (serviceId) => this.#containers.pathTo(serviceId),
-      ownerOf: (target) => this.#containers.ownerOf(target),
+      pathTo: (serviceId) => this.#rules.pathTo(serviceId),
+      ownerOf: (target) => this.#rules.ownerOf(target),
       isDead: (address) => this.#deadHosts.isDead(address),
       members: this.#deadHosts.members,
     };
     this.#host = { bridges, facts };
-    return true;
+    for (const name of this.#names.all) name.update();
   }
 
   /** Only the last resort depends on the members. */
@@ -243,16 +243,14 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
 
   async #check(): Promise<void> {
     this.#catalog.checkToken();
-    await this.#options.networks.settled();
-    if (this.#readHost()) for (const name of this.#names.all) name.update();
+    this.#options.host.refresh();
     this.#followMembers();
-    this.#networkRules.update();
     this.#names.updateIdleNames();
     void this.#names.save();
     // A host that uses neither names nor container ports does not need the table yet.
-    const isUsed = this.#names.size > 0 || this.#containers.hasPorts;
+    const isUsed = this.#names.size > 0 || this.#rules.part.paths.size > 0;
     if (isUsed || this.#kernel.needsRepair) await this.#kernel.repair();
-    await this.#containers.update();
+    await this.#rules.update();
     await this.#routing.update(isUsed);
     if (!this.#kernel.needsRepair) await this.#observeCalls();
   }

@@ -23,6 +23,7 @@ const layers: Readonly<Record<string, number>> = {
   deployment: 4,
   'virtual-addresses': 4,
   'cluster-ports': 4,
+  'host-model': 4,
   server: 3,
   router: 3,
   gossip: 2,

@@ -219,7 +219,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const addressMonitor = new AddressMonitor({
     addresses,
     hasServiceAddressSetting: config.registrator.ip !== '',
-    interfaces: probes.interfaces,
+    interfaces: () => context.host.refresh().interfaces.connected,
     members: () => membership.members({ wan: false }),
     clock,
     problems,

@@ -1,12 +1,9 @@
 /** Creates the components with which containers connect to services by name: virtual addresses and container DNS. */
 import { effectiveConfig } from '../../config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
-import { ContainerProjects } from '../../environment/index.ts';
-import { interfaceIndexesOf } from '../../platform/net/no-carrier-interfaces.ts';
 import type { VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';
 import type { ClusterComponents } from './cluster.ts';
-import { containerGateway, createContainerNetworks } from './container-networks.ts';
 import type { AgentContext } from './context.ts';
 import type { LocalComponents } from './local.ts';
 import { assembleVirtualAddresses } from './virtual-addresses.ts';
@@ -23,7 +20,7 @@ export function assembleConnectByName(
   local: LocalComponents,
   dns: Omit<DnsServerDependencies, 'options'>,
 ): ConnectByName {
-  const { config, settings, probes, platform, problems } = context;
+  const { config, settings, probes, platform, problems, host } = context;
   // Settings that need a restart, such as the domain, keep their values from the start.
   let current = { source: config, options: dnsOptions(config) };
   const options = (): DnsOptions => {
@@ -31,11 +28,7 @@ export function assembleConnectByName(
     if (source !== current.source) current = { source, options: dnsOptions(effectiveConfig(config, source)) };
     return current.options;
   };
-  const networks = createContainerNetworks(context);
-
-  const virtualAddresses = assembleVirtualAddresses(context, cluster, local, { dns: options, networks });
-  const readInterfaceIndexes = (): readonly number[] => interfaceIndexesOf(platform.readNetFile('igmp'));
-  const projects = new ContainerProjects({ ...context, interfaces: probes.interfaces, readInterfaceIndexes });
+  const virtualAddresses = assembleVirtualAddresses(context, cluster, local, options);
   const containerDns = config.containerDns
     ? new ContainerDns({
         ...dns,
@@ -44,9 +37,9 @@ export function assembleConnectByName(
         problems,
         sockets: platform.dnsSockets,
         readFile: probes.readFile,
-        projectOf: (address) => projects.projectOf(address),
-        gateway: () => containerGateway(context),
-        networks,
+        projectOf: (address) => host.projectOf(address),
+        gateway: () => host.refresh().networks.gateway,
+        networks: host.networks,
         prepareFor: (client) => virtualAddresses?.prepareFor(client),
         beforeClose: async (gateway) => await virtualAddresses?.holdLookups(gateway),
         shortNames: virtualAddresses?.shortNames,

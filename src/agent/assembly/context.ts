@@ -1,6 +1,7 @@
 /** Creates the objects that all agent components share: telemetry, the data directory and the node's identity. */
 import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
 import { EcsTaskEngine, type ProbeDeps } from '../../environment/index.ts';
+import { HostModel } from '../../host-model/index.ts';
 import type { Clock, DockerEngine, FileStore, Logger, Metrics, ProcessRunner, Random } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint-resolution.ts';
@@ -51,6 +52,7 @@ export interface AgentContext extends ProcessContext {
   readonly engines: readonly DockerEngine[];
   readonly probes: ProbeDeps;
   readonly platform: HostPlatform;
+  readonly host: HostModel;
   readonly addresses: Addresses;
   /** The shell for remote execution and watch handlers. */
   readonly shell: string;
@@ -81,6 +83,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const engines = createEngines(base, metrics);
   const probes = createProbeDeps(clock, engines[0] ?? null);
   const platform = createHostPlatform();
+  const host = createHostModel({ config, clock, problems, engines, probes, platform });
   const addresses = await findAddresses(config, {
     probes,
     files,
@@ -89,7 +92,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
     resolveHost,
     sourceAddressTo,
     isBindable,
-    startStandby: () => startStandby({ ...base, config, metrics, problems, engines, probes, platform }),
+    startStandby: () => startStandby({ ...base, config, metrics, problems, probes, host }),
   });
 
   const shell = env.SHELL || '/bin/sh';
@@ -105,9 +108,25 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
     engines,
     probes,
     platform,
+    host,
     addresses,
     shell,
   };
+}
+
+export function createHostModel(
+  context: Pick<AgentContext, 'config' | 'clock' | 'problems' | 'engines' | 'probes' | 'platform'>,
+): HostModel {
+  const { config, engines, probes, platform } = context;
+  return new HostModel({
+    ...context,
+    // Only calls by name need the networks and callers, and a socket proxy may deny the requests for them.
+    engines: config.containerDns || config.virtualAddresses.enabled ? engines : [],
+    scannedEngines: config.registrator.enabled === false ? [] : engines.map(({ endpoint }) => endpoint),
+    extraInterfaces: config.containerInterfaces,
+    interfaces: probes.interfaces,
+    readNetFile: platform.readNetFile,
+  });
 }
 
 function createEngines(

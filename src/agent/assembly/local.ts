@@ -2,7 +2,7 @@
 import { type CheckTls, createChecks } from '../../checks/index.ts';
 import type { ClusterPorts } from '../../cluster-ports/index.ts';
 import { EcsIntrospection } from '../../environment/index.ts';
-import type { ClusterPortTable, ContainerPortSource } from '../../interfaces/index.ts';
+import type { ClusterPortTable } from '../../interfaces/index.ts';
 import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
 import {
@@ -30,7 +30,7 @@ import type { RestoredContainers } from '../local/restored-containers.ts';
 import { Timeline } from '../local/timeline.ts';
 import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
 import type { ClusterComponents } from './cluster.ts';
-import { assembleHostPorts, clusterPortAccessOf } from './cluster-ports.ts';
+import { assembleClusterPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
 import { assembleHostReporter } from './host-report.ts';
 import { assembleRestoredContainers } from './restored-containers.ts';
@@ -48,8 +48,7 @@ export interface LocalComponents {
   readonly restoredContainers: RestoredContainers;
   readonly registrators: readonly Registrator[];
   readonly clusterPorts: ClusterPorts;
-  readonly containerPorts: ContainerPortSource;
-  /** Must be called before the registrators start. Without a table, no service gets a cluster port. */
+  /** Must be called before the registrators start, if virtual addresses are enabled. */
   useClusterPortTable(table: ClusterPortTable): void;
 }
 
@@ -170,7 +169,9 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   const reconcile = (): void => {
     for (const registrator of registrators) registrator.reconcile();
   };
-  const hostPorts = assembleHostPorts(context, state, reconcile);
+  const clusterPorts = assembleClusterPorts(context, state, reconcile);
+  let clusterPortTable: ClusterPortTable;
+  const hostPorts = { clusterPorts, host: context.host, table: () => clusterPortTable };
   const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
   const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits, node });
   return {
@@ -190,10 +191,9 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     registry,
     restoredContainers,
     registrators,
-    clusterPorts: hostPorts.clusterPorts,
-    containerPorts: hostPorts.list,
+    clusterPorts,
     useClusterPortTable: (table) => {
-      hostPorts.list.useTable(table);
+      clusterPortTable = table;
       table.onSupportChange(reconcile);
     },
   };
@@ -258,6 +258,7 @@ function createRegistrators(
         for (const additional of registrators.slice(1)) additional.reconcile();
       },
       ecsAgent,
+      host: context.host,
       hostPorts: clusterPortAccess && hostPorts,
       earlierRegistrators: [...registrators],
     });

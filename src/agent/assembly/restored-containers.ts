@@ -6,7 +6,7 @@ import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 
 export function assembleRestoredContainers(
-  { config, clock, logger, files, probes, platform }: AgentContext,
+  { config, clock, logger, files, probes, platform, host }: AgentContext,
   { membership, role }: ClusterComponents,
   { state, sync }: { readonly state: LocalState; readonly sync: AntiEntropy },
 ): RestoredContainers {
@@ -21,6 +21,7 @@ export function assembleRestoredContainers(
   return new RestoredContainers({
     state,
     sync,
+    host,
     files: config.registrator.enabled === false ? undefined : files,
     clock,
     logger,

@@ -4,9 +4,12 @@
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
+import type { Config } from '../../config/index.ts';
 import { ContainerDns } from '../../dns/index.ts';
+import type { ProbeDeps } from '../../environment/index.ts';
+import type { HostModel } from '../../host-model/index.ts';
 import type { ProblemsView } from '../../http/index.ts';
-import type { Logger, Metrics, Random } from '../../interfaces/index.ts';
+import type { Clock, Logger, Metrics, Random } from '../../interfaces/index.ts';
 import { isLoopback, isUnspecified } from '../../lib/index.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { notifyReady } from '../../platform/systemd-notify.ts';
@@ -14,9 +17,12 @@ import { dnsOptions } from '../component-options.ts';
 import type { ProblemList } from '../problems/problem-list.ts';
 import { joinWaitMsMax } from '../readiness.ts';
 import { installSignalHandlers, SignalHandler, signalPolicyOf } from '../signals.ts';
-import { containerGateway, type ContainerNetworkSources, createContainerNetworks } from './container-networks.ts';
 
-interface StandbyContext extends ContainerNetworkSources {
+interface StandbyContext {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly probes: ProbeDeps;
+  readonly host: HostModel;
   readonly env: NodeJS.ProcessEnv;
   readonly random: Random;
   readonly log: LogSystem;
@@ -57,8 +63,7 @@ function createSignalHandler({ config, env, clock, log, logger }: StandbyContext
 
 /** This server is never marked as ready, so it responds to the names of services with SERVFAIL and reads no catalog. */
 function createForwarder(context: StandbyContext): ContainerDns {
-  const { config, clock, random, logger, metrics, problems, probes } = context;
-  const networks = createContainerNetworks(context);
+  const { config, clock, random, logger, metrics, problems, probes, host } = context;
   const options = dnsOptions(config);
   const unavailable = (): Promise<never> => Promise.reject(new Error('the agent is waiting for its network'));
   return new ContainerDns({
@@ -69,8 +74,8 @@ function createForwarder(context: StandbyContext): ContainerDns {
     problems,
     options: () => options,
     readFile: probes.readFile,
-    gateway: () => containerGateway(context),
-    networks,
+    gateway: () => host.refresh().networks.gateway,
+    networks: host.networks,
     caller: { call: unavailable },
     projectOf: unavailable,
     shortNames: config.virtualAddresses.enabled ? { isKnown: () => false, addressOf: unavailable } : undefined,

@@ -1,6 +1,5 @@
 /** Creates the virtual addresses, and connects them with the registrator's cluster ports. */
 import type { DnsOptions } from '../../dns/index.ts';
-import type { ContainerNetworks } from '../../environment/index.ts';
 import { parseCidr } from '../../lib/index.ts';
 import { HostPrograms, VirtualAddresses } from '../../virtual-addresses/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
@@ -12,7 +11,7 @@ export function assembleVirtualAddresses(
   context: AgentContext,
   { role, tokens, membership, nodeMeta, cacheGeneration }: ClusterComponents,
   local: LocalComponents,
-  shared: { readonly dns: () => DnsOptions; readonly networks: ContainerNetworks },
+  dns: () => DnsOptions,
 ): VirtualAddresses | undefined {
   const { config, probes } = context;
   const { enabled, range, namesMax, retries, usesLastResort } = config.virtualAddresses;
@@ -20,7 +19,7 @@ export function assembleVirtualAddresses(
   const virtualAddresses = new VirtualAddresses({
     ...context,
     ...context.platform,
-    ...shared,
+    dns,
     range: parseCidr(range)!,
     namesMax,
     retries,
@@ -34,7 +33,6 @@ export function assembleVirtualAddresses(
     logger: context.logger.named('virtual'),
     programs: new HostPrograms(context.processRunner, context.env.PATH),
     readFile: probes.readFile,
-    interfaces: probes.interfaces,
     caller: role.caller,
     token: () => tokens.dns,
     permissions: role.permissions,
@@ -43,7 +41,6 @@ export function assembleVirtualAddresses(
     members: () => membership.members({ wan: false }),
     ownInstances: role.ownInstances,
     localServices: () => [...local.state.services.values()].map(({ service }) => service),
-    containerPorts: local.containerPorts,
     onNodeMeta: (meta) => nodeMeta.setDetected(meta),
     resetGauge: context.telemetry.system.resetGauge,
     onReleased: () => cacheGeneration.allChanged(),

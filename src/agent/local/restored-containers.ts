@@ -4,11 +4,13 @@
  *
  * If the host is returning, each service whose port or address Docker chose has a critical check until the registrator
  * has compared it with its container. The host is returning if it has rebooted, if the daemon has a new socket, or if the
- * node has failed or left. Otherwise only the agent has restarted, and the services stay as they are.
+ * node has failed or left. Otherwise only the agent has restarted, and the services stay as they are. A service at a
+ * cluster port has that check if the kernel has lost its rule.
  *
  * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
  * makes the leader wait, and removes the tag after its first sync.
  */
+import type { HostModel } from '../../host-model/index.ts';
 import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
 import { fieldsOf, readServiceMeta, StateFile, waitAtMost } from '../../lib/index.ts';
 import {
@@ -48,6 +50,7 @@ interface ComparedRun extends EngineRun {
 
 interface RestoredContainersDeps {
   readonly state: LocalState;
+  readonly host: HostModel;
   readonly sync: Pick<AntiEntropy, 'syncChanges'>;
   /** Undefined if the agent has no data directory or no registrator. */
   readonly files: FileStore | undefined;
@@ -67,8 +70,6 @@ export class RestoredContainers implements SyncObserver {
   #runs: EngineRuns = {};
   /** The engines that have restarted since their last comparison. */
   readonly #restarted = new Set<string>();
-  /** The engine ID of each restored service that has not been compared yet. */
-  readonly #uncompared = new Map<string, string>();
   #isRestoring = false;
 
   constructor(deps: RestoredContainersDeps) {
@@ -95,14 +96,25 @@ export class RestoredContainers implements SyncObserver {
     this.#setRestoring(Object.keys(this.#runs).length > 0);
   }
 
-  /** Must be called after the registrations have been restored, and before the first sync. */
+  /** Must be called after the registrations and the table's ports have been restored, and before the first sync. */
   start(): void {
-    for (const [id, { service, origin }] of this.#deps.state.services) {
+    const { state, host } = this.#deps;
+    const { registrations } = host;
+    // Anti-entropy sends the new port of a service before it removes the check.
+    host.onChange(({ kind, serviceIds }) => {
+      if (kind === 'confirmations') for (const id of serviceIds) state.removeCheck(restoredCheckPrefix + id);
+    });
+    const translated = new Set(host.snapshot.ports.map(({ clusterPort }) => clusterPort));
+    for (const [id, { service, origin }] of state.services) {
       const engine = origin === 'registrator' ? ownershipOf({ meta: service.Meta ?? {} })?.engine : undefined;
+      if (engine === undefined || registrations.isScanned) continue;
       // The services of a standalone registrator are not compared by this agent.
-      if (engine !== undefined && Object.hasOwn(this.#runs, engine)) this.#uncompared.set(id, engine);
+      const isOwn = Object.hasOwn(this.#runs, engine);
+      registrations.markUnconfirmed([id], isOwn ? engine : undefined);
+      const lacksRule = readServiceMeta(service.Meta).clusterPort === service.Port && !translated.has(service.Port);
+      if (lacksRule) this.#withhold(id);
+      else if (this.#restarted.has(engine)) this.#withholdIfDynamic(id);
     }
-    for (const [id, engine] of this.#uncompared) if (this.#restarted.has(engine)) this.#addCheck(id, engine);
   }
 
   /** Resolves when lookups may start. The catalog of a sole server has the old ports as healthy until the first sync. */
@@ -121,8 +133,9 @@ export class RestoredContainers implements SyncObserver {
     // ACLs may deny the former or hide the latter.
     const isNew = Object.keys(node?.TaggedAddresses ?? {}).length === 0;
     const known = new Set(services.map(({ ID }) => ID));
-    for (const [id, engine] of this.#uncompared) {
-      if (!isHealthy || wasReturning || (isNew && !known.has(id))) this.#addCheck(id, engine);
+    for (const [id, engine] of this.#deps.host.registrations.unconfirmed) {
+      if (engine !== undefined && (!isHealthy || wasReturning || (isNew && !known.has(id))))
+        this.#withholdIfDynamic(id);
     }
   }
 
@@ -131,44 +144,31 @@ export class RestoredContainers implements SyncObserver {
   }
 
   /** Returns the callbacks for the registrator of an engine. */
-  listenerFor(endpoint: string): Pick<RegistratorDeps, 'onServicesOutdated' | 'onServicesCompared' | 'onReconciled'> {
+  listenerFor(endpoint: string): Pick<RegistratorDeps, 'onServicesOutdated' | 'onReconciled'> {
     return {
-      onServicesOutdated: (engine, ids) => this.#withhold(engine, ids),
-      onServicesCompared: (ids) => this.#release(ids),
-      onReconciled: (engine, uncompared) => void this.#onEngineCompared(engine, endpoint, uncompared),
+      // These ports are known to belong to other containers, even if the host is not returning.
+      onServicesOutdated: (ids) => ids.forEach((id) => this.#withhold(id)),
+      onReconciled: (engine, tracked) => void this.#onEngineCompared(engine, endpoint, tracked),
     };
-  }
-
-  /** Withholds services whose ports are known to belong to other containers, even if the host is not returning. */
-  #withhold(engine: string, serviceIds: readonly string[]): void {
-    for (const id of serviceIds) {
-      this.#uncompared.set(id, engine);
-      this.#addCheck(id, engine);
-    }
-  }
-
-  /** Called when services have been compared with their container. Anti-entropy sends their new ports first. */
-  #release(serviceIds: readonly string[]): void {
-    for (const id of serviceIds)
-      if (this.#uncompared.delete(id)) this.#deps.state.removeCheck(restoredCheckPrefix + id);
   }
 
   /**
    * Called after each full reconciliation of an engine. It releases the services that the registrator does not compare.
-   * @param uncompared The services whose containers could not be compared yet.
+   * @param tracked The services that it does compare.
    */
-  async #onEngineCompared(engine: string, endpoint: string, uncompared: ReadonlySet<string>): Promise<void> {
+  async #onEngineCompared(engine: string, endpoint: string, tracked: ReadonlySet<string>): Promise<void> {
+    const { registrations } = this.#deps.host;
     // An engine can have a new ID at the same endpoint, and its registrator then takes over the old services.
-    const isThisEngine = (id: string): boolean => id === engine || this.#runs[id]?.endpoint === endpoint;
-    const ids = [...this.#uncompared].flatMap(([id, owner]) => (isThisEngine(owner) ? id : []));
-    this.#release(ids.filter((id) => !uncompared.has(id)));
+    const isThisEngine = (id = ''): boolean => id === engine || this.#runs[id]?.endpoint === endpoint;
+    const ids = [...registrations.unconfirmed].flatMap(([id, owner]) => (isThisEngine(owner) ? id : []));
+    registrations.confirm(ids.filter((id) => !tracked.has(id)));
     // While the former run stays on disk, another start of the agent withholds the remaining services again.
-    if (!ids.some((id) => uncompared.has(id))) await this.#save(engine, endpoint);
+    if (!ids.some((id) => tracked.has(id))) await this.#save(engine, endpoint);
   }
 
   /** Returns the IDs of the restored checks that have connected to another address, so that their results are void. */
   misdirectedChecks({ id = '', checks }: ServiceDefinition): string[] {
-    if (!this.#uncompared.has(id)) return [];
+    if (!this.#deps.host.registrations.unconfirmed.has(id)) return [];
     const targetOf = ({ http, tcp, grpc, udp }: CheckDefinition): string | undefined => http || tcp || grpc || udp;
     return (checks ?? []).flatMap((check) => {
       const restored = this.#deps.state.checks.get(check.id ?? '')?.definition;
@@ -177,14 +177,18 @@ export class RestoredContainers implements SyncObserver {
   }
 
   /** Withholds a service, unless its port and its address cannot lead to another container. */
-  #addCheck(serviceId: string, engine: string): void {
+  #withholdIfDynamic(serviceId: string): void {
+    const { Meta, Port = 0 } = this.#deps.state.services.get(serviceId)?.service ?? {};
+    const engine = this.#deps.host.registrations.unconfirmed.get(serviceId)!;
+    const isDynamic = hasReusableHostPort({ meta: Meta ?? {}, port: Port }) || readServiceMeta(Meta).hasDynamicAddress;
+    if (isDynamic || this.#runs[engine]?.marksDynamicEndpoints !== true) this.#withhold(serviceId);
+  }
+
+  #withhold(serviceId: string): void {
     const { state, nodeName } = this.#deps;
     const entry = state.services.get(serviceId);
     const CheckID = restoredCheckPrefix + serviceId;
     if (entry?.origin !== 'registrator' || state.checks.has(CheckID)) return;
-    const { Meta, Port } = entry.service;
-    const isDynamic = hasReusableHostPort({ meta: Meta ?? {}, port: Port }) || readServiceMeta(Meta).hasDynamicAddress;
-    if (!isDynamic && this.#runs[engine]?.marksDynamicEndpoints === true) return;
     const check: HealthCheck = {
       Node: nodeName,
       CheckID,

@@ -9,7 +9,7 @@ import {
 import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
 import { type InterfaceAddress, type Member, memberStatus } from '../../model/index.ts';
 
-/** The interval between checks, in ms. Listing the interfaces takes several milliseconds on a host with many containers. */
+/** The interval between checks, in ms. */
 const intervalMs = 10_000;
 /** An address that is missing at only one check is not reported, because a restart of a VPN takes a few seconds. In ms. */
 const missingGraceMs = intervalMs + 1000;

@@ -33,14 +33,17 @@ export interface OwnInstances {
    * returned only if its token is known to be allowed to register it, and `readerToken` to read it.
    */
   of(service: string, readerToken: string, acceptedIds: ReadonlySet<string>): readonly CheckServiceNode[];
-  /** Calls `listener` when the local state or the known permissions have changed. A check's output does not count. */
-  onChange(listener: () => void): void;
+  /**
+   * Calls `listener` when the local state or the known permissions have changed. A check's output does not count.
+   * The ID is empty if the change may affect every service.
+   */
+  onChange(listener: (serviceId: string) => void): void;
 }
 
 export class LocalInstanceOverlay implements OwnInstances {
   readonly #rights: TokenPermissionCache;
   readonly #canResolveTokens: () => boolean;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(serviceId: string) => void>();
   readonly #services = new ServicesByName();
   #host!: LocalHost;
   /** Whether a corrected result has been served, and the catalog may still lack the local changes. */
@@ -64,7 +67,7 @@ export class LocalInstanceOverlay implements OwnInstances {
       const local = state.services.get(serviceId);
       const isReplaced = this.#services.update(serviceId, local);
       if (isReplaced && local !== undefined && this.#canResolveTokens()) this.#loadPermissionsOf(local);
-      if (isReplaced || needsSync) this.#changed();
+      if (isReplaced || needsSync) this.#changed(serviceId);
       else this.#corrections = new WeakMap();
     });
   }
@@ -93,7 +96,7 @@ export class LocalInstanceOverlay implements OwnInstances {
     return rows;
   }
 
-  onChange(listener: () => void): void {
+  onChange(listener: (serviceId: string) => void): void {
     this.#listeners.add(listener);
   }
 
@@ -143,9 +146,9 @@ export class LocalInstanceOverlay implements OwnInstances {
     return corrected;
   }
 
-  #changed(): void {
+  #changed(serviceId = ''): void {
     this.#corrections = new WeakMap();
-    for (const listener of this.#listeners) listener();
+    for (const listener of this.#listeners) listener(serviceId);
   }
 
   #loadPermissionsOf(local: LocalService): void {

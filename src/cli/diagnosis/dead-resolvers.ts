@@ -1,5 +1,6 @@
 /** Finds the containers whose resolver was meant to be the agent, at a bridge address where no DNS server responds. */
-import { defaultBridges, parseRoutes } from '../../environment/index.ts';
+import { parseRoutes } from '../../environment/index.ts';
+import { defaultBridges } from '../../host-model/index.ts';
 import type { DockerEngine, NetworkInspect } from '../../interfaces/index.ts';
 import { cidrContains, inNetwork, ipFamily, parseIp } from '../../lib/index.ts';
 import { type Finding, formatList } from '../../views/index.ts';

@@ -11,8 +11,11 @@ import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts'
 const queriesMax = 4096;
 const droppedCounter: readonly string[] = ['dns', 'udp_dropped'];
 
-/** Returns the response to one packet, or null to send nothing. Never rejects. */
-type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
+/**
+ * Returns the response to one packet, or null to send nothing. Never rejects.
+ * @param receivedAtMs is set if the packet has waited for its admission.
+ */
+type Respond = (packet: Buffer, transport: Transport, client: string, receivedAtMs?: number) => Promise<Buffer | null>;
 
 /** A source of cached responses. */
 interface CachedResponses {
@@ -27,7 +30,7 @@ export interface ListenerDependencies {
   readonly cache: () => CachedResponses;
   /**
    * If it is set, other clients get no response. It is called for each datagram, and for each TCP connection. A promise
-   * delays the query, and must not reject.
+   * delays the query and bypasses the cached responses. It must not reject.
    */
   readonly admits?: ((client: string, packet?: Buffer) => boolean | Promise<boolean>) | undefined;
   /** Whether each client gets only its share. That does not suit a listener whose only client is another resolver. */
@@ -69,8 +72,8 @@ export async function listenUdp(
     for (const { reply, to, via } of sending) via.send(reply, to);
     cache().countCached(sending.length, (clock.monotonicMs() - readySinceMs) / sending.length);
   };
-  const serve: OnPacket = (packet, from, via) => {
-    const reply = cache().cached(packet);
+  const serve = (packet: Buffer, from: RemoteInfo, via: ReplySender, receivedAtMs?: number): void => {
+    const reply = receivedAtMs === undefined ? cache().cached(packet) : undefined;
     if (reply !== undefined) {
       if (ready.push({ reply, to: from, via }) === 1) {
         readySinceMs = clock.monotonicMs();
@@ -79,7 +82,7 @@ export async function listenUdp(
       return;
     }
     const task = async (): Promise<void> => {
-      const response = await respond(packet, 'udp', `${from.address}:${from.port}`);
+      const response = await respond(packet, 'udp', `${from.address}:${from.port}`, receivedAtMs);
       if (response !== null) via.send(response, from);
     };
     if (!(queue?.add(from.address, task) ?? start(task))) metrics.count(droppedCounter);
@@ -88,8 +91,9 @@ export async function listenUdp(
     const admission = admits?.(from.address, packet) ?? true;
     if (admission === true) serve(packet, from, via);
     else if (admission !== false) {
+      const receivedAtMs = clock.monotonicMs();
       const task = async (): Promise<void> => {
-        if (await admission) serve(packet, from, via);
+        if (await admission) serve(packet, from, via, receivedAtMs);
       };
       if (!start(task)) metrics.count(droppedCounter);
     }

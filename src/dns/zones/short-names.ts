@@ -26,6 +26,8 @@ export interface ShortNameDependencies {
   readonly shortNames?: ShortNames | undefined;
   /** Resolves with the Compose project of the container at an address, if it has one. Rejects if that is unknown. */
   readonly projectOf: (address: string) => Promise<string | undefined>;
+  /** Returns a promise until the kernel translates the connections of a client's network. It rejects if that fails. */
+  readonly prepareFor?: ((client: string) => Promise<void> | undefined) | undefined;
   readonly logger: Logger;
 }
 
@@ -34,7 +36,7 @@ export interface ShortNameDependencies {
  * @returns undefined if the caller's project has no such name.
  */
 export async function answerShortName(
-  { shortNames, projectOf, logger }: ShortNameDependencies,
+  { shortNames, projectOf, prepareFor, logger }: ShortNameDependencies,
   name: string,
   type: number,
   caller: string,
@@ -44,6 +46,7 @@ export async function answerShortName(
     const project = await projectOf(caller);
     const address = project === undefined ? undefined : await shortNames.addressOf(project, name);
     if (address === undefined) return undefined;
+    await prepareFor?.(caller);
     const response = emptyResponse(responseCode.NOERROR);
     if (type === recordType.A || type === recordType.ANY) {
       response.answer = [addressRecord(null, virtualTtlSeconds, parseIpBytes(address)!)];

@@ -3,14 +3,8 @@
  * starts. Node.js does not list them, so they are derived from the kernel's routes and local addresses.
  */
 import { readFileSync } from 'node:fs';
-import { parseRoutes } from '../../environment/index.ts';
-import { cidrContains, parseIp } from '../../lib/index.ts';
+import { addressesOnRoutes, parseRoutes } from '../../environment/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
-
-/**
- * Matches a local address of the host in `/proc/net/fib_trie`. Such an address is followed by a `/32 host LOCAL` line.
- */
-const local = /\|-- (\d+\.\d+\.\d+\.\d+)\n\s*\/32 host LOCAL/g;
 
 /** Returns the content of `/proc/net/route`, or "" on a system other than Linux. */
 export const readRouteTable = (): string => readNetFile('route');
@@ -18,11 +12,6 @@ export const readRouteTable = (): string => readNetFile('route');
 /** Returns the addresses of the interfaces that have a direct route, except those in `listed`. */
 export function interfacesOnRoutes(listed: readonly InterfaceAddress[] = []): readonly InterfaceAddress[] {
   return idleInterfaces(readRouteTable(), readNetFile('fib_trie'), listed);
-}
-
-/** Returns the indexes of the interfaces that are up. Unlike `/sys`, this file follows the network namespace. */
-export function interfaceIndexesOf(igmp: string): readonly number[] {
-  return [...igmp.matchAll(/^\d+/gm)].map(([index]) => Number(index));
 }
 
 /** Returns the content of a file in `/proc/net`, or "" on a system other than Linux. */
@@ -45,19 +34,7 @@ export function idleInterfaces(
   listed: readonly InterfaceAddress[],
 ): readonly InterfaceAddress[] {
   const known = new Set(listed.flatMap(({ name, address }) => [name, address]));
-  const addresses = [...new Set([...trie.matchAll(local)].map(([, address]) => address!))];
-  return parseRoutes(routes)
-    .filter(({ device, isDirect }) => isDirect && !known.has(device))
-    .flatMap(({ device: name, destination }) =>
-      addresses
-        .filter((address) => !known.has(address) && cidrContains(destination, parseIp(address)!))
-        .map((address) => ({
-          name,
-          address,
-          prefixLength: destination.prefixLength,
-          family: 4,
-          up: true,
-          loopback: false,
-        })),
-    );
+  return addressesOnRoutes(parseRoutes(routes), trie).filter(
+    ({ name, address }) => !known.has(name) && !known.has(address),
+  );
 }

@@ -2,6 +2,7 @@
  * Reads the engine's identity, its container list and the facts that the mapping needs for each container. Every
  * request has a timeout.
  */
+import type { HostModel } from '../../host-model/index.ts';
 import {
   type Clock,
   type ContainerInspect,
@@ -45,6 +46,7 @@ export class EngineInspector {
   readonly #clock: Clock;
   readonly #options: RegistratorOptions;
   readonly #ecsAgent: EcsAgent | undefined;
+  readonly #containers: HostModel['containers'] | undefined;
   readonly #stopping: AbortSignal;
   /**
    * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart.
@@ -65,6 +67,7 @@ export class EngineInspector {
       readonly clock: Clock;
       readonly options: RegistratorOptions;
       readonly ecsAgent?: EcsAgent;
+      readonly host?: HostModel | undefined;
     },
     stopping: AbortSignal,
   ) {
@@ -72,6 +75,7 @@ export class EngineInspector {
     this.#clock = deps.clock;
     this.#options = deps.options;
     this.#ecsAgent = deps.ecsAgent;
+    this.#containers = deps.host?.containers;
     this.#stopping = stopping;
   }
 
@@ -126,8 +130,10 @@ export class EngineInspector {
 
   /** Returns undefined if the container does not exist. */
   async inspect(id: string): Promise<ContainerInspect | undefined> {
+    const request = (signal: AbortSignal): Promise<ContainerInspect> =>
+      this.#containers?.inspect(this.#engine, id, signal) ?? this.#engine.inspectContainer(id, signal);
     try {
-      return this.#restoreHealth(await this.#request('inspect', (signal) => this.#engine.inspectContainer(id, signal)));
+      return this.#restoreHealth(await this.#request('inspect', request));
     } catch (error) {
       if (!isUnknownContainer(error)) throw error;
       this.#healthy.delete(id);

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import type { Clock, ContainerInspect } from '../../interfaces/index.ts';
-import { runSliced } from '../../lib/index.ts';
+import { messageOf, runSliced } from '../../lib/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
 import { type ContainerFacts, containerName } from '../engine/container-facts.ts';
@@ -50,7 +50,7 @@ export interface StepResult {
   readonly recheckMs: number | undefined;
   /** Whether that step only reviews the checks and the other instances, so that it needs no inspect request. */
   readonly isReview: boolean;
-  /** Whether the services were left as they are, because the table of cluster ports is not ready for them. */
+  /** Whether the services were left as they are, because the container has changed while they waited for the table. */
   readonly isPostponed?: true;
   /** The monotonic time of the inspection, in ms. */
   readonly inspectedMs: number;
@@ -86,8 +86,11 @@ export class ContainerReconciler {
     this.#changed = deps.changed;
   }
 
-  /** Inspects a container once and applies the result. */
-  async run(record: ContainerRecord, engineSettings: EngineSettings): Promise<StepResult> {
+  /**
+   * Inspects a container and applies the result.
+   * @param tableFailure Why the table did not get the container's cluster ports. It is then registered without them.
+   */
+  async run(record: ContainerRecord, engineSettings: EngineSettings, tableFailure?: string): Promise<StepResult> {
     const settings = this.#settingsFor(record, engineSettings);
     const inspect =
       takeExitInspect(record, settings.deregister, this.#clock.wallMs()) ??
@@ -115,7 +118,7 @@ export class ContainerReconciler {
         record.facts = await this.#withRegisteredAddress(record, record.facts, settings);
         recheckMs = Math.min(recheckMs ?? Infinity, record.addressBackoff.next());
       }
-      mapping = await this.#map(record, record.facts, settings);
+      mapping = await this.#map(record, record.facts, settings, tableFailure);
       if ([...record.mapped!.grants.values()].some((grant) => 'reason' in grant)) {
         recheckMs = Math.min(recheckMs ?? Infinity, clusterPortRetryMs);
       }
@@ -142,7 +145,11 @@ export class ContainerReconciler {
       for (const id of this.#services.idsOf(record)) this.#services.claim(record, id, true);
     } else {
       const translations = this.#translations;
-      if (translations && !(await translations.prepare(record, mapping.services, settings))) {
+      try {
+        if (translations) await translations.prepare(record, mapping.services, settings);
+      } catch (error) {
+        if (tableFailure !== undefined) throw error;
+        if (!record.needsAnotherStep) return await this.run(record, engineSettings, messageOf(error));
         return { kind, recheckMs: undefined, isReview: false, isPostponed: true, inspectedMs: nowMs };
       }
       const { hasConflict } = await this.#services.apply(
@@ -222,7 +229,12 @@ export class ContainerReconciler {
    * Maps a container, reusing the last mapping if its inputs are equal. A periodic reconciliation then costs only a
    * comparison per unchanged container.
    */
-  async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
+  async #map(
+    record: ContainerRecord,
+    facts: ContainerFacts,
+    settings: Settings,
+    tableFailure?: string,
+  ): Promise<Mapping> {
     const hostAddress = settings.hostAddress();
     const last = record.mapped;
     const comparing = deepEqualSliced([last?.facts, last?.hostAddress], [facts, hostAddress]);
@@ -230,7 +242,9 @@ export class ContainerReconciler {
     let mapping = known?.mapping ?? (await runSliced(this.#clock, mapContainerSliced(facts, settings)));
     const translations = this.#translations;
     const needs = known?.needs ?? (translations ? clusterPortNeedsOf(mapping.services) : []);
-    const grants = translations ? await translations.assign(record, needs) : new Map<string, ClusterPortGrant>();
+    const grants = translations
+      ? await translations.assign(record, needs, tableFailure)
+      : new Map<string, ClusterPortGrant>();
     const hasNewGrants = known === undefined ? grants.size > 0 : !isDeepStrictEqual(known.grants, grants);
     if (hasNewGrants)
       mapping = await runSliced(this.#clock, mapContainerSliced({ ...facts, clusterPorts: grants }, settings));

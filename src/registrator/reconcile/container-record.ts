@@ -42,8 +42,8 @@ export interface ContainerRecord {
   readonly lastInstances: Map<string, { readonly isLast: boolean; readonly wasListed: boolean }>;
   /** Whether the last step has failed. */
   hasFailed: boolean;
-  /** Whether a step has written the container's services since the engine was last connected. */
-  isCompared: boolean;
+  /** Whether Docker has published the container on a port that the kernel may still translate to another one. */
+  hasTakenPort: boolean;
   /** The `StartedAt` of the run whose services were last written. */
   writtenRun: string | undefined;
   /** The run of each service that a failed step has written, so that the retry does not restart its checks again. */
@@ -100,7 +100,7 @@ export function createRecord(id: string, random: Random): ContainerRecord {
     inferred: undefined,
     lastInstances: new Map(),
     hasFailed: false,
-    isCompared: false,
+    hasTakenPort: false,
     writtenRun: undefined,
     partlyWrittenRuns: new Map(),
     facts: undefined,

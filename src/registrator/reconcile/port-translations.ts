@@ -1,7 +1,10 @@
 /** Obtains the cluster ports of an engine's containers, and lists their ports for the agent's table. */
+import { isIPv4 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterPortGrant, ClusterPorts, ContainerPortList, OwnAddresses } from '../../cluster-ports/index.ts';
-import type { ContainerInspect, ContainerPort, Logger } from '../../interfaces/index.ts';
+import type { ClusterPortGrant, ClusterPorts } from '../../cluster-ports/index.ts';
+import type { HostModel } from '../../host-model/index.ts';
+import type { ClusterPortTable, ContainerInspect, ContainerPort, Logger } from '../../interfaces/index.ts';
+import { isLoopback } from '../../lib/index.ts';
 import { callMetaKeys } from '../../model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { isRunning } from '../engine/container-facts.ts';
@@ -15,8 +18,8 @@ import { ownershipOf } from './ownership-metadata.ts';
 /** The objects that the registrators of all engines share. */
 export interface HostPorts {
   readonly clusterPorts: ClusterPorts;
-  readonly list: ContainerPortList;
-  readonly ownAddresses: OwnAddresses;
+  readonly host: HostModel;
+  readonly table: () => ClusterPortTable;
 }
 
 interface PortTranslationsDeps extends HostPorts {
@@ -26,32 +29,37 @@ interface PortTranslationsDeps extends HostPorts {
 
 export class PortTranslations {
   readonly #deps: PortTranslationsDeps;
-  /** The containers that must not be registered before the table has been written. */
-  readonly #unflushed = new Set<string>();
 
   constructor(deps: PortTranslationsDeps) {
     this.#deps = deps;
   }
 
   /** Reports the host ports that Docker has published for the container, because they cannot be cluster ports. */
-  async observe({ id, inspect }: ContainerRecord, { engine }: Settings): Promise<void> {
+  async observe(record: ContainerRecord, { engine }: Settings): Promise<void> {
+    const { id, inspect } = record;
     const isRunningHere = inspect !== undefined && isRunning(inspect) && engine.remoteAddress === undefined;
     if (!isRunningHere) this.unlist(id);
     const hasTakenPort = await this.#deps.clusterPorts.setPublished(id, isRunningHere ? hostPortsOf(inspect) : []);
-    if (hasTakenPort) this.#unflushed.add(id);
+    record.hasTakenPort = isRunningHere && (record.hasTakenPort || hasTakenPort) && this.#deps.table().hasClusterPorts;
   }
 
   /**
    * Returns the cluster ports of a container. A published port that this host cannot translate is omitted instead of
    * refused, because it works without one.
    */
-  async assign(record: ContainerRecord, needs: readonly ClusterPortNeed[]): Promise<Map<string, ClusterPortGrant>> {
+  async assign(
+    record: ContainerRecord,
+    needs: readonly ClusterPortNeed[],
+    tableFailure?: string,
+  ): Promise<Map<string, ClusterPortGrant>> {
     const grants = new Map<string, ClusterPortGrant>();
     const requests = needs.slice(0, clusterPortsMax).flatMap((need) => {
       const registeredPort = this.#registeredPortOf(record, need);
       const refusal = this.#refusalOf(need, registeredPort !== undefined);
-      if (refusal === undefined) return { ...need, registeredPort };
-      if (!need.isPublished) grants.set(need.key, refusal);
+      if (refusal === undefined && tableFailure === undefined) return { ...need, registeredPort };
+      const reason = `the table did not get its cluster port (${tableFailure})`;
+      if (refusal === undefined || !need.isPublished)
+        grants.set(need.key, refusal ?? { reason, hint: 'run portolan doctor' });
       return [];
     });
     const assigned = await this.#deps.clusterPorts.assign(record.id, requests);
@@ -71,61 +79,67 @@ export class PortTranslations {
 
   /**
    * Lists the services that are about to be registered, and waits until the kernel has their cluster ports.
-   * @returns False if they must not be registered yet, because the table waits for the first scan of all containers.
+   * @throws Error if it does not get them.
    */
-  async prepare(record: ContainerRecord, services: readonly DesiredService[], settings: Settings): Promise<boolean> {
-    const { list } = this.#deps;
-    const clusterPortsOf = (): ContainerPort[] =>
-      list.portsOf(record.id).filter((each) => each.clusterPort !== undefined);
-    const before = clusterPortsOf();
+  async prepare(record: ContainerRecord, services: readonly DesiredService[], settings: Settings): Promise<void> {
+    const { registrations } = this.#deps.host;
     // The table finds a service by its ID, so an ID that still belongs to another service is listed only afterwards.
     const unambiguous = services.filter(({ id, definition }) => {
       const registered = this.#deps.registered(id);
       if (registered === undefined || this.#isRegistered(record, id)) return true;
       return registered.name === definition.name && ownershipOf(registered) !== undefined;
     });
-    this.#list(record, unambiguous, settings);
-    const after = clusterPortsOf();
-    if (after.length > 0 && !isDeepStrictEqual(before, after)) this.#unflushed.add(record.id);
-    if (!this.#unflushed.has(record.id)) return true;
-    if (!list.isComplete) return false;
-    await list.flushed();
-    this.#unflushed.delete(record.id);
-    return true;
+    const ports = this.#portsOf(record, unambiguous, settings);
+    const ids = ports.flatMap(({ serviceId, clusterPort }) => (clusterPort === undefined ? [] : serviceId));
+    const before = ids.map((id) => registrations.ports.get(id)?.port);
+    // After `docker rename`, a service keeps its former ID until the new one is registered, and this host's calls use it.
+    const [wantedIds, routes] = [new Set(services.map(({ id }) => id)), new Set(ports.map(withoutId))];
+    const renamed = [...registrations.ports.values()].flatMap(({ port }) =>
+      port.run === ports[0]?.run && !wantedIds.has(port.serviceId) && routes.has(withoutId(port)) ? port : [],
+    );
+    registrations.setPorts(record.id, [...renamed, ...ports], meshServicesOf(unambiguous));
+    const isUnchanged = before.every(
+      (port, at) => port !== undefined && port === registrations.ports.get(ids[at]!)?.port,
+    );
+    if (isUnchanged && !record.hasTakenPort) return;
+    try {
+      await this.#deps.table().applied(ids);
+      record.hasTakenPort = false;
+    } catch (error) {
+      // A later write must not open the ports of a service that was not registered.
+      this.unlist(record.id);
+      throw error;
+    }
   }
 
   /** Lists those of the services that have been registered. */
   confirm(record: ContainerRecord, services: readonly DesiredService[], settings: Settings): void {
     const registered = services.filter(({ id }) => this.#isRegistered(record, id));
-    this.#list(record, registered, settings);
-  }
-
-  /** The containers for which {@link prepare} has returned false. */
-  get postponed(): readonly string[] {
-    return [...this.#unflushed];
+    this.#deps.host.registrations.setPorts(
+      record.id,
+      this.#portsOf(record, registered, settings),
+      meshServicesOf(registered),
+    );
   }
 
   /** Ends the translations to a container that has stopped. Its cluster ports stay assigned. */
   unlist(container: string): void {
-    this.#deps.list.set(container, []);
-    this.#deps.list.confirm(container);
-    this.#unflushed.delete(container);
+    this.#deps.host.registrations.setPorts(container, []);
   }
 
   /** Frees the cluster ports of a container that has no services. */
   async release(container: string): Promise<void> {
-    this.unlist(container);
-    this.#deps.list.setMeshServices(container, []);
+    this.#deps.host.registrations.setPorts(container, [], []);
     await this.#deps.clusterPorts.assign(container, []);
   }
 
-  #list(record: ContainerRecord, services: readonly DesiredService[], { engine }: Settings): void {
+  #portsOf(record: ContainerRecord, services: readonly DesiredService[], { engine }: Settings): ContainerPort[] {
     const { inspect, facts } = record;
-    if (inspect === undefined || !isRunning(inspect) || hasPendingExit(record)) return this.unlist(record.id);
+    if (inspect === undefined || !isRunning(inspect) || hasPendingExit(record)) return [];
     const owner = facts?.owner ?? inspect;
-    const ports = services.flatMap(({ id, definition, translation, hasOwnAddress }): ContainerPort[] => {
+    return services.flatMap(({ id, definition, translation, hasOwnAddress }): ContainerPort[] => {
       if (translation === undefined) return [];
-      if (!hasOwnAddress && !this.#deps.ownAddresses.has(definition.address!)) return [];
+      if (!hasOwnAddress && !this.#isOwnAddress(definition.address!)) return [];
       const { address, port, hardwareAddress, clusterPort, isPublished } = translation;
       return [
         {
@@ -134,7 +148,6 @@ export class PortTranslations {
           port,
           hardwareAddress,
           run: `${owner.Id} ${owner.State?.StartedAt ?? ''}`,
-          startedAtMs: Date.parse(owner.State?.StartedAt ?? '') || undefined,
           engine: engine.podman ? 'podman' : 'docker',
           firewall: engine.firewall,
           clusterPort,
@@ -142,11 +155,11 @@ export class PortTranslations {
         },
       ];
     });
-    this.#deps.list.set(record.id, ports);
-    this.#deps.list.setMeshServices(
-      record.id,
-      services.flatMap(({ id, isRoutingMesh }) => (isRoutingMesh ? id : [])),
-    );
+  }
+
+  /** The table translates a cluster port only on an IPv4 address of the host that is not a loopback address. */
+  #isOwnAddress(address: string): boolean {
+    return isIPv4(address) && !isLoopback(address) && this.#deps.host.interfaces.hasHad(address);
   }
 
   #isRegistered(record: ContainerRecord, serviceId: string): boolean {
@@ -162,16 +175,21 @@ export class PortTranslations {
 
   /** @param isRegistered Whether the address already has a cluster port. Its interface may be down for the moment. */
   #refusalOf({ address }: ClusterPortNeed, isRegistered: boolean): ClusterPortGrant | undefined {
-    if (!this.#deps.list.hasClusterPorts) {
+    if (!this.#deps.table().hasClusterPorts) {
       return { reason: 'this host cannot translate cluster ports', hint: 'run portolan doctor, or publish the port' };
     }
-    if (isRegistered || this.#deps.ownAddresses.has(address)) return undefined;
+    if (isRegistered || this.#isOwnAddress(address)) return undefined;
     return {
       reason: `a cluster port needs an IPv4 address of this host's own interfaces, and ${address} is not one`,
       hint: 'register such an address with -advertise, registrator.ip or SERVICE_IP, or publish the port',
     };
   }
 }
+
+const withoutId = (port: ContainerPort): string => JSON.stringify({ ...port, serviceId: '' });
+
+const meshServicesOf = (services: readonly DesiredService[]): string[] =>
+  services.flatMap(({ id, isRoutingMesh }) => (isRoutingMesh ? id : []));
 
 function hostPortsOf({ NetworkSettings }: ContainerInspect): number[] {
   return Object.entries(NetworkSettings?.Ports ?? {}).flatMap(([port, bindings]) =>

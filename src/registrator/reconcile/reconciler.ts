@@ -7,7 +7,7 @@
  * startup, after the engine or the backend reconnects, and periodically, so lost events and failed writes are
  * eventually corrected.
  */
-import { once, setMaxListeners } from 'node:events';
+import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type Clock,
@@ -17,7 +17,7 @@ import {
   type Logger,
   type Timer,
 } from '../../interfaces/index.ts';
-import { Backoff, ChangeIndex, ConcurrencyLimiter, nsPerMs, waitAtMost } from '../../lib/index.ts';
+import { Backoff, ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';
@@ -52,8 +52,6 @@ const backendRetryFirstMs = 500;
 const backendRetryMaxMs = 15_000;
 /** Podman's `kill` event does not include the signal, so the container is inspected after this delay, in ms. */
 const killRecheckMs = 500;
-/** How long the cluster ports of the other containers wait for a slow one at startup, in ms. It saves writes to the table. */
-const firstScanWaitMs = 500;
 /** The maximum number of problems that `status` returns. */
 const problemsMax = 100;
 
@@ -278,7 +276,7 @@ class Reconciler implements Registrator {
 
   #engineLost(error: Error): void {
     this.#engineConnection.down(error);
-    this.#deps.hostPorts?.list.endScan(this.#inspector.endpoint, 'failed');
+    this.#deps.host?.registrations.endScan(this.#inspector.endpoint, 'failed');
     this.#deps.onEngineDown?.(error);
   }
 
@@ -291,6 +289,8 @@ class Reconciler implements Registrator {
 
   async #identifyEngine(signal?: AbortSignal): Promise<Settings> {
     const identity = await this.#inspector.identify(signal);
+    if (identity.remoteAddress !== undefined || identity.isRootless === true)
+      this.#deps.host?.containers.foreignEngines.add(this.#deps.engine);
     this.#engineIds.identify(identity);
     return this.#updateSettings(identity);
   }
@@ -435,9 +435,7 @@ class Reconciler implements Registrator {
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
     const ids = new Set([...running, ...owners, ...this.#records.keys(), ...this.#pending]);
     this.#pending.clear();
-    const scan = this.#reconcileEach([...ids]);
-    await this.#endFirstScan(scan);
-    await scan;
+    await this.#reconcileEach([...ids]);
     this.#engineIds.recordRemoved(
       unknown.filter((id) => this.#writer.cache.ownedBy(id, this.#engineIds.own).length === 0),
     );
@@ -454,8 +452,9 @@ class Reconciler implements Registrator {
       const isFirst = this.#reconciledMs === undefined;
       this.#reconciledMs = this.#clock.wallMs();
       if (isFirst) this.#changes.increment();
-      const uncompared = new Set([...this.#uncomparedServices().values()].flat());
-      if (!this.#stopping.signal.aborted) this.#deps.onReconciled?.(settings.engine.id, uncompared);
+      if (this.#stopping.signal.aborted) return;
+      this.#deps.host?.registrations.endScan(this.#inspector.endpoint, 'scanned');
+      this.#deps.onReconciled?.(settings.engine.id, this.#trackedServices());
     }
     this.#deps.metrics.gauge(['registrator', 'containers'], this.#records.size);
   }
@@ -463,18 +462,15 @@ class Reconciler implements Registrator {
   /** An engine that has restarted may have given the containers' ports to each other, without any event. */
   #distrustRegistrations(engineId: string, running: readonly ContainerSummary[]): void {
     this.#isNewConnection = false;
-    for (const record of this.#records.values()) record.isCompared = false;
-    const outdated = servicesOnReassignedPorts(this.#writer.cache.all(), running, this.#engineIds.own);
     // With `-deregister=never`, the services of a container without a record are not compared, and must stay as they are.
-    const uncompared = new Set([...this.#uncomparedServices().values()].flat());
-    const ids = outdated.filter((id) => uncompared.has(id));
-    if (ids.length > 0) this.#deps.onServicesOutdated?.(engineId, ids);
+    const tracked = this.#trackedServices();
+    const outdated = servicesOnReassignedPorts(this.#writer.cache.all(), running, this.#engineIds.own);
+    this.#deps.host?.registrations.markUnconfirmed([...tracked], engineId);
+    this.#deps.onServicesOutdated?.(outdated.filter((id) => tracked.has(id)));
   }
 
-  /** Returns the IDs of the registered services of each container that has not been compared with them yet. */
-  #uncomparedServices(): Map<string, readonly string[]> {
-    const records = [...this.#records.values()].filter(({ isCompared }) => !isCompared);
-    return new Map(records.map((record) => [record.id, this.#services.idsOf(record)]));
+  #trackedServices(): ReadonlySet<string> {
+    return new Set([...this.#records.values()].flatMap((record) => this.#services.idsOf(record)));
   }
 
   async #reconcileEach(ids: readonly string[]): Promise<void> {
@@ -483,17 +479,6 @@ class Reconciler implements Registrator {
       await this.#records.get(id)?.worker;
     });
     await Promise.all(work);
-  }
-
-  /** Gives the table the ports of the containers, and then registers the containers that have waited for it. */
-  async #endFirstScan(scan: Promise<void>): Promise<void> {
-    const list = this.#deps.hostPorts?.list;
-    if (list === undefined) return;
-    await (list.isComplete ? scan : waitAtMost(this.#clock, firstScanWaitMs, scan));
-    if (!this.#engineConnection.isUp || !this.#backendConnection.isUp || this.#stopping.signal.aborted) return;
-    list.endScan(this.#inspector.endpoint, 'scanned', this.#uncomparedServices());
-    if (!list.isComplete) await Promise.race([list.completed(), once(this.#stopping.signal, 'abort')]);
-    await this.#reconcileEach(this.#translations!.postponed);
   }
 
   /**
@@ -558,6 +543,7 @@ class Reconciler implements Registrator {
       record.timer = undefined;
       try {
         const isNew = record.facts === undefined;
+        const formerIds = this.#services.idsOf(record);
         const result = await this.#step.run(record, this.#settings!);
         this.#networkOwners.set(record.id, record.inspect && networkOwnerOf(record.inspect));
         // A new container can change the default names of the other containers in its ECS task.
@@ -565,7 +551,7 @@ class Reconciler implements Registrator {
           for (const { Id } of record.facts?.siblings ?? []) if (this.#records.has(Id)) this.#enqueue(Id, true);
         if (result.recheckMs !== undefined && record.timer === undefined)
           this.#enqueueLater(record, result.recheckMs, result.isReview);
-        if (result.isPostponed !== true) this.#confirmComparison(record);
+        if (result.isPostponed !== true) this.#confirmComparison(record, formerIds);
         this.#forgetWhenDone(record, result);
         record.backoff.reset();
         record.hasFailed = false;
@@ -578,12 +564,10 @@ class Reconciler implements Registrator {
     record.worker = undefined;
   }
 
-  #confirmComparison(record: ContainerRecord): void {
+  #confirmComparison(record: ContainerRecord, formerIds: readonly string[] = []): void {
     // The step that follows may have a newer inspection, or may write the services under other IDs.
     if (record.needsAnotherStep || this.#stopping.signal.aborted) return;
-    record.isCompared = true;
-    this.#deps.hostPorts?.list.confirm(record.id);
-    this.#deps.onServicesCompared?.(this.#services.idsOf(record));
+    this.#deps.host?.registrations.confirm([...formerIds, ...this.#services.idsOf(record)]);
   }
 
   #handleFailure(record: ContainerRecord, error: Error): void {

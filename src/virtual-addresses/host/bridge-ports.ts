@@ -1,5 +1,6 @@
 /** Finds the bridge port of each local container, and configures the two things that depend on it. */
 import { isDeepStrictEqual } from 'node:util';
+import type { HostSnapshot } from '../../host-model/index.ts';
 import {
   type Clock,
   type ContainerPort,
@@ -36,9 +37,11 @@ export interface BridgePortsOptions {
 interface Container {
   readonly address: string;
   readonly hardwareAddress: string;
+  readonly needsGuard: boolean;
   bridgePort?: string | undefined;
   lookups: number;
-  hasHairpin: boolean;
+  isRestored?: boolean;
+  hasHairpin?: boolean;
 }
 
 export class BridgePorts {
@@ -49,6 +52,8 @@ export class BridgePorts {
   #guarded: ReadonlyMap<string, string> = new Map();
   /** Whether this process has written the bridge table, and the kernel still has it. */
   #isWritten = false;
+  /** The input of the last update, if that has left nothing to do. */
+  #done: { readonly snapshot: HostSnapshot; readonly needsHairpin: boolean } | undefined;
 
   constructor(options: BridgePortsOptions, kernel: KernelTable) {
     this.#options = options;
@@ -68,37 +73,53 @@ export class BridgePorts {
     this.#guarded = new Map(pairs.filter(([address, port]) => ipv4Of(address) === address && isInterfaceName(port)));
   }
 
+  /** A flush of the firewall removes both tables, and this one must return before the other leads to containers again. */
+  async writeAgain(): Promise<void> {
+    if (this.#isWritten && this.#guarded.size > 0) await this.#write(this.#guarded).catch(() => undefined);
+  }
+
   /** Makes the next update write the bridge table, which a firewall may have removed. */
   forgetTable(): void {
     this.#isWritten = false;
   }
 
   /**
-   * Must not be called again before it has finished.
-   * @param unconfirmed the ports of an earlier process whose containers could not be inspected. They keep their bridge
-   * port, because a lookup could find another container with the same addresses.
+   * Must not be called again before it has finished. A restored port keeps its bridge port, because a lookup could find
+   * another container with the same addresses.
+   * @returns false if the bridge table must wait for a write of the other table that has failed.
    */
-  async update(ports: readonly ContainerPort[], unconfirmed: readonly ContainerPort[]): Promise<void> {
+  async update(snapshot: HostSnapshot): Promise<boolean> {
     const { readFile, problems } = this.#options;
-    const entryOf = ({ run, address, hardwareAddress }: ContainerPort): [string, Container] => {
-      const key = `${run} ${address}`;
-      return [key, this.#containers.get(key) ?? { address, hardwareAddress, lookups: 0, hasHairpin: false }];
+    const { ports, restoredPorts } = snapshot;
+    // With br_netfilter, a connection of a container to itself is bridged back to the port from which it came.
+    const needsHairpin =
+      ports.length > 0 && (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables'))?.trim() === '1';
+    if (this.#isWritten && this.#done?.snapshot === snapshot && this.#done.needsHairpin === needsHairpin) return true;
+    this.#done = undefined;
+    const entryOf = (port: ContainerPort): [string, Container] => {
+      const key = `${port.run} ${port.address}`;
+      const bridgePort = restoredPorts.has(port) ? this.#guarded.get(port.address) : undefined;
+      const container = this.#containers.get(key) ?? {
+        ...port,
+        needsGuard: hasDerivedHardwareAddress(port),
+        bridgePort,
+        lookups: 0,
+      };
+      return [key, Object.assign(container, { isRestored: restoredPorts.has(port) })];
     };
     this.#containers = new Map(ports.map(entryOf));
     const containers = [...this.#containers.values()];
-    // With br_netfilter, a connection of a container to itself is bridged back to the port from which it came.
-    const needsHairpin =
-      containers.length > 0 && (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables'))?.trim() === '1';
-    const guarded = containers.filter(hasDerivedHardwareAddress);
-    const kept = unconfirmed.map(({ address }) => ({ address, bridgePort: this.#guarded.get(address) }));
+    const guarded = containers.filter(({ needsGuard }) => needsGuard);
+    let isGuarded = true;
     try {
       try {
         await this.#find(needsHairpin ? containers : guarded);
       } finally {
         // An outdated entry would block the container that has the address now.
-        await this.#guard([...kept, ...guarded]);
+        isGuarded = await this.#guard(guarded);
       }
       if (needsHairpin) await this.#enableHairpin(containers);
+      if (isGuarded && !(needsHairpin ? containers : guarded).some(isMissing)) this.#done = { snapshot, needsHairpin };
       reportLimit(problems, 'bridge-ports', false);
     } catch (error) {
       reportLimit(problems, 'bridge-ports', {
@@ -109,11 +130,12 @@ export class BridgePorts {
           'Install the package iproute2. The kernel needs NF_TABLES_BRIDGE, unless Docker has version 28 or later.',
       });
     }
+    return isGuarded;
   }
 
   async #find(containers: readonly Container[]): Promise<void> {
     const { programs, datagrams, clock } = this.#options;
-    const missing = containers.filter(({ bridgePort, lookups }) => bridgePort === undefined && lookups < lookupsMax);
+    const missing = containers.filter(isMissing);
     if (missing.length === 0) return;
     const socket = await datagrams.bind({ address: '0.0.0.0', port: 0 }, () => undefined);
     for (const { address } of missing) socket.send(new Uint8Array(), { address, port: discardPort });
@@ -133,19 +155,24 @@ export class BridgePorts {
     }
   }
 
-  async #guard(containers: readonly Pick<Container, 'address' | 'bridgePort'>[]): Promise<void> {
+  async #guard(containers: readonly Container[]): Promise<boolean> {
     const ports = new Map(containers.flatMap(({ address, bridgePort }) => (bridgePort ? [[address, bridgePort]] : [])));
-    if (this.#isWritten && isDeepStrictEqual(ports, this.#guarded)) return;
+    if (this.#isWritten && isDeepStrictEqual(ports, this.#guarded)) return true;
     // A stopped container's entry is all that keeps the next one at its address from answering its calls. It therefore
     // stays until the other table no longer leads there. The repair of that table causes another update.
-    await this.#kernel.flushed();
-    if (this.#kernel.needsRepair) return;
+    await this.#kernel.applied().catch(() => undefined);
+    if (this.#kernel.needsRepair) return false;
+    await this.#write(ports);
+    this.#guarded = ports;
+    this.#isWritten = true;
+    return true;
+  }
+
+  async #write(ports: ReadonlyMap<string, string>): Promise<void> {
     const { nft } = this.#options;
     // A kernel that rejects the family has no table to delete.
     if (ports.size === 0) await nft.apply(deleteCommands(bridgeTable)).catch(() => undefined);
     else await nft.apply([...deleteCommands(bridgeTable), bridgeRulesetText(ports)]);
-    this.#guarded = ports;
-    this.#isWritten = true;
   }
 
   async #enableHairpin(containers: readonly Container[]): Promise<void> {
@@ -160,7 +187,10 @@ export class BridgePorts {
   }
 }
 
+const isMissing = ({ bridgePort, lookups, isRestored }: Container): boolean =>
+  bridgePort === undefined && !isRestored && lookups < lookupsMax;
+
 /** Returns whether the next container with this IP address will have the same hardware address, as before Docker 28. */
-function hasDerivedHardwareAddress({ address, hardwareAddress }: Container | ContainerPort): boolean {
+function hasDerivedHardwareAddress({ address, hardwareAddress }: ContainerPort): boolean {
   return hardwareAddress.replaceAll(':', '') === `0242${Buffer.from(parseIpBytes(address)!).toString('hex')}`;
 }

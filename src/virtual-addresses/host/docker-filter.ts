@@ -2,7 +2,7 @@
  * Lets the table's packets pass Docker's filter, which drops packets to an unpublished port and between two networks.
  * The method depends on the firewall that Docker says it uses.
  */
-import type { ContainerNetworks } from '../../environment/index.ts';
+import type { HostModel } from '../../host-model/index.ts';
 import type { DockerFirewall } from '../../interfaces/index.ts';
 import { messageOf } from '../../lib/index.ts';
 import type { ProgramError } from '../host-programs.ts';
@@ -14,7 +14,7 @@ export interface DockerFilterOptions extends AcceptRuleOptions {
   readonly dockerAcceptsMark: boolean;
   /** `cluster_ports.iptables_match`. */
   readonly iptablesMatch: 'auto' | 'label' | 'mark';
-  readonly networks: ContainerNetworks;
+  readonly host: HostModel;
 }
 
 export interface FilterState {
@@ -62,7 +62,7 @@ export class DockerFilter {
 
   /** Opens the filter as far as possible. If Docker has not named its firewall, the setting decides. */
   async open(firewall: DockerFirewall | undefined): Promise<FilterState> {
-    const { dockerAcceptsMark, networks } = this.#options;
+    const { dockerAcceptsMark, host } = this.#options;
     if (firewall === 'nftables' || (firewall === undefined && dockerAcceptsMark)) {
       return dockerAcceptsMark ? { passage: 'open', needsMark: true } : withoutSettings;
     }
@@ -70,7 +70,7 @@ export class DockerFilter {
     try {
       const { hasDockerRules, hasUserChain, dropsByDefault } = await this.#rule.maintain(!requiresMark);
       const { needsMark } = this.#rule;
-      if ((hasDockerRules && hasUserChain) || !networks.hasMasquerading) return { passage: 'open', needsMark };
+      if ((hasDockerRules && hasUserChain) || !host.networks.hasMasquerading) return { passage: 'open', needsMark };
       const mayDrop = !hasUserChain && (hasDockerRules || dropsByDefault);
       return { passage: mayDrop ? 'uncertain' : 'open', needsMark, fault: missingRules };
     } catch (error) {

@@ -1,12 +1,10 @@
 /** Reads the cluster ports and members from the table of an earlier process, if the saved state is damaged or lost. */
+import { unknownRun } from '../../host-model/index.ts';
 import type { ContainerPort } from '../../interfaces/index.ts';
 import { readServiceMeta } from '../../lib/index.ts';
 import type { NodeService } from '../../model/index.ts';
 import { type Nft, parsePriority } from '../table/nft.ts';
 import type { SavedState } from './saved-state.ts';
-
-/** The table does not tell the run of a container. */
-export const unknownRun = '';
 
 export type LocalService = Pick<NodeService, 'ID' | 'Service' | 'Meta'>;
 

@@ -2,26 +2,16 @@
  * Stores the container ports and members of the table. After a restart of the agent they stay in use until Docker and
  * the servers have responded.
  */
+import { isValidPort } from '../../host-model/index.ts';
 import type { ContainerPort, FileStore, Logger } from '../../interfaces/index.ts';
 import { fieldsOf, StateFile } from '../../lib/index.ts';
-import { ipv4Of, isPort } from '../ipv4.ts';
+import { ipv4Of } from '../ipv4.ts';
 
 export interface SavedState {
   readonly ports: readonly ContainerPort[];
   readonly members: readonly string[];
   /** The content of the bridge table that belongs to the ports. Earlier versions did not store it. */
   readonly bridgePorts?: Readonly<Record<string, unknown>> | undefined;
-}
-
-/** Returns whether a port may be written to the table. The values come from an engine or from the disk. */
-export function isValidPort({ address, port, hardwareAddress, clusterPort, publishedOn }: ContainerPort): boolean {
-  return (
-    ipv4Of(address) === address &&
-    isPort(port) &&
-    /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(hardwareAddress) &&
-    (clusterPort === undefined ||
-      (isPort(clusterPort) && (publishedOn === undefined || ipv4Of(publishedOn) === publishedOn)))
-  );
 }
 
 export function savedStateFile(files: FileStore | undefined, logger: Logger): StateFile<SavedState> {

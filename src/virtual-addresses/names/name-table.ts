@@ -48,15 +48,16 @@ export class NameTable {
   readonly #book: AddressBook;
   readonly #names = new Map<string, WatchedName>();
   readonly #byService = new Map<string, readonly WatchedName[]>();
-  /** For each name, the promise that resolves when a response may be sent for the first time. */
-  readonly #prepared = new WeakMap<WatchedName, Promise<void>>();
+  /** For each name, the revision of the table that its first response needs. */
+  readonly #firstRevisions = new WeakMap<WatchedName, Promise<number>>();
   /** The short names that have an address, without their projects. */
   readonly #shortNames = new Counts();
   readonly #orphans: Orphans;
   #connections: ReadonlyMap<string, number> = new Map();
   #readingRefusals: Promise<void> | undefined;
   #counting: Promise<void> | undefined;
-  #isOwnUpdateDue = false;
+  /** The IDs of this node's services whose names are about to be updated. The empty ID stands for all. */
+  readonly #changedIds = new Set<string>();
 
   constructor(options: NameTableOptions, parts: NameTableParts) {
     this.#options = options;
@@ -92,7 +93,7 @@ export class NameTable {
     const { ownInstances, dns, range } = this.#options;
     const { own, watches } = this.#context;
     own.refresh();
-    ownInstances.onChange(() => this.ownServicesChanged());
+    ownInstances.onChange((serviceId) => this.ownServicesChanged([serviceId]));
     this.#connections = inheritance?.connections ?? new Map();
     for (const [address, routes] of inheritance?.routes ?? []) {
       const isOrphan = this.#book.entryAt(address) === undefined && inNetwork(address, cidrText(range));
@@ -104,12 +105,15 @@ export class NameTable {
   }
 
   /** Updates the names of this node's services before the next write of the table. */
-  ownServicesChanged(): void {
-    if (this.#isOwnUpdateDue) return;
-    this.#isOwnUpdateDue = true;
+  ownServicesChanged(serviceIds: readonly string[]): void {
+    const changed = this.#changedIds;
+    const isDue = changed.size > 0;
+    for (const id of serviceIds) changed.add(id);
+    if (isDue || changed.size === 0) return;
     queueMicrotask(() => {
-      this.#isOwnUpdateDue = false;
-      this.#updateServices(this.#context.own.refresh());
+      const services = this.#context.own.refresh(changed.has('') ? undefined : changed);
+      changed.clear();
+      this.#updateServices(services);
     });
   }
 
@@ -119,9 +123,8 @@ export class NameTable {
     if (watched === undefined) return undefined;
     this.#book.markUsed(watched.entry);
     watched.setIdle(false);
-    const prepared = this.#prepared.get(watched) ?? this.#prepare(watched, watched.firstRead());
-    await prepared;
-    await this.#context.kernel.ready(watched.owner);
+    const revision = await (this.#firstRevisions.get(watched) ?? this.#prepare(watched, watched.firstRead()));
+    await this.#context.kernel.applied(revision, [watched.owner]);
     return watched.entry.address;
   }
 
@@ -228,12 +231,14 @@ export class NameTable {
     return isLocal || isFound() ? reads : undefined;
   }
 
-  #prepare(watched: WatchedName, needed: Promise<void>): Promise<void> {
+  #prepare(watched: WatchedName, needed: Promise<void>): Promise<number> {
     // A local container without a cluster port is registered before it can be a target.
     const known = needed.then(() => this.#parts.containersSettled());
-    const prepared = waitAtMost(this.#options.clock, lookupWaitMs, known).then(() => this.#context.kernel.flushed());
-    this.#prepared.set(watched, prepared);
-    return prepared;
+    const revision = waitAtMost(this.#options.clock, lookupWaitMs, known).then(() =>
+      this.#context.kernel.revisionOf(watched.owner),
+    );
+    this.#firstRevisions.set(watched, revision);
+    return revision;
   }
 
   #watch(entry: Entry, known: ConstructorParameters<typeof WatchedName>[2]): WatchedName {

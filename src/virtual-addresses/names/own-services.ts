@@ -6,29 +6,33 @@ export interface OwnServicesOptions {
   /** The agent's mechanism for its own instances. It returns one that the catalog has not accepted only if it would. */
   readonly ownInstances: {
     of(service: string, readerToken: string, acceptedIds: ReadonlySet<string>): readonly CheckServiceNode[];
-    onChange(listener: () => void): void;
+    onChange(listener: (serviceId: string) => void): void;
   };
   readonly localServices: () => readonly { readonly ID: string; readonly Service: string }[];
   readonly token: () => string;
 }
 
 export class OwnServices {
+  readonly names = new ServiceNames();
   readonly #options: OwnServicesOptions;
-  #names = new ServiceNames([]);
+  /** The name of each service ID. */
+  readonly #known = new Map<string, string>();
 
   constructor(options: OwnServicesOptions) {
     this.#options = options;
   }
 
-  get names(): ServiceNames {
-    return this.#names;
-  }
-
-  /** Reads the names of the local services again. @returns the earlier and the current ones. */
-  refresh(): ReadonlySet<string> {
-    const before = this.#names;
-    this.#names = new ServiceNames(this.#options.localServices().map(({ Service }) => Service));
-    return new Set([...before.all, ...this.#names.all]);
+  /** Reads the names of these services again, or of all. @returns their earlier and their current names in lower case. */
+  refresh(serviceIds?: Iterable<string>): readonly string[] {
+    const current = new Map(this.#options.localServices().map(({ ID, Service }) => [ID, Service.toLowerCase()]));
+    return [...(serviceIds ?? new Set([...this.#known.keys(), ...current.keys()]))].flatMap((id) => {
+      const [before, name] = [this.#known.get(id), current.get(id)];
+      if (before !== undefined) this.names.delete(before);
+      if (name !== undefined) this.names.add(name);
+      if (name === undefined) this.#known.delete(id);
+      else this.#known.set(id, name);
+      return [before ?? [], name ?? []].flat();
+    });
   }
 
   /**
@@ -37,9 +41,9 @@ export class OwnServices {
    */
   instancesOf(service: string, acceptedIds: readonly string[] | undefined): readonly CheckServiceNode[] {
     const { ownInstances, localServices, token } = this.#options;
-    if (!this.#names.covers(service)) return [];
+    if (!this.names.covers(service)) return [];
     const accepted = new Set(acceptedIds ?? localServices().map(({ ID }) => ID));
-    return [service, ...this.#names.suffixedOf(service)]
+    return [service, ...this.names.suffixedOf(service)]
       .flatMap((each) => ownInstances.of(each, token(), accepted))
       .map(withoutRestoredCheck);
   }

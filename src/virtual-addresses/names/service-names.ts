@@ -10,15 +10,6 @@ export class ServiceNames {
   readonly #byBaseName = new Map<string, Set<string>>();
   readonly #endings = new Counts();
 
-  constructor(names: Iterable<string> = []) {
-    for (const name of names) this.add(name);
-  }
-
-  /** The names in lower case. */
-  get all(): Iterable<string> {
-    return this.#names.keys();
-  }
-
   add(spelling: string): void {
     const name = spelling.toLowerCase();
     if (this.#names.add(name, 1) > 1) return;

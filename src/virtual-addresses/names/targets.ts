@@ -14,7 +14,7 @@ import {
 } from '../../lib/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { MemberAddresses } from '../failures/member-addresses.ts';
-import type { LocalPath } from '../host/local-containers.ts';
+import type { LocalPath } from '../host/host-rules.ts';
 import { isPort } from '../ipv4.ts';
 import { endpointText } from '../table/routes.ts';
 

@@ -53,6 +53,8 @@ export class WatchedName {
   #watches = noWatches;
   /** The routes in the table of an earlier process. They stay in use until the catalog responds. */
   readonly #inherited: InheritedRoutes | undefined;
+  /** Its targets on other hosts. A local one stays out after its network is removed, because another may get the address. */
+  #inheritedRemote: readonly Candidate[] | undefined;
   /** These exist only if a lookup has waited for the catalog. */
   #firstRead: Promise<void> | undefined;
   #onRead: (() => void) | undefined;
@@ -134,7 +136,8 @@ export class WatchedName {
     const isRemote = ({ target }: Candidate): boolean =>
       !this.#context.isLocalAddress((target as SocketAddress).address);
     const isRead = isComplete || this.instances !== undefined;
-    const selection = select(isRead ? candidates : [...candidates, ...inherited.filter(isRemote)], facts);
+    this.#inheritedRemote = isRead ? undefined : (this.#inheritedRemote ?? inherited).filter(isRemote);
+    const selection = select([...candidates, ...(this.#inheritedRemote ?? [])], facts);
 
     this.isRegistered = instances.length > 0;
     const inMaintenance = instances.filter(({ Checks }) =>

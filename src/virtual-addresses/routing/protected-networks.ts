@@ -1,9 +1,9 @@
 /** Chooses the networks whose packets must fail, instead of taking another route, when their own route is missing. */
-import type { ContainerNetworks } from '../../environment/index.ts';
+import type { HostSnapshot } from '../../host-model/index.ts';
 import { type Cidr, cidrContains, type IpNumber } from '../../lib/index.ts';
 import { cidrText, networkPrefixMin } from '../ipv4.ts';
 
-export type Route = Pick<ContainerNetworks['routes'][number], 'device' | 'destination'>;
+export type Route = Pick<HostSnapshot['routes'][number], 'device' | 'destination'>;
 
 export interface ProtectedNetwork {
   readonly network: Cidr;
@@ -14,7 +14,7 @@ export interface ProtectedNetwork {
 export interface RoutingFacts {
   readonly range: Cidr;
   /** The main routing table. */
-  readonly routes: ContainerNetworks['routes'];
+  readonly routes: HostSnapshot['routes'];
   readonly bridges: readonly string[];
   /** The routes that the kernel chooses for the peers, from any table. A peer without a route adds none. */
   readonly chosen: readonly Route[];

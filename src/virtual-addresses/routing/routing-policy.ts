@@ -3,7 +3,7 @@
  * firewall. Each network has two rules. The first uses the main table if it has a route for that network. The second
  * applies otherwise: it sends the virtual range to an interface that leads nowhere, and makes a peer's network unreachable.
  */
-import type { ContainerNetworks } from '../../environment/index.ts';
+import type { HostModel } from '../../host-model/index.ts';
 import type { Clock, ProblemReporter } from '../../interfaces/index.ts';
 import { type Cidr, type IpNumber, messageOf, parseIp } from '../../lib/index.ts';
 import type { Member } from '../../model/index.ts';
@@ -37,7 +37,7 @@ export interface RoutingPolicyOptions {
   readonly nodeAddress: string;
   /** Returns the members of the LAN pool. The list is the same object until one of them changes. */
   readonly members: () => readonly Member[];
-  readonly networks: ContainerNetworks;
+  readonly host: HostModel;
   readonly programs: HostPrograms;
   readonly clock: Clock;
   readonly problems: ProblemReporter;
@@ -68,11 +68,15 @@ export class RoutingPolicy {
    * @param isUsed whether the host has names or container ports. An idle host starts `ip` only after a change.
    */
   async update(isUsed: boolean): Promise<void> {
-    const { networks, clock, problems } = this.#options;
+    const { host, clock, problems } = this.#options;
     // A host that cannot have the table makes no calls by name.
     if (this.#kernel.needsRepair) return;
     const peers = this.#currentPeers();
-    const state = { peers: peers.map(({ value }) => value).join(), routes: networks.routes, atMs: clock.monotonicMs() };
+    const state = {
+      peers: peers.map(({ value }) => value).join(),
+      routes: host.snapshot.routes,
+      atMs: clock.monotonicMs(),
+    };
     const last = this.#written;
     const isCurrent = last?.peers === state.peers && last.routes === state.routes;
     const isIdle = !isUsed && !this.#hasFailed && this.#protected.size === 0;
@@ -97,12 +101,12 @@ export class RoutingPolicy {
 
   /** Returns the addresses of the other hosts that this one calls, or that may call it. */
   #currentPeers(): readonly IpNumber[] {
-    const { members, networks, nodeAddress } = this.#options;
-    const sources = [members(), this.#kernel.addresses, networks.bridges] as const;
+    const { members, host, nodeAddress } = this.#options;
+    const sources = [members(), this.#kernel.addresses, host.snapshot.bridges] as const;
     if (sources.every((source, at) => source === this.#sources[at])) return this.#peers;
     this.#sources = sources;
     return (this.#peers = [...new Set([...sources[0].map(({ Addr }) => Addr), ...sources[1]])]
-      .filter((address) => address !== nodeAddress && networks.bridgeOf(address) === undefined)
+      .filter((address) => address !== nodeAddress && host.networks.bridgeOf(address) === undefined)
       .sort()
       .flatMap((address) => parseIp(address) ?? [])
       .filter(({ family }) => family === 4));
@@ -134,12 +138,15 @@ export class RoutingPolicy {
     hosts: readonly IpNumber[],
     inKernel: readonly ProtectedNetwork[],
   ): Promise<readonly ProtectedNetwork[]> {
-    const { range, allowedNetworks, networks, clock } = this.#options;
-    const known = [...networks.routes.map(({ destination }) => destination), ...inKernel.map(({ network }) => network)];
+    const { range, allowedNetworks, host, clock } = this.#options;
+    const known = [
+      ...host.snapshot.routes.map(({ destination }) => destination),
+      ...inKernel.map(({ network }) => network),
+    ];
     const peers = [...hosts, ...allowedCallers(allowedNetworks, known)];
     const chosen = await this.#ip.chosenRoutes(peers);
-    const bridges = networks.bridges.map(({ name }) => name);
-    const dedicated = dedicatedNetworks({ range, routes: networks.routes, bridges, chosen });
+    const bridges = host.snapshot.bridges.map(({ name }) => name);
+    const dedicated = dedicatedNetworks({ range, routes: host.snapshot.routes, bridges, chosen });
     const unrouted = inKernel.filter((each) => !isRouted(each, chosen));
     const blocking = unrouted.filter((each) => blocksPeer(each, peers, chosen));
 

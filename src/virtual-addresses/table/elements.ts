@@ -55,30 +55,32 @@ export function nameElements(address: string, routes: Routes, numberOf: NumberOf
   ];
 }
 
-/** Makes the port's cluster port, if it has one, lead to its container. */
-export function clusterPortElements(port: ContainerPort, numberOf: NumberOf): readonly Element[] {
+/**
+ * Makes a port's cluster port, if it has one, lead to its container.
+ * @param isDirect whether connections pass Docker's filter on their way to the container. Other hosts can reach a
+ * published port in any case. Any other port is refused otherwise, so that no call hangs.
+ */
+export function portElements(port: ContainerPort, isDirect: boolean, numberOf: NumberOf): readonly Element[] {
   const { clusterPort, publishedOn, hardwareAddress } = port;
-  if (clusterPort === undefined) return [];
+  if (!isDirect && (clusterPort === undefined || publishedOn === undefined)) return [];
   const number = String(numberOf(keyOf(port)));
+  const elements = [...targetElements(port, numberOf)];
+  if (isDirect) elements.push({ set: 'local_targets', key: number });
+  if (clusterPort === undefined) return elements;
+  if (publishedOn !== undefined) elements.push({ set: 'open_ports', key: `${publishedOn} . ${clusterPort}` });
   return [
-    ...targetElements(port, numberOf),
+    ...elements,
     { set: 'cluster_ports', key: String(clusterPort), value: number },
     { set: 'port_owners', key: `${number} . ${hardwareAddress}` },
-    ...(publishedOn === undefined ? [] : [{ set: 'open_ports', key: `${publishedOn} . ${clusterPort}` } as const]),
   ];
-}
-
-/** Lets the connections to names pass Docker's filter on their way to the port. */
-export function localTargetElements(port: ContainerPort, numberOf: NumberOf): readonly Element[] {
-  return [...targetElements(port, numberOf), { set: 'local_targets', key: String(numberOf(keyOf(port))) }];
 }
 
 /** Gives the mark to the connections to local containers, and to their ICMP errors. */
 export const markElements: readonly Element[] = ['tcp', 'icmp'].map((key) => ({ set: 'marked', key }));
 
-export function interfaceElements(names: readonly string[]): readonly Element[] {
-  invariant(names.every(isInterfaceName), 'an interface name was not validated');
-  return names.map((name) => ({ set: 'containers', key: `"${name}"` }));
+export function interfaceElement(name: string): Element {
+  invariant(isInterfaceName(name), 'an interface name was not validated');
+  return { set: 'containers', key: `"${name}"` };
 }
 
 export function memberElements(addresses: readonly string[]): readonly Element[] {

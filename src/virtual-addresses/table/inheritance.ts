@@ -1,5 +1,4 @@
 /** Reads the table that an earlier process has left, so that a restart during an outage loses no target. */
-import { isInterfaceName } from '../../model/index.ts';
 import { type ListedElement, type Nft, parsePriority } from './nft.ts';
 import type { Routes, Target } from './routes.ts';
 
@@ -9,18 +8,19 @@ export interface Inheritance {
   /** The routes and the counters, by virtual address. */
   readonly routes: ReadonlyMap<string, InheritedRoutes>;
   readonly connections: ReadonlyMap<string, number>;
-  readonly interfaces: readonly string[];
 }
 
-/** Returns undefined if there is no table. */
+/** Returns the container bridges of the table, or undefined if there is no table. */
+export function readInterfaces(nft: Nft): Promise<readonly string[] | undefined> {
+  return nft.list('containers').then(
+    (elements) => elements.map(({ key }) => key[0]!),
+    () => undefined,
+  );
+}
+
 export async function readInheritance(nft: Nft): Promise<Inheritance | undefined> {
-  try {
-    const interfaces = (await nft.list('containers')).map(({ key }) => key[0]!).filter(isInterfaceName);
-    const names = await nft.list('names').catch(() => undefined);
-    return { interfaces, ...(await (names === undefined ? readChains(nft) : readMaps(nft, names))) };
-  } catch {
-    return undefined;
-  }
+  const names = await nft.list('names').catch(() => undefined);
+  return await (names === undefined ? readChains(nft) : readMaps(nft, names)).catch(() => undefined);
 }
 
 /** Returns whether the table marks packets. That of version 0.3.0 lacks the set, and always does. */
@@ -34,7 +34,7 @@ export function readMarking(nft: Nft): Promise<boolean> {
 export const connectionsOf = (names: readonly ListedElement[]): ReadonlyMap<string, number> =>
   new Map(names.map(({ key, packets }) => [key[0]!, packets]));
 
-async function readMaps(nft: Nft, names: readonly ListedElement[]): Promise<Omit<Inheritance, 'interfaces'>> {
+async function readMaps(nft: Nft, names: readonly ListedElement[]): Promise<Inheritance> {
   const [targets, anyPort, byPort] = await Promise.all([
     nft.list('targets'),
     nft.list('any_port'),
@@ -72,7 +72,7 @@ interface ListedObject {
 }
 
 /** Reads the table of version 0.2.0, in which each address has a counter and a chain with one rule for each target. */
-async function readChains(nft: Nft): Promise<Omit<Inheritance, 'interfaces'>> {
+async function readChains(nft: Nft): Promise<Inheritance> {
   const routes = new Map<string, InheritedRoutes>();
   const connections = new Map<string, number>();
   for (const { rule, counter } of await nft.listTable<ListedObject>()) {

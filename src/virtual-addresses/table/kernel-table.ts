@@ -1,4 +1,7 @@
-/** Keeps the kernel's table equal to the wanted elements. Changes are applied in atomic batches. */
+/**
+ * Keeps the kernel's table equal to the wanted elements. Each change gets the next revision, and changes are applied in
+ * atomic batches. {@link KernelTable.applied} is the one way to learn that the kernel has something.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Logger, ProblemReporter, Random } from '../../interfaces/index.ts';
 import { waitAtMost } from '../../lib/index.ts';
@@ -37,6 +40,8 @@ export interface Layout {
 type ExpiringSet = 'dead' | 'restarting';
 
 export class KernelTable {
+  /** Is awaited before each write of the whole table. It must not reject. */
+  beforeRewrite = (): Promise<void> => Promise.resolve();
   readonly #options: KernelTableOptions;
   readonly #content = new TableContent();
   readonly #rewriteListeners: (() => void)[] = [];
@@ -44,12 +49,16 @@ export class KernelTable {
   readonly #expiring = new Map<ExpiringSet, readonly Element[]>();
   /** The owners whose elements nft has rejected. The table omits them. */
   readonly #rejected = new Set<string>();
-  /** The owners that are new since the last successful batch. */
-  readonly #unwritten = new Set<string>();
+  /** The revision of the last change of each owner that has elements. */
+  readonly #revisions = new Map<string, number>();
+  #revision = 0;
+  #appliedRevision = -1;
+  /** The random number in the table that was last written, unless something else has replaced that table. */
+  #marker: number | undefined;
   #layout: Layout | undefined;
   #acceptedParts: ReadonlySet<Part> = new Set(allParts);
-  /** What the kernel has. It is undefined if the whole table must be written. */
-  #written: { readonly revision: number; readonly layout: Layout; readonly ruleset: string } | undefined;
+  /** It is undefined if the whole table must be written. */
+  #written: { readonly layout: Layout; readonly ruleset: string } | undefined;
   #wasWritten = false;
   #connections: ReadonlyMap<string, number> = new Map();
   /** The end of the queue of batches and checks, which run one at a time. */
@@ -94,12 +103,12 @@ export class KernelTable {
 
   /** Replaces the elements of an owner, which is described in words that an operator understands. */
   set(owner: string, elementsOf: (numberOf: NumberOf) => readonly Element[]): void {
-    const isNew = this.#content.elementsOf(owner).length === 0;
     const elements = elementsOf(this.#content.numberOf);
     if (this.#rejected.delete(owner)) this.#reportRejected();
     if (!this.#content.set(owner, elements)) return;
-    if (isNew) this.#unwritten.add(owner);
     this.#schedule();
+    if (elements.length === 0) this.#revisions.delete(owner);
+    else this.#revisions.set(owner, this.#revision);
   }
 
   /** Replaces the addresses of a set. They expire, so that they cannot outlive the agent. */
@@ -111,18 +120,28 @@ export class KernelTable {
     this.#schedule();
   }
 
-  /** Writes all changes so far without a pause, and resolves when that has succeeded or failed. */
-  flushed(): Promise<void> {
-    if (this.#nextBatch !== undefined) this.#endPause();
-    return this.#lastBatch;
+  /** The revision that the kernel has, or -1 if it has no table of this process. */
+  get appliedRevision(): number {
+    return this.#appliedRevision;
   }
 
-  /** Resolves when the kernel has elements of the owner. @throws Error if they cannot be written. */
-  async ready(owner: string): Promise<void> {
-    const isMissing = (): boolean => !this.#wasWritten || this.#unwritten.has(owner);
-    if (isMissing()) await this.flushed();
-    if (this.#rejected.has(owner)) throw new Error(`nft rejects the elements of ${owner}`);
-    if (isMissing()) throw this.#failure ?? new Error('the nftables table has not been written');
+  /** Returns the revision that has the current elements of an owner. */
+  revisionOf(owner: string): number {
+    return this.#revisions.get(owner) ?? 0;
+  }
+
+  /**
+   * Resolves when the kernel has a revision, which is then written without a pause. The default is the latest one.
+   * @throws Error if the write fails, or if it omits one of the owners.
+   */
+  async applied(revision = this.#revision, owners: readonly string[] = []): Promise<void> {
+    if (revision > this.#appliedRevision) {
+      if (this.#nextBatch !== undefined) this.#endPause();
+      await this.#lastBatch;
+    }
+    const rejected = owners.find((owner) => this.#rejected.has(owner));
+    if (rejected !== undefined) throw new Error(`nft rejects the elements of ${rejected}`);
+    if (revision > this.#appliedRevision) throw this.#failure ?? new Error('the nftables table has not been written');
   }
 
   /** Whether the last write has failed, or something else has changed the table. */
@@ -131,14 +150,15 @@ export class KernelTable {
   }
 
   /** Writes the whole table again if something else has changed it, or if the last batch failed. */
-  async repair(): Promise<void> {
-    await this.#enqueue(async () => {
-      if (this.#written === undefined || (await this.#options.nft.isIntact(this.#written.revision))) return;
-      this.#options.logger.warn('the nftables table was removed or replaced; writing it again');
-      this.#written = undefined;
-      for (const owner of this.#content.owners) this.#unwritten.add(owner);
+  repair(): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.#marker !== undefined && !(await this.#options.nft.isIntact(this.#marker))) {
+        this.#options.logger.warn('the nftables table was removed or replaced; writing it again');
+        this.#written = this.#marker = undefined;
+        this.#appliedRevision = -1;
+      }
+      if (this.#written === undefined) this.#schedule();
     });
-    if (this.#written === undefined) this.#schedule();
   }
 
   /** Returns the number of connection attempts by virtual address. If nft fails, they are the last known ones. */
@@ -166,6 +186,7 @@ export class KernelTable {
   }
 
   #schedule(): void {
+    this.#revision++;
     if (this.#nextBatch !== undefined || this.#layout === undefined) return;
     const { clock } = this.#options;
     const urgent = new Promise<void>((resolve) => (this.#endPause = resolve));
@@ -180,32 +201,33 @@ export class KernelTable {
 
   async #write(): Promise<void> {
     const { problems, kernelRelease } = this.#options;
-    const owners = [...this.#unwritten];
+    const revision = this.#revision;
     try {
       requireKernel(kernelRelease);
       const isChanged = await this.#writeChanges();
+      if (!isChanged) await this.beforeRewrite();
       if (!isChanged) await this.#writeTable().catch((error: unknown) => this.#writeAcceptedTable(error));
     } catch (error) {
       this.#failure = error as Error;
       problems.raise({ code: 'virtual_addresses_unavailable', ...explainFailure(error) });
       return;
     }
-    for (const owner of owners) this.#unwritten.delete(owner);
+    this.#appliedRevision = revision;
     this.#failure = undefined;
     problems.clear('virtual_addresses_unavailable');
   }
 
-  /** Removing the revision fails if a firewall has replaced the table. @returns false if the whole table is needed. */
+  /** Removing the marker fails if a firewall has replaced the table. @returns false if the whole table is needed. */
   async #writeChanges(): Promise<boolean> {
     const written = this.#written;
     if (written === undefined || written.layout !== this.#layout) return false;
     const { removed, added } = this.#content.takeChanges();
     const flushed = [...this.#expiring.keys()];
     if (removed.length + added.length + flushed.length === 0) return true;
-    const revision = this.#newRevision();
+    const marker = this.#newMarker();
     const changes = {
-      removed: [revisionElement(written.revision), ...removed],
-      added: [revisionElement(revision), ...added, ...this.#takeExpiring()],
+      removed: [markerElement(this.#marker!), ...removed],
+      added: [markerElement(marker), ...added, ...this.#takeExpiring()],
     };
     try {
       await this.#options.nft.apply(changeCommands(written.ruleset, changes, flushed));
@@ -213,16 +235,16 @@ export class KernelTable {
       this.#options.logger.debug('cannot change the nftables table; writing it again', { error });
       return false;
     }
-    this.#written = { ...written, revision };
+    this.#marker = marker;
     return true;
   }
 
   async #writeTable(): Promise<void> {
     const layout = this.#layout!;
     const ruleset = this.#ruleset();
-    const revision = this.#newRevision();
+    const marker = this.#newMarker();
     const elements = [
-      revisionElement(revision),
+      markerElement(marker),
       ...layout.realNetworks.map((key): Element => ({ set: 'real_networks', key })),
       ...layout.allowedNetworks.map((key): Element => ({ set: 'allowed_networks', key })),
       ...this.#content.takeAll(),
@@ -231,7 +253,8 @@ export class KernelTable {
     const connections = this.#acceptedParts.has('counters') ? this.#connections : undefined;
     this.#written = undefined;
     await this.#options.nft.apply(replaceCommands(ruleset, elements, connections));
-    this.#written = { revision, layout, ruleset };
+    this.#written = { layout, ruleset };
+    this.#marker = marker;
     this.#wasWritten = true;
     for (const listener of this.#rewriteListeners) listener();
   }
@@ -281,9 +304,9 @@ export class KernelTable {
     return elements;
   }
 
-  #newRevision(): number {
+  #newMarker(): number {
     return Buffer.from(this.#options.random.bytes(4)).readUInt32BE();
   }
 }
 
-const revisionElement = (revision: number): Element => ({ set: 'revision', key: String(revision) });
+const markerElement = (marker: number): Element => ({ set: 'revision', key: String(marker) });

@@ -4,6 +4,10 @@ import { parseCidr } from '../../../src/lib/index.ts';
 const hex = (value: number): string =>
   Buffer.from(Uint32Array.of(value).buffer).reverse().readUInt32LE().toString(16).padStart(8, '0').toUpperCase();
 
+/** Formats the host's addresses like `/proc/net/fib_trie`. */
+export const addressTrie = (addresses: readonly string[]): string =>
+  addresses.map((address) => `|-- ${address}\n  /32 host LOCAL\n`).join('');
+
 /** Formats pairs of a device and a network like `/proc/net/route`. A network that ends in /0 has a gateway. */
 export function routeTable(routes: readonly (readonly [string, string])[]): string {
   return routes

@@ -13,6 +13,7 @@ import { createRegistrator } from '../../../src/registrator/index.ts';
 import { createServer, MemoryLog } from '../../../src/server/index.ts';
 import { reconcileMember } from '../../../src/server/leader/member-to-catalog.ts';
 import { StateStore } from '../../../src/state/index.ts';
+import { hostModelOf } from '../../helpers/components/host-model.ts';
 import { optionsOf } from '../../helpers/components/registrator.ts';
 import { silentLogger as logger } from '../../helpers/logger.ts';
 import { silentMetrics as metrics } from '../../helpers/metrics.ts';
@@ -114,9 +115,10 @@ export class RestartingHost {
       ...{ ...common, state, checks, antiEntropy: sync, persistence: new Persistence({ files, clock, logger }) },
       options: { nodeName: node.Node, scripts: { fromApi: false, fromFiles: false }, sidecarPorts: { min: 0, max: 0 } },
     });
+    const host = hostModelOf({ clock, scannedEngines: [engine.endpoint] });
     let isRestoring = false;
     const restored = new RestoredContainers({
-      ...{ ...common, state, sync, files, nodeName: node.Node, countServers: undefined },
+      ...{ ...common, state, sync, host, files, nodeName: node.Node, countServers: undefined },
       currentRun: async (endpoint) => ({ endpoint, socketCreatedMs: this.socketCreatedMs }),
       setRestoring: (value) => {
         isRestoring = value;
@@ -125,7 +127,13 @@ export class RestartingHost {
     });
     sync.setObserver(restored);
     const registrator = createRegistrator({
-      ...{ ...common, engine, backend: createLocalBackend(state, registry), options: optionsOf({ flapCount: 0 }) },
+      ...{
+        ...common,
+        engine,
+        host,
+        backend: createLocalBackend(state, registry),
+        options: optionsOf({ flapCount: 0 }),
+      },
       ...restored.listenerFor(engine.endpoint),
     });
     await restored.prepare();

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
-import { type ClusterPorts, ContainerPortList } from '../../../src/cluster-ports/index.ts';
+import type { ClusterPorts } from '../../../src/cluster-ports/index.ts';
 import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { MemoryFiles } from '../../helpers/sim/memory-files.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
@@ -56,8 +56,8 @@ describe('reuse', () => {
   test('a new replica does not take the port of a registered one that has not been inspected yet', async () => {
     const files = new MemoryFiles();
     const port = await portOf(clusterPortsOf(files), 'old', 'web');
-    const list = new ContainerPortList(['engine']);
-    const restarted = clusterPortsOf(files, { list, registeredPorts: () => [port] });
+    const registrations = { scanned: new Promise<void>(() => undefined), removeClusterPort: () => undefined };
+    const restarted = clusterPortsOf(files, { registrations, registeredPorts: () => [port] });
     expect(await portOf(restarted, 'new', 'web')).not.toBe(port);
     expect(await portOf(restarted, 'old', 'web', port)).toBe(port);
   });

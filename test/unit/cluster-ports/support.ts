@@ -1,5 +1,6 @@
 // Stand-ins for the host's loopback interface and the nftables table.
-import { ClusterPorts, ContainerPortList } from '../../../src/cluster-ports/index.ts';
+import { ClusterPorts } from '../../../src/cluster-ports/index.ts';
+import type { HostModel } from '../../../src/host-model/index.ts';
 import type { ClusterPortTable, ContainerPort, SocketAddress, FileStore } from '../../../src/interfaces/index.ts';
 import { silentLogger } from '../../helpers/components/registrator.ts';
 
@@ -18,6 +19,7 @@ export class FakeLoopback {
 
 export class FakeTable implements ClusterPortTable {
   hasClusterPorts = true;
+  isFailing = false;
   /** What the kernel has. It outlives an agent process. */
   written: readonly ContainerPort[] = [];
   /** Every list that was written. */
@@ -26,12 +28,18 @@ export class FakeTable implements ClusterPortTable {
   delay = async (): Promise<void> => {};
   #writing = Promise.resolve();
 
-  follow(list: ContainerPortList): void {
-    list.useTable(this);
-    list.onChange(() => {
-      const ports = list.list()!;
+  /** Gives a new process the ports that the kernel has, and writes its changes in batches. */
+  follow(host: HostModel): void {
+    host.registrations.restorePorts(this.written);
+    let isDue = false;
+    host.onChange(({ kind }) => {
+      if (kind !== 'ports' || isDue) return;
+      isDue = true;
       this.#writing = this.#writing.then(async () => {
+        const { ports } = host.snapshot;
+        isDue = false;
         await this.delay();
+        if (this.isFailing) return;
         this.written = ports;
         this.history.push(ports);
       });
@@ -40,8 +48,9 @@ export class FakeTable implements ClusterPortTable {
 
   onSupportChange(): void {}
 
-  flushed(): Promise<void> {
-    return this.#writing;
+  async applied(): Promise<void> {
+    await this.#writing;
+    if (this.isFailing) throw new Error('nft failed');
   }
 }
 
@@ -53,7 +62,7 @@ export function clusterPortsOf(
     range: { min: 56_000, max: 60_999 },
     files,
     network: new FakeLoopback(),
-    list: new ContainerPortList([]),
+    registrations: { scanned: Promise.resolve(), removeClusterPort: () => {} },
     logger: silentLogger,
     registeredPorts: () => [],
     onPortLost: () => {},

@@ -141,6 +141,8 @@ describe('local instances', () => {
 
   test('a container that cannot be inspected stays until another one has its address, and is not replaced by its port', async () => {
     await host.setLocal([web], [webPort]);
+    await host.setLocal([web], undefined);
+    await host.restart();
     host.uncomparedIds = new Set(['web']);
     await host.setLocal([web, db], [dbPort]);
     expect([await host.targets('web'), host.kernel.clusterPort(56_001)]).toEqual([['172.17.0.2:80'], '172.17.0.2:80']);
@@ -150,6 +152,23 @@ describe('local instances', () => {
       [expect.stringContaining('56002')],
     ]);
   });
+
+  test.each(['before', 'after'])(
+    'an inherited target does not count as remote if its network is removed %s the restart',
+    async (when) => {
+      await host.setLocal([web], [webPort]);
+      const address = await host.lookUp('web');
+      host.virtual.stop();
+      host.cutOff();
+      await host.setLocal([web], undefined);
+      if (when === 'before') host.routes = [];
+      await host.restart();
+      host.routes = [];
+      await host.setLocal([], []);
+      await host.clock.advance(3000);
+      expect(host.kernel.targets(address)).toEqual({});
+    },
+  );
 
   test('after a restart of the host, nothing leads to a container until the engine has confirmed it', async () => {
     await host.setLocal([web], [webPort]);
@@ -171,6 +190,16 @@ describe('cluster ports', () => {
     await host.setLocal([{ ...db, ID: 'renamed' }], [{ ...dbPort, serviceId: 'renamed' }]);
     expect(host.kernel.batches.slice(earlierBatches).join()).not.toMatch(/delete element ip portolan cluster_ports/);
     expect(host.kernel.clusterPort(56_002)).toBe('172.17.0.3:5432');
+  });
+
+  test('the wait for a port fails while the table cannot be written', async () => {
+    host.kernel.reject = () => 'Error: No buffer space';
+    await host.setLocal([web], [webPort]);
+    await expect(host.virtual.applied(['web'])).rejects.toThrow('No buffer space');
+    host.kernel.reject = () => undefined;
+    await host.clock.advance(3000);
+    await host.virtual.applied(['web']);
+    expect(host.kernel.clusterPort(56_001)).toBe('172.17.0.2:80');
   });
 
   test('a published port is open on its address, and an unpublished one is not', async () => {
@@ -255,6 +284,7 @@ describe('a container that takes the IP and hardware address of another one', ()
     host.kernel.fdb = { [derived.hardwareAddress]: 'veth2' };
     exposures = [];
     host.kernel.onWrite = () => {
+      if (host.kernel.sets === undefined) return;
       const targets = [host.kernel.clusterPort(56_001), ...Object.keys(host.kernel.targets(address))];
       exposures.push(targets.includes('172.17.0.2:80') && host.kernel.bridgePorts()['172.17.0.2'] !== 'veth1');
     };
@@ -307,6 +337,13 @@ describe('a container that takes the IP and hardware address of another one', ()
     expect(new Set(exposures)).toEqual(new Set([false]));
   });
 
+  test('never answers for it while the tables are written again after a flush of the firewall', async () => {
+    host.kernel.sets = undefined;
+    host.kernel.bridgeTable = '';
+    await host.clock.advance(3000);
+    expect([host.kernel.clusterPort(56_001), exposures.includes(true)]).toEqual(['172.17.0.2:80', false]);
+  });
+
   test('never answers for it after a restart with an outdated saved state', async () => {
     const outdated = await host.files.read('cluster-port-rules.json');
     await host.setLocal([web, db], [successor]);
@@ -348,15 +385,15 @@ describe('container networks', () => {
     await host.clock.advance(3000);
     expect(host.kernel.keys('containers')).toEqual(['"br-aaaaaaaaaaaa"', '"br-shop"', '"docker0"', '"podman1"']);
     expect(host.problems.current).toMatchObject([{ cause: expect.stringContaining('br-cccccccccccc') }]);
-    const clients = [1, 2, 4, 5, 6, 7, 8].map((at) => host.containerNetworks.isLocal(`10.${at}.0.2`));
-    expect(clients).toEqual([true, false, true, true, false, false, false]);
+    const clients = [1, 2, 4, 5, 6, 7, 8].map(async (at) => await host.model.networks.isLocal(`10.${at}.0.2`));
+    expect(await Promise.all(clients)).toEqual([true, false, true, true, false, false, false]);
   });
 
   test('the first query from a new network waits until the table knows its bridge', async () => {
     host.networks = [network('a', named('br-shop'))];
     host.routes.push(['br-shop', '10.1.0.0/24']);
     await host.clock.advance(150);
-    expect(await host.containerNetworks.isLocal('10.1.0.2')).toBe(true);
+    expect(await host.model.networks.isLocal('10.1.0.2')).toBe(true);
     await host.virtual.prepareFor('10.1.0.2');
     expect([host.kernel.keys('containers'), host.virtual.prepareFor('10.1.0.2')]).toEqual([
       ['"br-shop"', '"docker0"'],
@@ -368,7 +405,7 @@ describe('container networks', () => {
     host.networks = [network('a')];
     host.routes.push(['br-aaaaaaaaaaaa', '10.1.0.0/24']);
     await host.clock.advance(150);
-    await host.containerNetworks.isLocal('10.1.0.2');
+    await host.model.networks.isLocal('10.1.0.2');
     void host.virtual.prepareFor('10.1.0.2');
     const second = host.virtual.prepareFor('10.1.0.3');
     expect(second).toBeInstanceOf(Promise);
@@ -380,11 +417,11 @@ describe('container networks', () => {
     host.routes.push(['br-aaaaaaaaaaaa', '10.1.0.0/24']);
     for (const pauseMs of [150, 250, 550, 1050, 5050].slice(0, misses)) {
       await host.clock.advance(pauseMs);
-      await host.containerNetworks.settled();
+      await host.model.networks.refresh();
     }
     host.networks = [network('a')];
     await host.clock.advance(250);
-    expect(await host.containerNetworks.isLocal('10.1.0.2')).toBe(true);
+    expect(await host.model.networks.isLocal('10.1.0.2')).toBe(true);
     await host.virtual.prepareFor('10.1.0.2');
     expect(host.kernel.keys('containers')).toContain('"br-aaaaaaaaaaaa"');
   });

@@ -1,17 +1,18 @@
 /** Runs the virtual addresses of the node `here` with an in-memory server, a virtual clock and a stand-in for the kernel. */
 import { defaultDnsOptions, type DnsOptions, type VirtualName } from '../../../src/dns/index.ts';
-import { ContainerNetworks } from '../../../src/environment/index.ts';
+import type { HostModel } from '../../../src/host-model/index.ts';
 import type { ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
 import { parseCidr } from '../../../src/lib/index.ts';
 import { CallError, methodNotFound } from '../../../src/model/index.ts';
 import type { CheckServiceNode, HealthCheck, InterfaceAddress, Member, NamedCaller } from '../../../src/model/index.ts';
 import { HostPrograms, VirtualAddresses, type VirtualAddressesOptions } from '../../../src/virtual-addresses/index.ts';
+import { hostModelOf } from '../../helpers/components/host-model.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { silentMetrics } from '../../helpers/metrics.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';
 import { FakeKernel } from '../../helpers/sim/fake-kernel.ts';
 import { MemoryFiles } from '../../helpers/sim/memory-files.ts';
-import { routeTable } from '../../helpers/sim/proc-net.ts';
+import { addressTrie, routeTable } from '../../helpers/sim/proc-net.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { singleServer } from '../../helpers/sim/single-server.ts';
 
@@ -37,7 +38,7 @@ export class SimulatedHost {
   routes: [string, string][] = [['docker0', '172.17.0.0/16']];
   /** The engine's networks, or undefined if it does not respond. */
   networks: NetworkInspect[] | undefined = [];
-  containerNetworks!: ContainerNetworks;
+  model!: HostModel;
   interfaces: InterfaceAddress[] = [];
   procFiles: Record<string, string> = {};
   members: readonly Member[] = [];
@@ -57,9 +58,11 @@ export class SimulatedHost {
   /** The services whose containers could not be inspected yet. */
   uncomparedIds = new Set<string>();
   routingMesh: string[] = [];
+  /** The services whose local instances were read. */
+  readonly ownReads: string[] = [];
   #ports: ContainerPort[] | undefined = [];
   #local: CheckServiceNode[] = [];
-  #listeners: (() => void)[] = [];
+  #listeners: ((serviceId: string) => void)[] = [];
   #connection = new AbortController();
 
   static async start(options: Partial<VirtualAddressesOptions> = {}): Promise<SimulatedHost> {
@@ -75,14 +78,16 @@ export class SimulatedHost {
     await this.clock.advance(0);
     this.#listeners = [];
     const { clock, files, problems } = this;
-    const onChange = (listener: () => void) => void this.#listeners.push(listener);
+    const onChange = (listener: (serviceId: string) => void) => void this.#listeners.push(listener);
     const listNetworks = async () => this.networks ?? Promise.reject(new Error('no engine'));
-    this.containerNetworks = new ContainerNetworks({
+    // The host has the first address of each network.
+    const addresses = () => this.routes.map(([, network]) => network.replace(/0\/.*/, '1'));
+    this.model = hostModelOf({
       clock,
       engines: [{ listNetworks } as unknown as DockerEngine],
-      readRoutes: () => routeTable(this.routes),
+      scannedEngines: ['engine'],
+      readNetFile: (name) => ({ route: routeTable(this.routes), fib_trie: addressTrie(addresses()), igmp: '' })[name],
       interfaces: () => this.interfaces,
-      extraInterfaces: [],
     });
     this.virtual = new VirtualAddresses({
       ...{ clock, files, problems, random: new SeededRandom(this.kernel.batches.length), logger: silentLogger },
@@ -98,23 +103,18 @@ export class SimulatedHost {
       memberCount: () => this.memberCount,
       hasOnlyPortolanServers: () => this.servers !== 'Consul',
       members: () => this.members,
-      networks: this.containerNetworks,
-      interfaces: () => this.interfaces,
+      host: this.model,
       readFile: async (path) => this.procFiles[path],
       streams: { connect: this.#connect },
       datagrams: { bind: async (local) => ({ local, send() {}, close() {} }) },
-      containerPorts: {
-        list: () => this.#ports,
-        uncomparedIds: () => this.uncomparedIds,
-        isRoutingMesh: (id) => this.routingMesh.includes(id),
-        onChange,
-      },
       localServices: () => this.#local.map(({ Service }) => Service),
       ownInstances: {
-        of: (name, _token, accepted) =>
-          this.#local.filter(
+        of: (name, _token, accepted) => {
+          this.ownReads.push(name);
+          return this.#local.filter(
             ({ Service }) => Service.Service === name && (this.knowsPermissions || accepted.has(Service.ID)),
-          ),
+          );
+        },
         onChange,
       },
       onNodeMeta: (meta) => (this.nodeMeta = meta),
@@ -123,7 +123,14 @@ export class SimulatedHost {
       resetGauge: () => undefined,
       ...options,
     });
-    void this.virtual.start();
+    void this.virtual.restore().then(async () => {
+      this.model.registrations.markUnconfirmed(
+        this.#local.map(({ Service }) => Service.ID),
+        'engine',
+      );
+      this.#scan();
+      await this.virtual.start();
+    });
     await this.settle();
   }
 
@@ -177,7 +184,8 @@ export class SimulatedHost {
       ...{ engine: 'docker' as const, firewall: 'iptables' as const, clusterPort: undefined, publishedOn: ownAddress },
       ...port,
     }));
-    for (const listener of this.#listeners) listener();
+    this.#scan();
+    for (const listener of this.#listeners) listener('');
     await this.settle();
   }
 
@@ -191,6 +199,15 @@ export class SimulatedHost {
   /** Returns the sorted targets of a name and port. */
   async targets(service: string, port = 1, more: Partial<VirtualName> = {}): Promise<string[]> {
     return Object.keys(this.kernel.targets(await this.lookUp(service, more), port)).sort();
+  }
+
+  /** Tells the model of the ports as a registrator does, if the engine has responded. */
+  #scan(): void {
+    const { registrations } = this.model;
+    if (this.#ports === undefined) return;
+    registrations.setPorts('all containers', this.#ports, this.routingMesh);
+    registrations.confirm([...registrations.unconfirmed.keys()].filter((id) => !this.uncomparedIds.has(id)));
+    registrations.endScan('engine', 'scanned');
   }
 
   /** The one server stands in for every datacenter. It would remove a node with `serfHealth`, so that check is renamed. */

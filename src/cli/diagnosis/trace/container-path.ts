@@ -1,5 +1,5 @@
 /** Gives access to the path that a container's call takes. It differs from the host's in its resolver, routes and rules. */
-import { defaultBridges } from '../../../environment/index.ts';
+import { defaultBridges } from '../../../host-model/index.ts';
 import { type DockerEngine, EngineError, type NetworkInspect } from '../../../interfaces/index.ts';
 import { isLoopback, type ListeningSockets, messageOf } from '../../../lib/index.ts';
 import { readListeningSockets } from '../../../registrator/index.ts';

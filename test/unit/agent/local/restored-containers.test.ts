@@ -12,7 +12,7 @@ test.each([
   const runs = { engine: { endpoint: 'unix:///docker.sock', bootId: 'before' } };
   await files.write('compared-engines.json', JSON.stringify(runs));
   const restored = new RestoredContainers({
-    ...{ clock, files, logger: silentLogger, nodeName: 'here', state: undefined as never },
+    ...{ clock, files, logger: silentLogger, nodeName: 'here', state: undefined as never, host: undefined as never },
     sync: { syncChanges: () => new Promise<never>(() => undefined) },
     countServers: async () => servers,
     currentRun: async (endpoint) => ({ endpoint, bootId: 'after' }),

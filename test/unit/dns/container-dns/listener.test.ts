@@ -45,6 +45,41 @@ test('the query of a new network waits until its containers can connect', async 
   expect(isPrepared).toBe(true);
 });
 
+describe('if the table does not serve the network of a client', () => {
+  const virtual = { addressOf: () => Promise.resolve('198.18.0.1') };
+
+  test('a virtual name fails, even if its response is cached, and other names resolve', async () => {
+    let failure: Error | undefined = undefined;
+    const { client, clock } = await startContainerDns({
+      virtual,
+      prepareFor: () => failure && Promise.reject(failure),
+    });
+    await clock.advance(5000);
+    for (let round = 0; round < 3; round++) await client.ask('db.virtual.consul');
+    failure = new Error('nft failed');
+    expect((await client.ask('db.virtual.consul')).code).toBe(responseCode.SERVFAIL);
+    expect(addressesOf(await client.ask('n1.node.consul'))).toEqual(['10.0.0.1']);
+    expect(addressesOf(await client.ask('www.example.org'))).toEqual([outsideAddress]);
+  });
+
+  test('the queries are answered 3.5 s after their arrival, however long their admission has taken', async () => {
+    let admit = (_isLocal: boolean): void => undefined;
+    const admission = new Promise<boolean>((resolve) => (admit = resolve));
+    const isLocal = vi.fn(() => admission);
+    const prepareFor = (): Promise<void> => new Promise(() => undefined);
+    const { client, clock } = await startContainerDns({ virtual, networks: { isLocal }, prepareFor });
+    await clock.advance(5000);
+    const replies = Promise.all([client.ask('db.virtual.consul'), client.ask('n1.node.consul')]);
+    await waitUntil('both queries', () => isLocal.mock.calls.length === 2);
+    await clock.advance(2000);
+    admit(true);
+    await clock.advance(1400);
+    expect(client.replies).toEqual([]);
+    await clock.advance(100);
+    expect((await replies).map(({ code }) => code)).toEqual([responseCode.SERVFAIL, responseCode.NOERROR]);
+  });
+});
+
 test('new recursors take effect within 2 s, and the responses of the old ones are discarded', async () => {
   const [old, next] = [await startUpstream(true), await startUpstream(true)];
   let options = { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', recursors: [old.address] };

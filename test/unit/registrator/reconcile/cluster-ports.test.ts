@@ -1,14 +1,16 @@
 // Runs the registrator with real port assignment and a stand-in for the table.
 import { describe, expect, test } from 'vitest';
-import { ContainerPortList, OwnAddresses } from '../../../../src/cluster-ports/index.ts';
+import type { HostModel } from '../../../../src/host-model/index.ts';
 import { sleep } from '../../../../src/interfaces/index.ts';
 import type { Registrator, RegistratorOptions } from '../../../../src/registrator/index.ts';
+import { hostModelOf } from '../../../helpers/components/host-model.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { clusterPortsOf, FakeTable } from '../../cluster-ports/support.ts';
 import { hostAddress, silentLogger } from '../../../helpers/components/registrator.ts';
 import { Host } from './simulated-host.ts';
 
+const eth0 = { name: 'eth0', address: hostAddress, prefixLength: 24, family: 4, up: true, loopback: false } as const;
 const chosenPort = { '80/tcp': [{ HostIp: '', HostPort: '' }] };
 const unpublished = { published: {}, labels: { SERVICE_NAME: 'db', SERVICE_CLUSTER_PORTS: '5432' } };
 
@@ -17,7 +19,7 @@ class HostWithTable extends Host {
   readonly table = new FakeTable();
   /** The services that were registered with a cluster port that the kernel did not translate for them. */
   readonly untranslated: string[] = [];
-  list!: ContainerPortList;
+  model!: HostModel;
   registrator!: Registrator;
 
   constructor() {
@@ -32,23 +34,16 @@ class HostWithTable extends Host {
   }
 
   async startAgent(options: Partial<RegistratorOptions> = {}, engines: string[] = []): Promise<this> {
-    const list = (this.list = new ContainerPortList([this.engine.endpoint, ...engines]));
-    this.table.follow(list);
+    const scannedEngines = [this.engine.endpoint, ...engines];
+    const host = (this.model = hostModelOf({ clock: this.clock, scannedEngines, interfaces: () => [eth0] }));
+    this.table.follow(host);
     const clusterPorts = clusterPortsOf(this.files, {
-      list,
+      registrations: host.registrations,
       registeredPorts: () => this.ids.flatMap((id) => this.clusterPortOf(id) || []),
       onPortLost: () => this.registrator.reconcile(),
     });
-    const eth0 = {
-      name: 'eth0',
-      address: hostAddress,
-      prefixLength: 24,
-      family: 4,
-      up: true,
-      loopback: false,
-    } as const;
-    const hostPorts = { list, clusterPorts, ownAddresses: new OwnAddresses(this.clock, () => [eth0]) };
-    this.registrator = this.boot({ clusterPortAccess: 'members', ...options }, silentLogger, { hostPorts });
+    const hostPorts = { host, clusterPorts, table: () => this.table };
+    this.registrator = this.boot({ clusterPortAccess: 'members', ...options }, silentLogger, { host, hostPorts });
     await this.settle();
     return this;
   }
@@ -67,8 +62,12 @@ class HostWithTable extends Host {
     return Number(this.backend.services.get(serviceId)?.meta['portolan-cluster-port']);
   }
 
+  get ports() {
+    return this.model.snapshot.ports;
+  }
+
   get listed(): string[] {
-    return this.list.list()!.map(({ serviceId }) => serviceId);
+    return this.ports.map(({ serviceId }) => serviceId);
   }
 
   async explain(name: string) {
@@ -83,7 +82,7 @@ describe('registration', () => {
     await host.start('chosen', { published: chosenPort });
     await host.start('db', unpublished);
     const [chosen, db] = [host.clusterPortOf('reghost:chosen:80'), host.clusterPortOf('reghost:db:5432')];
-    expect(host.list.list()).toMatchObject([
+    expect(host.ports).toMatchObject([
       {
         serviceId: 'reghost:fixed:80',
         address: '172.17.0.2',
@@ -102,7 +101,7 @@ describe('registration', () => {
     const host = await new HostWithTable().startAgent();
     const names = ['billing', 'mail'];
     for (const name of names) await host.start(name, { published: chosenPort, labels: { SERVICE_NAME: name } });
-    const before = host.list.list()!;
+    const before = host.ports;
     await host.stopAgent();
     for (const name of names) host.engine.stop(name);
     host.engine.nextHostPort = 32_768;
@@ -126,7 +125,7 @@ describe('registration', () => {
     const host = await new HostWithTable().startAgent();
     const replaceWith = async (more: object): Promise<number | undefined> => {
       await host.start('db', { ...unpublished, labels: { ...unpublished.labels, ...more } });
-      const { clusterPort } = host.list.list()![0]!;
+      const { clusterPort } = host.ports[0]!;
       host.engine.remove('db');
       await host.settle();
       return clusterPort;
@@ -177,7 +176,7 @@ describe('registration', () => {
     await host.startAgent();
     await host.start('web', { published: chosenPort });
     await host.start('db', unpublished);
-    expect(host.list.list()).toMatchObject([{ serviceId: 'reghost:web:80', clusterPort: undefined }]);
+    expect(host.ports).toMatchObject([{ serviceId: 'reghost:web:80', clusterPort: undefined }]);
     expect((await host.explain('web')).notes).toEqual([]);
     expect((await host.explain('db')).skipped).toMatchObject([
       { port: '5432/tcp', reason: 'this host cannot translate cluster ports', meant: false },
@@ -192,8 +191,39 @@ describe('registration', () => {
     const host = await new HostWithTable().startAgent({ ip: '203.0.113.5' });
     await host.start('web', { published: chosenPort });
     await host.start('db', unpublished);
-    expect(host.list.list()).toMatchObject([{ clusterPort: undefined, publishedOn: '203.0.113.5' }]);
+    expect(host.ports).toMatchObject([{ clusterPort: undefined, publishedOn: '203.0.113.5' }]);
     expect((await host.explain('db')).skipped[0]!.reason).toContain('203.0.113.5 is not one');
+  });
+
+  test('while the table cannot be written, no service gets a cluster port, and a published port is registered without one', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('old', { ...unpublished, labels: { ...unpublished.labels, SERVICE_NAME: 'old' } });
+    host.table.isFailing = true;
+    await host.start('web', { published: chosenPort });
+    await host.start('db', unpublished);
+    host.registrator.reconcile();
+    await host.settle();
+    expect(host.ids.map((id) => [id, host.clusterPortOf(id) > 0])).toEqual([
+      ['reghost:old:5432', true],
+      ['reghost:web:80', false],
+    ]);
+    expect(host.ports.filter(({ clusterPort }) => clusterPort !== undefined)).toHaveLength(1);
+    expect((await host.explain('db')).skipped[0]!.reason).toContain('nft failed');
+    host.table.isFailing = false;
+    await host.settle(11_000);
+    expect([host.ids.filter((id) => host.clusterPortOf(id) > 0).length, host.untranslated]).toEqual([3, []]);
+  });
+
+  test('a container that Docker has published on a cluster port is not registered while the table cannot be written', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    host.engine.nextHostPort = host.clusterPortOf('reghost:db:5432');
+    host.table.isFailing = true;
+    await host.start('web', { published: chosenPort });
+    expect(host.ids).not.toContain('reghost:web:80');
+    host.table.isFailing = false;
+    await host.settle(11_000);
+    expect(host.ids).toEqual(['reghost:db:5432', 'reghost:web:80']);
   });
 
   test('a full disk delays only the services that need a new cluster port', async () => {
@@ -220,10 +250,10 @@ describe('the list of container ports', () => {
     host.engine.down();
     await host.startAgent();
     await host.settle(60_000);
-    expect(host.list.list()).toBeUndefined();
+    expect(host.ports).toEqual(before);
     host.engine.up();
     await host.settle(60_000);
-    expect(host.table.history.map((ports) => new Set(ports))).toEqual([new Set(before)]);
+    expect([host.table.history, host.ports]).toEqual([[], before]);
     expect(host.backend.writes).toHaveLength(writes);
   });
 
@@ -239,8 +269,13 @@ describe('the list of container ports', () => {
     };
     await host.startAgent();
     await host.settle(500);
-    const state = () => [host.ids.length, host.listed.length, [...host.list.uncomparedIds()], host.untranslated];
-    expect(state()).toEqual([2, 1, ['reghost:a:5432'], []]);
+    const state = () => [
+      host.ids.length,
+      host.listed.length,
+      [...host.model.registrations.unconfirmed.keys()],
+      host.untranslated,
+    ];
+    expect(state()).toEqual([2, 2, ['reghost:a:5432'], []]);
     await host.settle(10_000);
     expect(state()).toEqual([2, 2, [], []]);
   });
@@ -264,7 +299,7 @@ describe('the list of container ports', () => {
     await host.settle(5000);
     expect(addresses()).toEqual(['reghost:b:5432 172.17.0.2']);
     await host.settle(10_000);
-    expect(addresses()).toEqual(['reghost:a:5432 172.17.0.3', 'reghost:b:5432 172.17.0.2']);
+    expect(addresses().sort()).toEqual(['reghost:a:5432 172.17.0.3', 'reghost:b:5432 172.17.0.2']);
   });
 
   test('an entry stays while the container is stopping, paused or unhealthy, and while Docker is down', async () => {
@@ -304,19 +339,25 @@ describe('the list of container ports', () => {
     await host.start('here', { labels: { SERVICE_IP: hostAddress, SERVICE_ID: 'shared' } });
     await host.start('second', { labels: { SERVICE_ID: 'shared' } });
     await host.start('third', { labels: { SERVICE_ID: 'taken' } });
-    expect(host.list.list()).toMatchObject([{ serviceId: 'shared', address: '172.17.0.3' }]);
+    expect(host.ports).toMatchObject([{ serviceId: 'shared', address: '172.17.0.3' }]);
   });
 
-  test('it waits for a second engine only until that has failed', async () => {
-    const host = await new HostWithTable().startAgent({}, ['tcp://second']);
+  test('a second engine delays no registration, and unclaimed ports of an earlier process stay until it has failed', async () => {
+    const host = await new HostWithTable().startAgent();
     await host.start('db', unpublished);
-    expect([host.ids, host.list.list()]).toEqual([[], undefined]);
-    host.list.endScan('tcp://second', 'failed');
-    await host.settle();
-    expect([host.ids, host.untranslated]).toEqual([['reghost:db:5432'], []]);
+    await host.stopAgent();
+    host.table.written = [{ ...host.ports[0]!, serviceId: 'unknown', address: '172.17.0.99', clusterPort: 56_000 }];
+    await host.startAgent({}, ['tcp://second']);
+    expect([host.ids, host.listed]).toEqual([['reghost:db:5432'], ['unknown', 'reghost:db:5432']]);
+    host.model.registrations.endScan('tcp://second', 'failed');
+    expect([host.listed, host.untranslated]).toEqual([['reghost:db:5432'], []]);
   });
 
-  test('it is empty for an agent without a registrator', () => {
-    expect(new ContainerPortList([]).list()).toEqual([]);
+  test('an agent without a registrator keeps no port of an earlier process', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    const model = hostModelOf({ clock: host.clock });
+    model.registrations.restorePorts(host.ports);
+    expect(model.snapshot.ports).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { ContainerProjects } from '../../../src/environment/index.ts';
 import { type DockerEngine, EngineError, sleep } from '../../../src/interfaces/index.ts';
+import { hostModelOf } from '../../helpers/components/host-model.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
@@ -34,14 +34,14 @@ function engineWith(containers: Container[], name = 'Engine') {
 function setUp(...engines: readonly object[]) {
   const clock = new VirtualClock();
   const host = { indexes: [1, 2, 3], problems: new RecordingProblems() };
-  const projects = new ContainerProjects({
+  const projects = hostModelOf({
     clock,
     engines: engines as readonly DockerEngine[],
     problems: host.problems,
     interfaces: () => [
       { name: 'docker0', address: hostAddress, prefixLength: 16, family: 4, up: true, loopback: false },
     ],
-    readInterfaceIndexes: () => host.indexes,
+    readNetFile: (name) => (name === 'igmp' ? host.indexes.join('\n') : ''),
   });
   return { clock, host, projects };
 }

@@ -1,0 +1,3 @@
+export { HostModel, type HostSnapshot } from './host-model.ts';
+export { defaultBridges } from './networks.ts';
+export { isValidPort, unknownRun } from './registrations.ts';
