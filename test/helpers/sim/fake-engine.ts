@@ -272,7 +272,7 @@ export class FakeEngine implements DockerEngine {
     const container = this.#find(id);
     invariant(!isUp(container), `container ${container.name} is already running`);
     for (const network of container.networks.keys()) {
-      container.networks.set(network, network === 'host' || network === 'none' ? '' : this.#address());
+      container.networks.set(network, network === 'host' || network === 'none' ? '' : this.allocateAddress(network));
       this.#emitNetwork(network, 'connect', container);
     }
     const choosePort = (binding: PortBinding): PortBinding =>
@@ -288,6 +288,11 @@ export class FakeEngine implements DockerEngine {
       container.health = { Status: 'starting', FailingStreak: 0, Log: [] };
     }
     this.#emitContainer(container, 'start');
+  }
+
+  /** Emits the event of a start that was made {@link silently}, as a busy engine does some time after the program runs. */
+  announceStart(id: string): void {
+    this.#emitContainer(this.#find(id), 'start');
   }
 
   /** Creates and starts a container, and returns its ID. */
@@ -395,7 +400,7 @@ export class FakeEngine implements DockerEngine {
 
   connect(id: string, network: string): void {
     const container = this.#find(id);
-    container.networks.set(network, isUp(container) ? this.#address() : null);
+    container.networks.set(network, isUp(container) ? this.allocateAddress(network) : null);
     if (isUp(container)) this.#emitNetwork(network, 'connect', container);
   }
 
@@ -613,7 +618,7 @@ export class FakeEngine implements DockerEngine {
     for (const subscriber of this.#subscribers) subscriber.deliver(event);
   }
 
-  #address(): string {
+  protected allocateAddress(_network: string): string {
     const host = this.nextAddress++;
     return `172.17.${(host >> 8) & 0xff}.${host & 0xff}`;
   }
@@ -679,10 +684,11 @@ function imageIdOf(image: string): string {
   return `sha256:${Buffer.from(image).toString('hex').slice(0, 64).padEnd(64, '0')}`;
 }
 
-function hardwareAddressOf(address: string): string {
+/** Derives the hardware address from the IP address, as Docker does before version 28. */
+export function hardwareAddressOf(address: string): string {
   return ['02', '42', ...address.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'))].join(':');
 }
 
-function networkIdOf(name: string): string {
+export function networkIdOf(name: string): string {
   return Buffer.from(name).toString('hex').slice(0, 64).padEnd(64, '0');
 }
