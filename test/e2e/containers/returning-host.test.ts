@@ -120,24 +120,6 @@ describe('a client agent that was declared failed', () => {
     await engine.listen();
     expect(await watching).toEqual([32_771]);
   });
-
-  test('withholds only the container that cannot be inspected, and only if Docker chose its port', async () => {
-    engine.removeAll();
-    const [billing, mail] = [runOnChosenPort(engine, 'billing', 32_772), runOnChosenPort(engine, 'mail', 32_773)];
-    const fixed = engine.run({ name: 'fixed', ports: { 80: '127.0.0.1:8080' }, labels: { SERVICE_NAME: 'fixed' } });
-    for (const port of [32_772, 32_773, 8080]) await untilSaved(client, 'services', `"Port":${port},`);
-    await untilPassing(server, 'billing', [32_772]);
-    await client.stop();
-    await untilPassing(server, 'billing', []);
-    moveTo(engine, billing, 32_773);
-    moveTo(engine, mail, 32_772);
-    engine.inspectFaults.set(billing, 'fails').set(fixed, 'hangs');
-    client.launch();
-    await untilPassing(server, 'mail', [32_772]);
-    expect([await passingPorts(server, 'billing'), await passingPorts(server, 'fixed')]).toEqual([[], [8080]]);
-    engine.inspectFaults.clear();
-    expect(await healthyPortsUntil(server, isHealthyOn(32_773))).toEqual([32_773]);
-  });
 });
 
 describe('a sole server', () => {

@@ -182,7 +182,8 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     await untilRecovered();
   });
 
-  const restarts = sizeOf({ quick: 2, soak: 20 });
+  // The first round tests the kernel's rules. simulation/host.test.ts covers the other orders of restarts.
+  const restarts = sizeOf({ quick: 1, soak: 20 });
   test(
     `no other service answers during ${restarts} restarts of Docker and power cuts (seed ${runSeed})`,
     { timeout: 6 * timeout },

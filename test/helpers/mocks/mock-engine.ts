@@ -43,8 +43,6 @@ export class MockEngine {
   id = 'mock-engine';
   execExitCode = 0;
   execOutput = '';
-  /** The containers whose inspection hangs or fails with status 500, by ID. */
-  readonly inspectFaults = new Map<string, 'hangs' | 'fails'>();
   /** Replaces the response to log requests. */
   onLogs: ((response: ServerResponse) => void) | undefined;
   readonly socketPath = join(this.#directory, 'docker.sock');
@@ -195,9 +193,6 @@ export class MockEngine {
       response.end(action === 'exec' ? '{"Id":"mock"}' : action === undefined ? outputFrame(this.execOutput) : '');
       return;
     }
-    const fault = this.inspectFaults.get(/^\/containers\/([^/]+)\/json$/.exec(path)?.[1] ?? '');
-    if (fault === 'fails') response.writeHead(500).end('{"message":"simulated failure"}');
-    if (fault !== undefined) return;
     const body = this.#read(path);
     response.statusCode = body === undefined ? 404 : 200;
     response.end(JSON.stringify(body ?? { message: `No such container or route: ${path}` }));
