@@ -9,7 +9,7 @@ import {
   type ContainerInspect,
   type ContainerSummary,
   type DockerEngine,
-  EngineError,
+  isUnknownContainer,
 } from '../interfaces/index.ts';
 import { BoundedMap, waitAtMost } from '../lib/index.ts';
 
@@ -65,7 +65,7 @@ export class HostContainers {
   async inspect(engine: DockerEngine, id: string, signal: AbortSignal): Promise<ContainerInspect> {
     const generation = this.#deps.generation();
     const inspect = await engine.inspectContainer(id, signal).catch((error: unknown) => {
-      if (isRemoved(error)) this.#record(engine, { Id: id }, generation);
+      if (isUnknownContainer(error)) this.#record(engine, { Id: id }, generation);
       throw error;
     });
     if (!this.foreignEngines.has(engine)) this.#record(engine, inspect, generation);
@@ -79,8 +79,10 @@ export class HostContainers {
   async find(address: string): Promise<HostContainer | undefined> {
     const { clock, engines } = this.#deps;
     const generation = this.#deps.generation();
-    const owner = (known = this.byAddress.get(address)) =>
-      known && known.generation >= generation ? known : undefined;
+    const owner = (): HostContainer | undefined => {
+      const known = this.byAddress.get(address);
+      return known !== undefined && known.generation >= generation ? known : undefined;
+    };
     const miss = this.#misses.get(address);
     if (owner() || (miss?.generation === generation && clock.monotonicMs() < miss.untilMs)) return owner();
     const last = this.byAddress.get(address);
@@ -95,8 +97,8 @@ export class HostContainers {
       const foundOrFailed = Promise.any(searches).then(() => found);
       await Promise.race([foundOrFailed, waitAtMost(clock, pauseMs, found)]).catch(() => Promise.all(searches));
     }
-    await Promise.allSettled(searches);
-    if (!owner()) await Promise.all(searches);
+    const failure = (await Promise.allSettled(searches)).find((result) => result.status === 'rejected');
+    if (failure !== undefined && !owner()) throw failure.reason;
     this.#misses.set(address, { generation, untilMs: clock.monotonicMs() + unknownLifetimeMs });
     return owner();
   }
@@ -111,7 +113,9 @@ export class HostContainers {
 
   async #verify(engine: DockerEngine, id: string): Promise<void> {
     const inspection = this.#request(engine, id, (signal) => this.inspect(engine, id, signal));
-    await inspection.catch((error: Error) => isRemoved(error) || Promise.reject(error));
+    await inspection.catch((error: unknown) => {
+      if (!isUnknownContainer(error)) throw error;
+    });
   }
 
   #request<T>(engine: DockerEngine, subject: string, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -132,7 +136,10 @@ export class HostContainers {
     const endpoints = State?.Running === true ? endpointsOf(inspect) : [];
     const labels = Config?.Labels ?? {};
     const container: HostContainer = {
-      ...{ id, engine, generation, run: `${id} ${State?.StartedAt ?? ''}` },
+      id,
+      engine,
+      generation,
+      run: runOf(inspect),
       startedAtMs: Date.parse(State?.StartedAt ?? '') || 0,
       project: (containerLabels.some((label) => label in labels) && labels[projectLabel]) || undefined,
       networks: new Map(endpoints.map(({ network, IPAddress }) => [network, IPAddress])),
@@ -151,7 +158,7 @@ export class HostContainers {
   }
 }
 
-const isRemoved = (error: unknown): boolean => error instanceof EngineError && error.statusCode === 404;
+export const runOf = ({ Id, State }: ContainerInspect): string => `${Id} ${State?.StartedAt ?? ''}`;
 
 const endpointsOf = ({ NetworkSettings }: ContainerInspect | ContainerSummary) =>
   Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([network, endpoint]) =>

@@ -3,13 +3,20 @@
  * checks, and a question that it cannot answer causes a refresh that concurrent questions share.
  */
 import type { Route } from '../environment/index.ts';
-import type { ContainerPort, ProblemReporter, Timer } from '../interfaces/index.ts';
+import type { ContainerPort, ProblemReporter } from '../interfaces/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 import { type HostContainer, HostContainers } from './containers.ts';
 import { HostInterfaces, type HostInterfacesOptions } from './interfaces.ts';
 import { type ContainerBridge, HostNetworks, type HostNetworksOptions } from './networks.ts';
 import { type HostChange, Registrations } from './registrations.ts';
 
+const podmanProblem = {
+  code: 'virtual_addresses_limited',
+  subject: 'short-names',
+  cause:
+    "A short name was looked up from the host's own address. Podman's resolver forwards its containers' queries from there, so the agent cannot tell their Compose project.",
+  remedy: 'Use the full name PROJECT-SERVICE.virtual.consul in containers on this host, or run them on Docker.',
+} as const;
 /** How long the problem with Podman is reported after the last query that showed it, in ms. */
 const podmanProblemMs = 600_000;
 
@@ -42,7 +49,7 @@ export class HostModel {
   readonly #listeners: ((change: HostChange) => void)[] = [];
   #revision = 0;
   #snapshot: HostSnapshot | undefined;
-  #podmanTimer: Timer | undefined;
+  #podmanProblemEndsMs = Infinity;
 
   constructor(options: HostModelOptions) {
     const notify = (change: HostChange): void => {
@@ -83,6 +90,8 @@ export class HostModel {
   }
 
   refresh(): this {
+    const { clock, problems } = this.#options;
+    if (clock.monotonicMs() >= this.#podmanProblemEndsMs) problems.clear(podmanProblem.code, podmanProblem.subject);
     void this.networks.refresh();
     return this;
   }
@@ -103,15 +112,7 @@ export class HostModel {
     const { clock, engines, problems } = this.#options;
     const versions = await Promise.all(engines.map((engine) => engine.version().catch(() => undefined)));
     if (!versions.some((version) => version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)))) return;
-    const [code, subject] = ['virtual_addresses_limited', 'short-names'] as const;
-    problems.raise({
-      code,
-      subject,
-      cause:
-        "A short name was looked up from the host's own address. Podman's resolver forwards its containers' queries from there, so the agent cannot tell their Compose project.",
-      remedy: 'Use the full name PROJECT-SERVICE.virtual.consul in containers on this host, or run them on Docker.',
-    });
-    this.#podmanTimer?.cancel();
-    this.#podmanTimer = clock.after(podmanProblemMs, () => problems.clear(code, subject));
+    problems.raise(podmanProblem);
+    this.#podmanProblemEndsMs = clock.monotonicMs() + podmanProblemMs;
   }
 }

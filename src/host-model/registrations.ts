@@ -24,7 +24,7 @@ interface Entry {
 export class Registrations {
   /** The entries by service ID. */
   readonly ports = new Map<string, Entry>();
-  /** The engine ID of each unconfirmed service. It is undefined if no agent process has compared that engine. */
+  /** The unconfirmed services. The value is the ID of the engine whose next scan compares the service, if that is known. */
   readonly unconfirmed = new Map<string, string | undefined>();
   /** Resolves when {@link isScanned} becomes true. */
   readonly scanned: Promise<void>;
@@ -74,9 +74,15 @@ export class Registrations {
     );
   }
 
-  /** Removes the ports of the containers that had an address before its current owner. */
+  /**
+   * Removes the ports of the containers that had an address before its current owner. Their registrations are outdated
+   * too, and a host port in one may belong to another container.
+   */
   onOwner(address: string, run: string): void {
-    this.#replace(({ port }) => port.address === address && port.run !== run && port.run !== unknownRun);
+    const isOutdated = ({ port }: Entry): boolean =>
+      port.address === address && port.run !== run && port.run !== unknownRun;
+    for (const [id, entry] of this.ports) if (isOutdated(entry)) this.unconfirmed.set(id, this.unconfirmed.get(id));
+    this.#replace(isOutdated);
   }
 
   /** Ends the translation of a cluster port. A published port stays listed. */

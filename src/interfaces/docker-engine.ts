@@ -317,3 +317,9 @@ export class EngineError extends Error {
     return this.statusCode === undefined || gatewayStatuses.has(this.statusCode);
   }
 }
+
+/** Docker reports a container that does not exist with status 404, and Podman with status 500. */
+export function isUnknownContainer(error: unknown): boolean {
+  if (!(error instanceof EngineError)) return false;
+  return error.statusCode === 404 || (error.statusCode === 500 && /no such container/i.test(error.message));
+}

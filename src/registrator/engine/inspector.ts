@@ -13,6 +13,7 @@ import {
   type DockerFirewall,
   type EngineInfo,
   type EngineVersion,
+  isUnknownContainer,
   type NetworkInspect,
 } from '../../interfaces/index.ts';
 import { BoundedMap } from '../../lib/index.ts';
@@ -252,15 +253,6 @@ function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersio
   if (version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)) === true) return false;
   const [major = 0, minor = 0] = (info?.ServerVersion ?? '').split('.').map(Number);
   return major < 29 || (major === 29 && minor < 5);
-}
-
-/**
- * Returns whether an error means that the container does not exist. Docker reports that with status 404, and Podman
- * with status 500.
- */
-function isUnknownContainer(error: unknown): boolean {
-  if (!(error instanceof EngineError)) return false;
-  return error.statusCode === 404 || (error.statusCode === 500 && /no such container/i.test(error.message));
 }
 
 /** An engine that names no firewall is older than the nftables backend. */

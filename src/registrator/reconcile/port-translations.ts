@@ -2,7 +2,7 @@
 import { isIPv4 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterPortGrant, ClusterPorts } from '../../cluster-ports/index.ts';
-import type { HostModel } from '../../host-model/index.ts';
+import { type HostModel, runOf } from '../../host-model/index.ts';
 import type { ClusterPortTable, ContainerInspect, ContainerPort, Logger } from '../../interfaces/index.ts';
 import { isLoopback } from '../../lib/index.ts';
 import { callMetaKeys } from '../../model/index.ts';
@@ -136,7 +136,6 @@ export class PortTranslations {
   #portsOf(record: ContainerRecord, services: readonly DesiredService[], { engine }: Settings): ContainerPort[] {
     const { inspect, facts } = record;
     if (inspect === undefined || !isRunning(inspect) || hasPendingExit(record)) return [];
-    const owner = facts?.owner ?? inspect;
     return services.flatMap(({ id, definition, translation, hasOwnAddress }): ContainerPort[] => {
       if (translation === undefined) return [];
       if (!hasOwnAddress && !this.#isOwnAddress(definition.address!)) return [];
@@ -147,7 +146,7 @@ export class PortTranslations {
           address,
           port,
           hardwareAddress,
-          run: `${owner.Id} ${owner.State?.StartedAt ?? ''}`,
+          run: runOf(facts?.owner ?? inspect),
           engine: engine.podman ? 'podman' : 'docker',
           firewall: engine.firewall,
           clusterPort,

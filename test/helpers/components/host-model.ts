@@ -6,8 +6,12 @@ type Options = ConstructorParameters<typeof HostModel>[0];
 
 export function hostModelOf(options: Pick<Options, 'clock'> & Partial<Options>): HostModel {
   return new HostModel({
-    ...{ engines: [], scannedEngines: [], extraInterfaces: [], problems: nullProblems },
-    ...{ interfaces: () => [], readNetFile: () => '' },
+    engines: [],
+    scannedEngines: [],
+    extraInterfaces: [],
+    problems: nullProblems,
+    interfaces: () => [],
+    readNetFile: () => '',
     ...options,
   });
 }

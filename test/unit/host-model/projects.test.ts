@@ -162,5 +162,6 @@ test.each([
   expect(host.problems.current).toMatchObject(expected);
   expect(engine.listContainers).not.toHaveBeenCalled();
   await clock.advance(600_000);
+  projects.refresh();
   expect(host.problems.current).toEqual([]);
 });

@@ -31,6 +31,13 @@ describe('local instances', () => {
     expect(host.kernel.keys('name_owners')).toEqual([`${address} . aa:00:00:00:00:01`]);
   });
 
+  test('a dynamic host port is not a target after another container has taken the address of its own', async () => {
+    await host.setLocal([{ ...web, Meta: containerMeta('a', 80) }], [{ serviceId: 'web' }]);
+    expect(await host.targets('web')).toEqual(['172.17.0.2:80']);
+    host.model.registrations.onOwner('172.17.0.2', 'second');
+    expect(await host.targets('web')).toEqual([]);
+  });
+
   test('the first lookup waits until a container that is already registered can be a target', async () => {
     const run = host.kernel.run.bind(host.kernel);
     host.kernel.run = async (argv, options) => {

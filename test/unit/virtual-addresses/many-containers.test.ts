@@ -6,13 +6,15 @@ import { containerMeta, ownAddress, SimulatedHost } from './simulated-host.ts';
 const count = 100;
 const services = Array.from({ length: count }, (_, at) => ({ Service: `app${at}`, Meta: containerMeta(`c${at}`, 80) }));
 const ports = services.map(({ Service }, at): ContainerPort => ({
-  ...{
-    serviceId: Service,
-    address: `172.17.0.${at + 2}`,
-    port: 80,
-    hardwareAddress: `aa:00:00:00:00:${(at + 16).toString(16)}`,
-  },
-  ...{ run: `run${at}`, engine: 'docker', firewall: 'iptables', clusterPort: 56_000 + at, publishedOn: ownAddress },
+  serviceId: Service,
+  address: `172.17.0.${at + 2}`,
+  port: 80,
+  hardwareAddress: `aa:00:00:00:00:${(at + 16).toString(16)}`,
+  run: `run${at}`,
+  engine: 'docker',
+  firewall: 'iptables',
+  clusterPort: 56_000 + at,
+  publishedOn: ownAddress,
 }));
 let host: SimulatedHost;
 

@@ -119,8 +119,18 @@ export class AgentProcess {
     };
     const first = { ipv4: hostAddress, source: 'simulation', reach: 'everyone', candidates: [] } as never;
     const context = {
-      ...{ settings, config: settings.config, env: {}, clock, random: random.fork(), logger, metrics, problems },
-      ...{ platform, nodeId: hostNode.id, files: machine.filesFor(clock), processRunner: machine.programsFor(clock) },
+      settings,
+      config: settings.config,
+      env: {},
+      clock,
+      random: random.fork(),
+      logger,
+      metrics,
+      problems,
+      platform,
+      nodeId: hostNode.id,
+      files: machine.filesFor(clock),
+      processRunner: machine.programsFor(clock),
       engines: [docker.clientFor(clock, this.#exit.signal)],
       probes: { clock, readFile: machine.readFile, interfaces: machine.interfaces, hostname: () => hostNode.name },
       telemetry: { system: { resetGauge: nothing } },
@@ -160,7 +170,11 @@ export class AgentProcess {
     const leftOut = ['certificates', 'tokenMonitor', 'addressMonitor', 'coordinateReports', 'cache', 'telemetry'];
     return {
       ...Object.fromEntries([...leftOut, 'http', 'dns', 'watches'].map((name) => [name, absent])),
-      ...{ ...cluster, ...local, ...assembleConnectByName(context, cluster, local, dns), addresses, joins: [] },
+      ...cluster,
+      ...local,
+      ...assembleConnectByName(context, cluster, local, dns),
+      addresses,
+      joins: [],
       hostReporter: absent,
       signals: { isLeaving: false },
       readiness: { startDeadline: nothing, reportWhenJoined: nothing },

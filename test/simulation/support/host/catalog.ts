@@ -19,13 +19,24 @@ const serverId = '00000000-0000-4000-8000-000000000001';
 const member = { Port: 8301, Status: memberStatus.alive, ...consulMemberProtocol };
 const serverTags = consulServerTags(
   {
-    ...{ datacenter: 'dc1', nodeId: serverId, version: '1.8.7', revision: '', aclMode: '0', port: 8300 },
-    ...{ wanPort: undefined, bootstrap: true, bootstrapExpect: 0, nonVoter: false, useTls: false },
+    datacenter: 'dc1',
+    nodeId: serverId,
+    version: '1.8.7',
+    revision: '',
+    aclMode: '0',
+    port: 8300,
+    wanPort: undefined,
+    bootstrap: true,
+    bootstrapExpect: 0,
+    nonVoter: false,
+    useTls: false,
   },
   'lan',
 );
 export const serverMember: Member = {
-  ...{ ...member, Name: 'server', Addr: serverAddress },
+  ...member,
+  Name: 'server',
+  Addr: serverAddress,
   Tags: { ...serverTags, [portolanVersionTag]: '0.4.0' },
 };
 
@@ -48,8 +59,19 @@ export class Catalog {
     this.hasAcls = hasAcls;
     this.network = new RpcNetwork(clock, random.fork(), false);
     this.server = createServer({
-      ...{ datacenter: 'dc1', nodeName: serverMember.Name, nodeId: serverId, address: serverAddress, serverPort: 8300 },
-      ...{ version: '1.8.7', clock, random, logger, metrics, store, log, ...(hasAcls && { acl: serverAcl }) },
+      datacenter: 'dc1',
+      nodeName: serverMember.Name,
+      nodeId: serverId,
+      address: serverAddress,
+      serverPort: 8300,
+      version: '1.8.7',
+      clock,
+      random,
+      logger,
+      metrics,
+      store,
+      log,
+      ...(hasAcls && { acl: serverAcl }),
       cluster: { members: () => this.members, callServer: unused, dialSnapshot: unused, forceLeave: unused },
     });
     this.network.listen({ address: serverAddress, clock: new ProcessClock(clock), handler: this.server.rpc.handler });

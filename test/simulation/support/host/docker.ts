@@ -92,7 +92,10 @@ export class SimulatedDocker extends FakeEngine {
     const address = Networks![container.bridge.network]!.IPAddress!;
     const index = ++this.#lastIndex;
     const run = {
-      ...{ container, address, index, visibleAtMs: this.#clock.monotonicMs() + delayMs },
+      container,
+      address,
+      index,
+      visibleAtMs: this.#clock.monotonicMs() + delayMs,
       hardwareAddress: hardwareAddressOf(this.derivesHardwareAddresses ? address : `10.0.${index >> 8}.${index & 255}`),
       hostPort: Number(Ports?.['80/tcp']?.[0]?.HostPort) || undefined,
     };
@@ -178,7 +181,10 @@ export class SimulatedDocker extends FakeEngine {
     return this.bridges
       .filter(({ listedAtMs }) => listedAtMs <= this.#clock.monotonicMs())
       .map(({ network, device }) => ({
-        ...{ Id: networkIdOf(network), Name: network, Driver: 'bridge', Internal: false },
+        Id: networkIdOf(network),
+        Name: network,
+        Driver: 'bridge',
+        Internal: false,
         Options: { 'com.docker.network.bridge.name': device },
       }));
   }

@@ -39,7 +39,6 @@ export class HostSimulation implements World {
   #agent!: AgentProcess;
   #isAgentRestarting = false;
   #isDockerDown = false;
-  #isServiceHidden = false;
   #mayMissRename = false;
   #remotePort = 3000;
   #lastNumber = 0;
@@ -157,11 +156,11 @@ export class HostSimulation implements World {
       this.clock.after(this.#outage(12_000, 20_000), () => this.catalog.network.heal());
     },
     'a permission is withdrawn and restored': () => {
-      if (!this.catalog.hasAcls || this.#isServiceHidden) return;
+      if (!this.catalog.hasAcls || this.properties.hiddenService !== undefined) return;
       const service = this.#pick(this.#services());
       const ms = this.#duration(40_000);
       const hide = (hidden: string | undefined): void => {
-        this.#isServiceHidden = hidden !== undefined;
+        this.properties.hiddenService = hidden;
         void this.catalog.hideService(hidden);
       };
       this.#expectations.excuse(service, ms + permissionsMs, 'interrupts');

@@ -55,8 +55,12 @@ export class Machine {
     const used = new Set([...this.#docker.runs.values()].map(({ container }) => container.bridge));
     const addresses = [['eth0', hostAddress], ...[...used].map(({ device, prefix }) => [device, `${prefix}.0.1`])];
     return addresses.map(([name = '', address = '']) => ({
-      ...{ name, address, prefixLength: 16 },
-      ...{ family: 4, up: true, loopback: false },
+      name,
+      address,
+      prefixLength: 16,
+      family: 4,
+      up: true,
+      loopback: false,
     }));
   };
 

@@ -54,6 +54,8 @@ export class Properties {
    * from the next one at its address. These are the services and addresses of such containers.
    */
   readonly unidentified = new Set<string>();
+  /** The service that the agent's token may not read. Its name has no target, even if it has just been answered. */
+  hiddenService: string | undefined;
   pendingQueries = 0;
   readonly #world: World;
   readonly #expectations: Expectations;
@@ -178,7 +180,8 @@ export class Properties {
     // A name gets its first address because of a registered instance, which must then be its target.
     const run = [...docker.runs.values()].find(({ container }) => container.service === service);
     const isFirstRun = run !== undefined && !this.stopped.has(run.container.id) && machine.bootId === 1;
-    if (known === undefined && isFirstRun && destinations.length === 0 && this.#expectations.wasPromptSince(sentAtMs))
+    const needsTarget = isFirstRun && service !== this.hiddenService && this.#expectations.wasPromptSince(sentAtMs);
+    if (known === undefined && needsTarget && destinations.length === 0)
       this.#violate('name', `the first address of ${name} has no target`);
   }
 
