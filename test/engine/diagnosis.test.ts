@@ -16,6 +16,7 @@ import { Deployment } from './production/deployment.ts';
 import { type Machine, Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { isSoak } from '../helpers/settings.ts';
 
 const timeout = 900_000;
 /**
@@ -24,6 +25,7 @@ const timeout = 900_000;
  */
 const concurrencyMax = 3;
 vi.setConfig({ maxConcurrency: concurrencyMax });
+const isSelected = ({ isSoakOnly }: Cause): boolean => isSoak || !isSoakOnly;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }, () => {
@@ -203,7 +205,9 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
   describe('with many broken containers', () => {
     beforeAll(async () => {
       const limiter = new ConcurrencyLimiter(concurrencyMax);
-      await Promise.all(separateCauses.map((cause) => limiter.run(async () => cause.inject?.(scene))));
+      await Promise.all(
+        separateCauses.filter(isSelected).map((cause) => limiter.run(async () => cause.inject?.(scene))),
+      );
     }, timeout);
 
     test('ps shows them on another host', async () => {
@@ -213,7 +217,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
       await untilSays(['ps', 'orders'], 2, /crashed/);
     });
 
-    test.concurrent.each(separateCauses)(
+    test.concurrent.each(separateCauses.filter(isSelected))(
       'doctor names $title, and its advice repairs the call',
       expectDiagnosisAndRepair,
     );
@@ -238,7 +242,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     });
   });
 
-  test.each(hostCauses)('doctor names $title, and its advice repairs the call', async (cause) => {
+  test.each(hostCauses.filter(isSelected))('doctor names $title, and its advice repairs the call', async (cause) => {
     await cause.inject?.(scene);
     await expectDiagnosisAndRepair(cause);
   });

@@ -28,6 +28,8 @@ export interface Cause {
   readonly says: RegExp;
   /** Whether `doctor -cluster` lists the cause too. */
   readonly isClusterWide?: true;
+  /** Whether unit tests cover it in ordinary runs, because it depends neither on the kernel nor on Docker. */
+  readonly isSoakOnly?: true;
   inject?(scene: Scene): Promise<unknown>;
   /** @param advice the groups of `says`. */
   repair?(scene: Scene, ...advice: readonly string[]): Promise<unknown>;
@@ -75,6 +77,7 @@ async function serveAndSignal(
 export const separateCauses: readonly Cause[] = [
   {
     title: 'a port that the name does not serve',
+    isSoakOnly: true,
     call: 'multi.virtual.consul:8080',
     repairedCall: 'multi.virtual.consul:80',
     code: 'unknown_port',
@@ -151,6 +154,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a HEALTHCHECK that fails from the start',
+    isSoakOnly: true,
     call: 'ledger.virtual.consul:80',
     code: 'check_failing',
     says: /ledger-1 of ledger on \S+ fails its HEALTHCHECK.*cannot reach the database/i,
@@ -161,6 +165,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a forgotten drain',
+    isSoakOnly: true,
     call: 'cart.virtual.consul:80',
     code: 'instance_drained',
     says: /cart-1 of cart on \S+ was drained .*\n.*\nportolan (drain -undo cart-1)/,
@@ -174,6 +179,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a stopped container',
+    isSoakOnly: true,
     call: 'invoices.virtual.consul:80',
     code: 'container_stopped',
     says: /invoices-1 of invoices on \S+ was stopped .*\n.*\n(docker start invoices-1)/,
@@ -223,6 +229,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'the container port with a .service name',
+    isSoakOnly: true,
     call: 'stock.service.consul:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'unknown_port',
@@ -230,6 +237,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a service name without its domain',
+    isSoakOnly: true,
     call: 'stock:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'full_name_needed',
@@ -267,6 +275,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a short name that SERVICE_NAME has replaced',
+    isSoakOnly: true,
     call: 'cache:80',
     from: 'blog-web',
     code: 'full_name_needed',
@@ -276,6 +285,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a Compose service without SERVICE_CLUSTER_PORTS',
+    isSoakOnly: true,
     call: 'queue:80',
     from: 'blog-web',
     code: 'short_name_missing',
@@ -340,6 +350,7 @@ export const hostCauses: readonly Cause[] = [
   },
   {
     title: "ip_forward=0 on the instance's host",
+    isSoakOnly: true,
     call: stock,
     code: 'ip_forwarding_disabled',
     says: /^On \S+: IP forwarding is off\. .*\nRun "(sysctl [^"]+)"/,
