@@ -146,8 +146,11 @@ without_credentials() (
   setting='(^|[; ])(host|server|data source|address) *= *(tcp:)?([[:alnum:]_.-]+)([:,]([0-9]+))?($|[; ])'
   port='(^|[; ])port *= *([0-9]+)' parameter='[?;,&][[:alnum:]_.-]+=.*' web='^[^/:@]*(:[0-9]+)?/[^:]*$'
   credential='[?;,&](password|pwd|user|username|email)=[^;,&]*'
-  if [[ $text =~ $plain ]]; then
+  variable="^[[:alnum:]_]+=($address)\$"
+  if [[ $text =~ $plain || $text != *[[:space:]:@=\;,/]* ]]; then
     echo "$text"
+  elif [[ ${text%%=*} != *pass* && $text == *:* && $text =~ $variable ]]; then
+    echo "${BASH_REMATCH[1]}"
   elif [[ $text != *[\"\'\{]* && $text =~ $setting ]]; then
     host=${BASH_REMATCH[4]} number=${BASH_REMATCH[6]}
     [[ -n $number || ! $text =~ $port ]] || number=${BASH_REMATCH[2]}

@@ -1,6 +1,7 @@
 /** Defines the registrator's public interface. `reconcile/reconciler.ts` implements it. */
 import type { HostModel } from '../host-model/index.ts';
 import type { Clock, DockerEngine, EcsAgent, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
+import type { ListeningSockets } from '../lib/index.ts';
 import type { RegistrationBackend } from './backend-interface.ts';
 import type { OpenConnections } from './engine/open-connections.ts';
 import type { ContainerExplanation, Explanation } from './explain.ts';
@@ -75,6 +76,8 @@ export interface Registrator {
   explain(containerRef?: string): Promise<Explanation>;
   /** Explains the containers that are running or have services. This method sends no request. */
   trackedContainers(): readonly ContainerExplanation[];
+  /** Reads what the running container of a service listens on. Returns undefined if this registrator has no such service. */
+  readListeners(serviceId: string, signal: AbortSignal): Promise<ListeningSockets | undefined>;
   /** Counts the open TCP connections to the services of a container (by ID or name). It runs a command in the container. */
   countConnections(containerRef: string): Promise<OpenConnections>;
   /**

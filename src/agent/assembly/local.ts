@@ -183,8 +183,9 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     events,
     listeners: new ListenerQueries({
       pool: membership.lan,
-      serviceOf: (id) => state.serviceRecords.get(id),
-      engines,
+      nodeName: config.nodeName,
+      trustsMembers: !config.acl.enabled || membership.requiresKey,
+      registrators,
       clock,
     }),
     sync,

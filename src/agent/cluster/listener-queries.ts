@@ -1,20 +1,13 @@
 /**
  * Tells any agent of the datacenter what the container of a service listens on, for `doctor NAME`. Agents have no RPC
- * port, so the question is a Serf query that only the service's node answers.
+ * port, so the question is a Serf query that only the service's node answers. A query has no token. It can therefore name
+ * only a service that this agent has registered from a container, and it chooses neither the container nor the command.
  */
 import { decodeShape, encodeShape, record, shapes, text } from '../../codec/index.ts';
 import type { QueryEvent, Serf } from '../../gossip/index.ts';
-import type { Clock, DockerEngine } from '../../interfaces/index.ts';
-import {
-  type Listener,
-  type ListeningSockets,
-  messageOf,
-  readServiceMeta,
-  unreadSockets,
-  withTimeout,
-} from '../../lib/index.ts';
-import type { NodeService } from '../../model/index.ts';
-import { readListeningSockets } from '../../registrator/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
+import { type Listener, type ListeningSockets, messageOf, unreadSockets, withTimeout } from '../../lib/index.ts';
+import type { Registrator } from '../../registrator/index.ts';
 
 const queryName = 'portolan:listeners';
 /** The time limit for reading the sockets, in ms. A busy engine needs seconds to start a container. */
@@ -37,8 +30,10 @@ const response = record<ListeningSockets>({
 
 interface ListenerQueriesOptions {
   readonly pool: Pick<Serf, 'query'>;
-  readonly serviceOf: (id: string) => Pick<NodeService, 'Meta'> | undefined;
-  readonly engines: readonly DockerEngine[];
+  readonly nodeName: string;
+  /** It is false if ACLs are enabled and gossip needs no key, because anyone could then bypass the ACLs. */
+  readonly trustsMembers: boolean;
+  readonly registrators: readonly Pick<Registrator, 'readListeners'>[];
   readonly clock: Clock;
 }
 
@@ -51,13 +46,14 @@ export class ListenerQueries {
   }
 
   async ask(node: string, serviceId: string): Promise<ListeningSockets> {
+    if (node === this.#options.nodeName) return await this.#sharedRead(serviceId);
     try {
       const parameters = { nodes: [node], timeoutMs: queryTimeoutMs, relayFactor: 1, onResponse: () => query.close() };
       const query = this.#options.pool.query(queryName, Buffer.from(serviceId), parameters);
       await query.finished;
       const payload = query.responses.find(({ from }) => from === node)?.payload;
       if (payload !== undefined) return decodeShape(response, payload);
-      return unreadSockets(`the agent on ${node} does not respond to the question, which Consul and 0.4.0 ignore`);
+      return unreadSockets(`the agent on ${node} does not respond to the question, as earlier versions never do`);
     } catch (error) {
       return unreadSockets(messageOf(error));
     }
@@ -65,23 +61,21 @@ export class ListenerQueries {
 
   receive(query: QueryEvent): void {
     if (query.name !== queryName) return;
-    this.#sharedRead(Buffer.from(query.payload).toString())
+    const result = this.#options.trustsMembers
+      ? this.#sharedRead(Buffer.from(query.payload).toString())
+      : Promise.resolve(unreadSockets('its agent has ACLs, and tells other hosts only through encrypted gossip'));
+    result
       .then((it) => query.respond(encodeShape(response, { ...it, error: it.error.slice(0, errorLengthMax) })))
       // The query has ended, and its sender reports that.
       .catch(() => undefined);
   }
 
   async #sharedRead(serviceId: string): Promise<ListeningSockets> {
-    const { serviceOf, clock } = this.#options;
-    const { container, containerPort } = readServiceMeta(serviceOf(serviceId)?.Meta);
-    // Whoever may register a service also chooses its metadata.
-    if (container === undefined || !/^\w[\w.-]*$/.test(container)) return unreadSockets('it is not a container');
+    const { clock } = this.#options;
     if (!this.#reads.has(serviceId)) {
       if (this.#reads.size >= readsMax) return unreadSockets('its agent is reading those of other containers');
       const timeout = (): Error => new Error('Docker did not respond in time');
-      const read = withTimeout(clock, readTimeoutMs, timeout, undefined, (it) =>
-        this.#read(container, containerPort, it),
-      )
+      const read = withTimeout(clock, readTimeoutMs, timeout, undefined, (signal) => this.#read(serviceId, signal))
         .catch((error: unknown) => unreadSockets(messageOf(error)))
         .finally(() => clock.after(reuseMs, () => this.#reads.delete(serviceId)));
       this.#reads.set(serviceId, read);
@@ -89,11 +83,11 @@ export class ListenerQueries {
     return await this.#reads.get(serviceId)!;
   }
 
-  async #read(container: string, port: number, signal: AbortSignal): Promise<ListeningSockets> {
-    for (const engine of this.#options.engines) {
-      const inspect = await engine.inspectContainer(container, signal).catch(() => undefined);
-      if (inspect?.State?.Running === true) return await readListeningSockets(engine, inspect.Id, port, signal);
+  async #read(serviceId: string, signal: AbortSignal): Promise<ListeningSockets> {
+    for (const registrator of this.#options.registrators) {
+      const sockets = await registrator.readListeners(serviceId, signal);
+      if (sockets !== undefined) return sockets;
     }
-    return unreadSockets('the container is not running, or Docker does not respond');
+    return unreadSockets('its agent has not registered it from a running container');
   }
 }

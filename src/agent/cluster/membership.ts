@@ -77,6 +77,8 @@ export class Membership {
   readonly lan: Serf;
   /** Only servers have a WAN pool, and only if its port is enabled. */
   readonly wan: Serf | undefined;
+  /** Whether the LAN pool accepts only encrypted messages. */
+  readonly requiresKey: boolean;
   readonly #lanTags: Readonly<Record<string, string>>;
   readonly #datacenter: string;
   readonly #isServer: boolean;
@@ -95,6 +97,7 @@ export class Membership {
     this.#nodeIdGuard = nodeIdGuard;
     this.lan = pools.lan;
     this.wan = pools.wan;
+    this.requiresKey = config.gossip.verifyIncoming && pools.lan.stats['encrypted'] === 'true';
     this.#lanTags = pools.lanTags;
     this.#datacenter = config.datacenter;
     this.#isServer = config.server.enabled;

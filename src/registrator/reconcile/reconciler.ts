@@ -17,11 +17,12 @@ import {
   type Logger,
   type Timer,
 } from '../../interfaces/index.ts';
-import { Backoff, ChangeIndex, ConcurrencyLimiter, nsPerMs } from '../../lib/index.ts';
+import { Backoff, ChangeIndex, ConcurrencyLimiter, type ListeningSockets, nsPerMs } from '../../lib/index.ts';
 import { isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import type { EngineIdentity } from '../engine/identity.ts';
 import { EngineInspector } from '../engine/inspector.ts';
+import { readListeningSockets } from '../engine/listening-sockets.ts';
 import { countOpenConnections, type OpenConnections } from '../engine/open-connections.ts';
 import { type ContainerExplanation, explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
 import type { RegistratorOptions } from '../options.ts';
@@ -237,6 +238,15 @@ class Reconciler implements Registrator {
 
   trackedContainers(): readonly ContainerExplanation[] {
     return [...this.#records.values()].flatMap(({ explanation }) => explanation ?? []);
+  }
+
+  async readListeners(serviceId: string, signal: AbortSignal): Promise<ListeningSockets | undefined> {
+    for (const { id, inspect, explanation } of this.#records.values()) {
+      const service = explanation?.services.find((each) => each.id === serviceId);
+      if (service === undefined || inspect === undefined || !isRunning(inspect)) continue;
+      return await readListeningSockets(this.#deps.engine, id, Number.parseInt(service.containerPort, 10), signal);
+    }
+    return undefined;
   }
 
   async countConnections(containerRef: string): Promise<OpenConnections> {

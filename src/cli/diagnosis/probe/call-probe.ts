@@ -39,6 +39,7 @@ interface Call {
 export interface ProbeResult extends Call {
   /** The DNS servers to which outside names go, as far as `/etc/resolv.conf` tells. */
   readonly resolvers: readonly string[];
+  readonly usesDockerResolver: boolean;
   /** Whether the permissions of `/etc/resolv.conf` deny access to the probe, which does not run as root. */
   readonly isResolvConfDenied: boolean;
   readonly isInHostsFile: boolean;
@@ -116,6 +117,7 @@ export async function probeCall(system: ProbeSystem, request: ProbeRequest): Pro
     lookup,
     attempts: isReplaced ? await Promise.all(targets.map((target) => dial(system, target))) : attempts,
     resolvers,
+    usesDockerResolver: /^nameserver\s+(\S+)/m.exec(settings ?? '')?.[1] === dockerResolver,
     isResolvConfDenied: settings === undefined,
     isInHostsFile: hostsFile.replaceAll(/#.*/g, '').toLowerCase().split(/\s+/).includes(name.toLowerCase()),
     isKnownToAgent,

@@ -1,4 +1,5 @@
 /** Explains a name that does not resolve. It follows the query from the caller's network to the agent and the catalog. */
+import { dockerResolver } from '../../../lib/index.ts';
 import { formatList } from '../../../views/index.ts';
 import { isOutsideName } from '../trace/called-name.ts';
 import { type LocalContainer, resolversOf, sharedNetworks } from '../trace/callers.ts';
@@ -80,24 +81,47 @@ function otherNameFinding(trace: CallTrace, observed: string): Explanation | und
     };
   }
   const namesake = access?.containers
-    .filter(
-      ({ id, state, dnsNames }) =>
-        id !== caller?.id && state === 'running' && dnsNames.includes(called.host.toLowerCase()),
-    )
+    .filter(({ id, state }) => id !== caller?.id && state === 'running')
+    .filter(({ dnsNames }) => dnsNames.includes(called.host.toLowerCase()))
     .find(({ project }) => (meaning.project ?? project) === project);
-  if (
-    caller === undefined ||
-    namesake === undefined ||
-    sharedNetworks(caller, namesake).some(({ Name }) => Name !== 'bridge' && Name !== 'host')
-  )
-    return undefined;
-  const code =
-    meaning.project === undefined && meaning.projects.length > 0 ? 'short_name_of_other_project' : 'caller_isolated';
-  const cause = `${observed} Docker resolves a container's name only on a shared user-defined network. ${networksOf(namesake)}, and ${networksOf(caller)}.${listUsableNames(trace)}`;
+  if (caller === undefined || namesake === undefined) return undefined;
+  const finding = namesakeFinding(trace, caller, namesake);
+  const isOtherProject = meaning.project === undefined && meaning.projects.length > 0;
   return {
-    code,
-    cause,
-    remedy: 'Attach both containers to one user-defined network. The default bridge has no names.',
+    ...finding,
+    ...(isOtherProject && { code: 'short_name_of_other_project' }),
+    cause: `${observed} ${finding.cause}${listUsableNames(trace)}`,
+  };
+}
+
+/** Explains why Docker's own DNS does not give the caller the address of a container that has the name. */
+function namesakeFinding(trace: CallTrace, caller: LocalContainer, namesake: LocalContainer): Explanation {
+  const { name, id, owner } = namesake;
+  const code = 'caller_isolated';
+  if (owner.Id !== id) {
+    const cause = `${name} has no name in DNS, because it uses the network of the container ${owner.Name?.slice(1)}.`;
+    return { code, cause, remedy: owner.Id === caller.owner.Id ? 'Call localhost.' : 'Call that container instead.' };
+  }
+  const shared = sharedNetworks(caller, namesake).flatMap(({ Name = '' }) =>
+    /^(bridge|host)$/.test(Name) ? [] : Name,
+  );
+  if (shared.length === 0) {
+    const cause = `Docker resolves a container's name only on a shared user-defined network. ${networksOf(namesake)}, and ${networksOf(caller)}.`;
+    const remedy = 'Attach both containers to one user-defined network. The default bridge has no names.';
+    return { code, cause, remedy };
+  }
+  const aliases = shared.flatMap((network) => owner.NetworkSettings?.Networks?.[network]?.Aliases ?? []);
+  if (![name, ...aliases].some((each) => each.toLowerCase() === trace.called.host.toLowerCase())) {
+    const cause = `The container ${name} does not have that name on the network ${formatList(shared)}.`;
+    return { code, cause, remedy: 'Give it that alias on a network of the caller.' };
+  }
+  const why = trace.usesDockerResolver
+    ? "but the query gets no address there. The container's own firewall rules or resolver options may prevent that"
+    : `but the caller's /etc/resolv.conf lists ${formatList(trace.resolvers) || 'no resolver'} instead`;
+  return {
+    code: 'caller_resolver',
+    cause: `Docker's resolver at ${dockerResolver} has that name for the container ${name}, ${why}.`,
+    remedy: 'Recreate the caller, and keep mounts and programs from changing its /etc/resolv.conf and its NAT rules.',
   };
 }
 

@@ -90,6 +90,7 @@ export function isNotHttp({ scheme, port }: CalledName): boolean {
 type Destination = Pick<CalledName, 'host' | 'port' | 'scheme'>;
 
 function destinationOf(text: string): Destination | undefined {
+  if (/^[^\s:@=;,/"']+$/.test(text)) return { host: text, port: undefined };
   // gRPC writes `dns:///db`. In other URLs, three slashes begin a path.
   const url = /([a-z][a-z\d+]*):\/\/(.*)/is.exec(text.replace('dns:///', 'dns://'));
   // A quoted value may look like a setting or a URL, so a password in quotes is removed first.
@@ -99,9 +100,18 @@ function destinationOf(text: string): Destination | undefined {
     const port = /(?:^|[;\s])port\s*=\s*(\d+)/i.exec(settings)?.[1];
     return addressAt(setting[1]!.replace(/,(?=\d)/, ':'), port === undefined ? undefined : Number(port));
   }
-  if (/\s|^["']?\w*(?:pass|passwd|password|pwd|secret|token)=/i.test(text)) return undefined;
   if (url !== null) return afterCredentials(url[2]!, url[1]!.toLowerCase());
+  if (/^["']?\w*(?:pass|passwd|password|pwd|secret|token)=/i.test(text)) return undefined;
+  if (/\s/.test(text)) return inMessage(text);
   return afterCredentials(text.replace(/^(?:\w+=(?![^:]*$))?["']?/, ''), text.endsWith('/udp') ? 'udp' : undefined);
+}
+
+/** Finds a full name or `HOST:PORT` in an error message or a command. Port 53 is that of the resolver that has failed. */
+function inMessage(text: string): Destination | undefined {
+  const fullName = /[\w.-]+\.(?:virtual|service)\.[\w.-]+(?::\d+)?/i.exec(text);
+  // In a command, `HOST:PORT` cannot be told from a password.
+  const word = fullName ?? (/\s--?\w|@/.test(text) ? null : /\b(?:[a-z][\w.-]*|[\d.]{7,}):(?!53\b)\d+/i.exec(text));
+  return word === null || /password|pwd/i.test(text) ? undefined : addressAt(word[0]);
 }
 
 /**
@@ -109,7 +119,7 @@ function destinationOf(text: string): Destination | undefined {
  * @returns undefined if a parameter could also be the end of such a password.
  */
 function afterCredentials(text: string, scheme: string | undefined): Destination | undefined {
-  const withoutParameters = text.replace(/[?;,&][\w.-]+=.*/s, '');
+  const withoutParameters = text.replace(/(?:[?;,&][\w.-]+=|\s--?\w).*/s, '');
   const parameters = text.slice(withoutParameters.length);
   if (parameters.replaceAll(/[?;,&](?:password|pwd|user|username|email)=[^;,&\s]*/gi, '').includes('@'))
     return undefined;

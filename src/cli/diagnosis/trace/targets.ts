@@ -5,6 +5,7 @@ import {
   type ListeningSockets,
   messageOf,
   parseSocketTables,
+  readServiceMeta,
   socketTablePaths,
   unreadSockets,
 } from '../../../lib/index.ts';
@@ -40,9 +41,10 @@ export interface TracedInstance extends SelectedInstance {
   readonly target: Target;
 }
 
-function askForSockets(agent: AgentClient, node: string, serviceId: string): Promise<ListeningSockets> {
-  const request = { query: { node, 'service-id': serviceId }, timeoutMs: socketsTimeoutMs };
-  return agent
+async function askForSockets(agent: AgentClient, node: string, { ID, Meta }: NodeService): Promise<ListeningSockets> {
+  if (readServiceMeta(Meta).container === undefined) return unreadSockets('it is not registered from a container');
+  const request = { query: { node, 'service-id': ID }, timeoutMs: socketsTimeoutMs };
+  return await agent
     .json<ListeningSockets>('GET', '/v1/internal/ui/listeners', request)
     .catch((error: unknown) => unreadSockets(messageOf(error)));
 }
@@ -55,13 +57,13 @@ export function connectToEach(
 ): Promise<readonly TracedInstance[]> {
   const hasUsed = instances.some(({ isUsed }) => isUsed);
   let reads = 0;
-  const read = async (node: string, id: string): Promise<ListeningSockets> =>
-    dc === undefined ? await askForSockets(agent, node, id) : unreadSockets('it is in another datacenter');
+  const read = async (node: string, service: NodeService): Promise<ListeningSockets> =>
+    dc === undefined ? await askForSockets(agent, node, service) : unreadSockets('it is in another datacenter');
   const trace = async (each: SelectedInstance, index: number): Promise<TracedInstance> => {
     const { Node, Service, Checks } = each.instance;
     const attempt = index < connectionsMax && isConnectable(each) ? await dial(system, each.endpoint) : undefined;
     const isRead = isRejected(attempt) && (each.isUsed || !hasUsed) && !isNodeDown(Checks) && reads++ < socketReadsMax;
-    const sockets = isRead ? await read(Node.Node, Service.ID) : undefined;
+    const sockets = isRead ? await read(Node.Node, Service) : undefined;
     const report = reports.find(({ node }) => node === Node.Node);
     const container = containerOfInstance(Service, report);
     const name = container?.name ?? Service.ID;
@@ -142,7 +144,7 @@ async function serviceOnNode(agent: AgentClient, node: string, port: number): Pr
       port,
       sockets: unreadSockets('none of its services is registered with that port'),
     };
-  const sockets = await askForSockets(agent, node, service.ID);
+  const sockets = await askForSockets(agent, node, service);
   return {
     kind: 'outside',
     name: `the service ${service.Service} on ${node}`,

@@ -173,6 +173,31 @@ describe('a failed lookup', () => {
       /only on a shared user-defined network/,
     ],
     [
+      "a container in another one's network",
+      'db:80',
+      { neighbors: [container('vpn'), { ...container('db'), HostConfig: { NetworkMode: 'container:vpn', Dns: [] } }] },
+      'caller_isolated',
+      /db has no name in DNS, because it uses the network of the container vpn\./,
+    ],
+    [
+      'an alias on a network that the caller lacks',
+      'primary:80',
+      {
+        neighbors: [
+          container('db', { networks: { apps: '172.18.0.9', other: '172.19.0.9' }, aliases: { other: ['primary'] } }),
+        ],
+      },
+      'caller_isolated',
+      /db does not have that name on the network apps\./,
+    ],
+    [
+      "a resolv.conf without Docker's resolver",
+      'db:80',
+      { neighbors: [container('db')], callerSystem: file('/etc/resolv.conf', 'nameserver 10.0.0.53') },
+      'caller_resolver',
+      /127\.0\.0\.11 has that name for the container db, but .* lists 10\.0\.0\.53 instead/,
+    ],
+    [
       'a caller without the dns setting',
       web,
       { caller: container('app', { Dns: [] }) },

@@ -12,6 +12,10 @@ test.each([
   ['db.service.consul', { service: 'db', datacenter: undefined, kind: 'service' }],
   ['jdbc:postgresql://shop-db.virtual.consul:5432/shop', { service: 'shop-db', datacenter: undefined, port: 5432 }],
   ['https://web/users/a@example.com', { service: 'web', port: 443 }],
+  ['getaddrinfo ENOTFOUND db.virtual.consul', { service: 'db', kind: 'virtual' }],
+  ['lookup db.virtual.consul on 127.0.0.11:53: no such host', { service: 'db', port: undefined }],
+  ['connect ECONNREFUSED 198.18.0.7:5432', { host: '198.18.0.7', port: 5432 }],
+  ['mysql -h db.virtual.consul -pp@s3cret', { host: 'db.virtual.consul' }],
   ['api.service.example.com:443', { service: 'api.service.example.com', kind: undefined }],
   ['[::1]:8080', { host: '::1', port: 8080 }],
   ['udp://statsd:8125', { host: 'statsd', scheme: 'udp' }],
@@ -43,9 +47,11 @@ const withPort = [
   'postgres://s3c/ret@db',
   'jdbc:mysql://db:5432/shop&password=my@s3cret',
   'postgres://db/shop?user=app@example.com',
+  'psql postgres://app:s3cret@db -c quit',
   "password='a host=s3cret' host=db port=5432",
   'Server=tcp:db,5432;User Id=app;Password=x://s3cret;',
   'Host=db;Port=5432;Password=s3cret',
+  'dial tcp db:5432: connect: connection refused',
 ];
 
 test.each(withPort)('only the host and the port of %s are kept', (text) => {
@@ -97,8 +103,12 @@ test.skipIf(process.platform !== 'linux')('cluster.sh passes on the same destina
   expect(results.filter((result) => /s3c|cret/.test(result))).toEqual([]);
   const valid = texts.filter((text) => !invalid.includes(text));
   const resultOf = (text: string): string => results[texts.indexOf(text)]!;
-  // The script does not parse quoted values or assignments.
+  // The script cannot tell a password in a command, a message or a quoted value.
   const refused = valid.filter((text) => resultOf(text) === '');
-  expect(refused).toEqual(['TOKEN_SERVICE_ADDR=db:5432', "password='a host=s3cret' host=db port=5432"]);
+  expect(refused).toEqual([
+    'psql postgres://app:s3cret@db -c quit',
+    "password='a host=s3cret' host=db port=5432",
+    'dial tcp db:5432: connect: connection refused',
+  ]);
   for (const text of valid) if (!refused.includes(text)) expect(parse(resultOf(text)), text).toEqual(parse(text));
 });

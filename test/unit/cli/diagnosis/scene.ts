@@ -43,6 +43,7 @@ export function emptySystem(changes: Partial<ProbeSystem> = {}): ProbeSystem {
 interface ContainerOptions {
   /** The address on each network. */
   readonly networks?: Readonly<Record<string, string>>;
+  readonly aliases?: Readonly<Record<string, readonly string[]>>;
   readonly project?: string;
   readonly Dns?: readonly string[];
   readonly Env?: readonly string[];
@@ -54,7 +55,12 @@ interface ContainerOptions {
 /** Returns a container of h1. */
 export function container(name: string, options: ContainerOptions = {}) {
   const { networks = { apps: '172.18.0.2' }, project, Dns = [resolver], Env = [], Status = 'running', Ports } = options;
-  const Networks = Object.fromEntries(Object.entries(networks).map(([network, IPAddress]) => [network, { IPAddress }]));
+  const Networks = Object.fromEntries(
+    Object.entries(networks).map(([network, IPAddress]) => [
+      network,
+      { IPAddress, Aliases: options.aliases?.[network] },
+    ]),
+  );
   return {
     Id: name,
     Name: `/${name}`,
@@ -78,7 +84,7 @@ export function instance(name: string, { check = {}, service = {}, port = 80, no
       Service: name,
       Address: '',
       Port: 56_000,
-      Meta: { 'portolan-port': `${port}/tcp`, ...short },
+      Meta: { 'portolan-container': `${name}-1`, 'portolan-port': `${port}/tcp`, ...short },
       ...service,
     },
     Checks: [
@@ -103,8 +109,14 @@ export function reported(name: string, fields: object = {}) {
 }
 
 export const exit = (name: string, cause: string, exitCode: number) => ({
-  ...{ id: `${name}-1`, container: `${name}-1`, services: [name], at: nowMs - 5_000, cause, exitCode },
-  ...{ hasRestarted: false, isRemoved: false },
+  id: `${name}-1`,
+  container: `${name}-1`,
+  services: [name],
+  at: nowMs - 5_000,
+  cause,
+  exitCode,
+  hasRestarted: false,
+  isRemoved: false,
 });
 
 export const problem = (code: ProblemCode, subject = '') => ({
@@ -251,11 +263,9 @@ export async function diagnose(text: string, scene: Scene = {}): Promise<Diagnos
   const { instances = [instance('web')], caller = container('app'), neighbors = [] } = scene;
   const systems = systemsOf(scene, instances, caller.HostConfig.Dns.includes(resolver));
   const networks = ['bridge', 'apps', 'other'].map((Name, index) => ({
-    ...{
-      Name,
-      Driver: 'bridge',
-      IPAM: { Config: [{ Subnet: `172.${17 + index}.0.0/16`, Gateway: `172.${17 + index}.0.1` }] },
-    },
+    Name,
+    Driver: 'bridge',
+    IPAM: { Config: [{ Subnet: `172.${17 + index}.0.0/16`, Gateway: `172.${17 + index}.0.1` }] },
     ...scene.networks?.[Name],
   }));
   const engine = {
