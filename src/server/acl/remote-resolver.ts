@@ -215,8 +215,9 @@ class Resolver implements RemoteResolver {
   }
 
   expire(secret: string): void {
-    this.#tokens.expire(secret);
-    for (const [kind, id] of this.#linksOf(secret)) this.#cacheOf(kind).expire(this.#cacheOf(kind).keyOf(secret, id));
+    const token = secret === '' ? anonymousTokenSecret : secret;
+    this.#tokens.expire(token);
+    for (const [kind, id] of this.#linksOf(token)) this.#cacheOf(kind).expire(this.#cacheOf(kind).keyOf(token, id));
   }
 
   /**

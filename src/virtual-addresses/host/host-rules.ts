@@ -174,7 +174,8 @@ export class HostRules {
   /** Returns undefined if the kernel has the bridge, and otherwise a promise that rejects if it cannot be written. */
   bridgeApplied(name: string): Promise<void> | undefined {
     const { kernel } = this.#parts;
-    if (!this.part.bridges.includes(name)) return Promise.reject(new Error(`no engine lists the network of ${name}`));
+    if (!this.part.bridges.includes(name))
+      return Promise.reject(new Error(`no engine lists the network of ${name}, or that name has a special character`));
     const revision = kernel.revisionOf(bridgeOwner(name));
     return revision <= kernel.appliedRevision ? undefined : kernel.applied(revision);
   }

@@ -101,6 +101,18 @@ function setUp(overrides: Partial<RemoteAclSettings> = {}) {
 const down = new CallError('No known Consul servers');
 
 describe('permissions', () => {
+  test.each([
+    ['a token', 'secret'],
+    ['the anonymous token', ''],
+  ])('a changed policy of %s applies as soon as that is expired', async (_, secret) => {
+    const { may, tokens, policies, resolver } = setUp();
+    tokens.set('anonymous', { ...tokens.get('anonymous')!, Policies: [link('p1')] });
+    expect(await may('key:read', 'a', secret)).toBe(true);
+    policies.set('p1', { ...emptyPolicy, ID: 'p1', Rules: '', ModifyIndex: 2 });
+    resolver.expire(secret);
+    expect(await may('key:read', 'a', secret)).toBe(false);
+  });
+
   test('permissions come from policies, roles and role policies, each fetched once', async () => {
     const { may, calls } = setUp();
     expect([await may('key:read', 'a'), await may('key:write', 'a'), await may('key:write', 'b')]).toEqual([
