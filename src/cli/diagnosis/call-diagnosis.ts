@@ -163,5 +163,6 @@ function describeReached({ target: { kind, container }, instances, attempts }: C
   const used = instances.filter(({ isUsed }) => isUsed);
   if (kind === 'cluster' && used.length > 0) return `${used.length} of ${count(instances.length, 'instance')}`;
   const addresses = formatList([...new Set(attempts.filter(isConnected).map(({ host }) => host))]);
-  return container === undefined ? addresses : `the container ${container.name} without the agent`;
+  // Several containers can share one loopback interface.
+  return container === undefined || kind === 'self' ? addresses : `the container ${container.name} without the agent`;
 }

@@ -49,7 +49,9 @@ export function exitFindings({ node, containers, exits }: Report, nowMs: number)
       cause === 'out-of-memory'
         ? { remedy: `Raise its memory limit on ${node} or reduce its memory use, and start it again.` }
         : isRemoved
-          ? { remedy: `Docker has removed it with its logs. Run it on ${node} without --rm to keep them.` }
+          ? {
+              remedy: `It has been removed with its logs. To keep them, run it on ${node} without --rm, and do not remove it.`,
+            }
           : { remedy: `Read its logs on ${node}, and then start or remove it:`, command: logsCommand(container) };
     const text = `${subjectOf(node, container, services)} ${label} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
     return [{ code, severity: 'critical', node, container, services, label, cause: text, ...remedy }];
@@ -87,7 +89,9 @@ function repeatedCrashFinding(node: string, exit: ContainerExit, nowMs: number):
     label: 'crashes repeatedly',
     cause: `${subjectOf(node, container, services)} has crashed ${crashes} times within an hour. ${describeLastExit(exit, nowMs)}`,
     ...(isRemoved
-      ? { remedy: `Docker has removed it with its logs. Run it on ${node} without --rm to keep them.` }
+      ? {
+          remedy: `It has been removed with its logs. To keep them, run it on ${node} without --rm, and do not remove it.`,
+        }
       : { remedy: `Read its logs on ${node}:`, command: logsCommand(container) }),
   };
 }

@@ -7,7 +7,7 @@ import { containerAt, publishedPortOf, type Target, type TracedInstance } from '
 import type { CallTrace } from '../trace/trace-call.ts';
 import { describeAttempt, describeCaller, type Explanation, listUsableNames } from './explanation.ts';
 import { explainListeners } from './listener-findings.ts';
-import { callerBlock, hasKnownBlock, isolationOf, overlapOf } from './path-findings.ts';
+import { callerBlock, hasKnownBlock, isolationOf, lostNetworkOf, overlapOf } from './path-findings.ts';
 
 /** The option of a bridge network that allows inter-container communication. */
 const iccOption = 'com.docker.network.bridge.enable_icc';
@@ -52,6 +52,8 @@ export function connectionFinding(trace: CallTrace, failed: Attempt, nowMs: numb
   const { target, caller, hostAttempt, isInHostsFile, name } = trace;
   let observed = describeAttempt(describeCaller(trace), failed);
   if (failed.result === 'no local port') return { code: 'caller_blocked', cause: observed, remedy: localPortsRemedy };
+  const lostNetwork = lostNetworkOf(caller, observed);
+  if (lostNetwork !== undefined) return lostNetwork;
   if (target.kind === 'cluster') return clusterFinding(trace, failed, observed);
   if (target.kind === 'neighbor') return neighborFinding(trace, failed, observed, nowMs);
   const elsewhere = otherAddress(trace, observed);

@@ -6,7 +6,7 @@ import { type LocalContainer, resolversOf, sharedNetworks } from '../trace/calle
 import { type CallTrace, isService } from '../trace/trace-call.ts';
 import { describeCaller, type Explanation, listUsableNames } from './explanation.ts';
 import { catalogFindings, shortNameRemedy, virtualAddressesOff } from './name-findings.ts';
-import { hostFindings, isolationOf } from './path-findings.ts';
+import { hostFindings, isolationOf, lostNetworkOf } from './path-findings.ts';
 
 export function lookupFindings(trace: CallTrace, nowMs: number): readonly Explanation[] {
   const { name, access, called, dnsName, instances } = trace;
@@ -15,6 +15,7 @@ export function lookupFindings(trace: CallTrace, nowMs: number): readonly Explan
   const isOutside = !isService(trace) && isOutsideName(called);
   const cause =
     virtualAddressesOff(trace) ??
+    lostNetworkOf(trace.caller, observed) ??
     (access && resolverFinding(trace, access.agentResolver, observed)) ??
     (name.toLowerCase() === dnsName.toLowerCase() ? undefined : otherNameFinding(trace, observed)) ??
     (isOutside ? outsideFinding(trace, observed) : isUsed ? agentFinding(trace, observed) : undefined);
@@ -25,9 +26,9 @@ export function lookupFindings(trace: CallTrace, nowMs: number): readonly Explan
   return [...ofHosts, ...(cause ? [cause] : []), ...ofCatalog];
 }
 
+/** The file decides. Only the servers behind Docker's own resolver may have to be taken from the container's settings. */
 function resolversIn({ caller, resolvers }: CallTrace): readonly string[] {
-  const configured = caller === undefined ? [] : resolversOf(caller);
-  return configured.length > 0 ? configured : resolvers;
+  return resolvers.length > 0 || caller === undefined ? resolvers : resolversOf(caller);
 }
 
 /** Finds what keeps the query from the resolver that knows the name. */
@@ -54,6 +55,10 @@ function resolverFinding(trace: CallTrace, agent: string | undefined, observed: 
     return { code: 'caller_dns_blocked', cause, remedy };
   }
   if (!trace.isKnownToAgent) return undefined;
+  if (caller !== undefined && resolversOf(caller).includes(agent) && !resolvers.includes(agent)) {
+    const cause = `${observed} Its dns setting names the agent, but its /etc/resolv.conf lists ${formatList(resolvers)} instead.`;
+    return { code, cause, remedy: 'Keep mounts and programs such as a VPN client from replacing that file.' };
+  }
   const settings = resolvers.length === 0 ? 'has no dns setting' : `asks ${resolvers.join(', then ')}`;
   const cause = `${observed} The agent at ${agent} does resolve it. The container ${settings}.`;
   const remedy = `Recreate the container with "dns: ${agent}" in Compose or "--dns ${agent}", as its first resolver and without ndots.`;
@@ -101,6 +106,10 @@ function namesakeFinding(trace: CallTrace, caller: LocalContainer, namesake: Loc
   if (owner.Id !== id) {
     const cause = `${name} has no name in DNS, because it uses the network of the container ${owner.Name?.slice(1)}.`;
     return { code, cause, remedy: owner.Id === caller.owner.Id ? 'Call localhost.' : 'Call that container instead.' };
+  }
+  if (owner.HostConfig?.NetworkMode === 'host') {
+    const remedy = 'Give the caller "extra_hosts: host.docker.internal:host-gateway", and call that name.';
+    return { code, cause: `${name} has no name in DNS, because it uses the host's network.`, remedy };
   }
   const shared = sharedNetworks(caller, namesake).flatMap(({ Name = '' }) =>
     /^(bridge|host)$/.test(Name) ? [] : Name,

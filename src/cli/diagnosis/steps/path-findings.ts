@@ -8,6 +8,19 @@ import type { CallTrace } from '../trace/trace-call.ts';
 import { endpointText } from '../trace/select-instances.ts';
 import { asWarning, type Explanation } from './explanation.ts';
 
+/** A container that shares another's network keeps the old namespace, without an interface, when that one stops. */
+export function lostNetworkOf(caller: LocalContainer | undefined, observed: string): Explanation | undefined {
+  if (caller?.state !== 'running' || caller.sharedNetworkOwner === undefined) return undefined;
+  const { id, owner, startedAt = '', sharedNetworkOwner } = caller;
+  const hasRestarted = Date.parse(owner.State?.StartedAt ?? '') > Date.parse(startedAt);
+  if (owner.Id !== id && owner.State?.Running === true && !hasRestarted) return undefined;
+  return {
+    code: 'caller_isolated',
+    cause: `${observed} It uses the network of the container ${sharedNetworkOwner}, which has stopped or restarted since. It therefore has no interface except loopback.`,
+    remedy: 'Start that container, and then restart or recreate the caller.',
+  };
+}
+
 /** Recognizes the networks from which no packet leaves. @param needsHost whether it must also pass this host's rules. */
 export function isolationOf(
   caller: LocalContainer | undefined,
@@ -29,9 +42,13 @@ export function isolationOf(
 }
 
 /** Explains a connection that fails from the container, although the host's own succeeds. */
-export function callerBlock({ host }: CallTrace, observed: string): Explanation {
+export function callerBlock({ host, isForwardingOff }: CallTrace, observed: string): Explanation {
   const forwarding = host?.problems.find(({ code }) => code === 'ip_forwarding_disabled');
   if (forwarding !== undefined) return problemFinding(forwarding, host!.name);
+  if (isForwardingOff) {
+    const cause = `IP forwarding is off. ${observed} The host itself connects.`;
+    return { code: 'ip_forwarding_disabled', cause, remedy: 'Run "sysctl -w net.ipv4.ip_forward=1" on the host.' };
+  }
   const code = 'caller_blocked';
   if (host?.problems.some(({ subject }) => subject === 'docker-rules') === true) {
     const cause = `${observed} The host itself connects, but Docker's firewall rules are missing.`;
@@ -39,10 +56,10 @@ export function callerBlock({ host }: CallTrace, observed: string): Explanation 
   }
   return {
     code,
-    cause: `${observed} The host itself connects, so a rule on this host or in the container probably blocks the container's packets.`,
+    cause: `${observed} The host itself connects, so a rule on this host or in the container drops the container's packets, or the NAT rule that masquerades them is missing.`,
     remedy:
-      "Allow them in the chains DOCKER-USER and FORWARD, or in INPUT for a program on the host's network. A VPN may add such rules too, as Tailscale's stateful filtering does. To list the rules, run this on the host:",
-    command: 'iptables -S; nft list ruleset',
+      "Allow them in the chains DOCKER-USER and FORWARD, or in INPUT for a program on the host's network. A VPN may add such rules too, as Tailscale's stateful filtering does. A restart of Docker restores its MASQUERADE rules. To list the rules, run this on the host:",
+    command: 'iptables-save; nft list ruleset',
   };
 }
 

@@ -20,6 +20,8 @@ export interface LocalContainer {
   readonly state: string;
   /** The container whose network and resolver settings apply. It differs with `network_mode: container:`. */
   readonly owner: ContainerInspect;
+  /** The name or ID of the other container whose network it was started in, even if that has been removed. */
+  readonly sharedNetworkOwner: string | undefined;
   /** The attached networks. A network that cannot be inspected has only its name. */
   readonly networks: readonly NetworkInspect[];
   /** Its environment variables, as `NAME=VALUE`. They may hold secrets. */
@@ -74,6 +76,7 @@ export async function describeContainer(
     project: owner.Config?.Labels?.[projectLabel]?.toLowerCase(),
     state: State?.Status ?? 'unknown',
     owner,
+    sharedNetworkOwner: owner === inspect ? ownerId : owner.Name?.slice(1),
     networks: Object.keys(owner.NetworkSettings?.Networks ?? {}).map(
       (key) => networks.find((network) => network.Name === key) ?? { Name: key },
     ),

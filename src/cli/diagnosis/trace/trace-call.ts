@@ -51,6 +51,8 @@ export interface CallTrace extends KnownName, Test {
   /** The same connection or lookup on this host, where that tells whether the container is the cause. */
   readonly hostAttempt: Attempt | undefined;
   readonly hostLookup: Lookup | undefined;
+  /** It is read from the kernel, because the agent reports it only after some seconds. */
+  readonly isForwardingOff: boolean;
 }
 
 export async function traceCall(agent: AgentClient, text: string, options: TraceOptions): Promise<CallTrace> {
@@ -97,8 +99,10 @@ export async function traceCall(agent: AgentClient, text: string, options: Trace
     access?.isOnHostNetwork === true && (target.kind === 'outside' || (target.kind === 'cluster' && isUnexplained));
   const hostAttempt = attempt && isCompared ? await system.connect(attempt) : undefined;
   const hostLookup = access && lookup.error && isOutsideName(known.called) ? await system.resolve(name) : undefined;
+  const isForwardingOff = isCompared && (await system.readFile('/proc/sys/net/ipv4/ip_forward'))?.trim() === '0';
+  const onHost = { hostAttempt, hostLookup, isForwardingOff };
   const revokedNodes = revoked.map((node) => node.Node);
-  return { ...known, ...test, from, instances, downNodes, revokedNodes, attempt, target, hostAttempt, hostLookup };
+  return { ...known, ...test, from, instances, downNodes, revokedNodes, attempt, target, ...onHost };
 }
 
 /** Many error messages show only the address that the name has resolved to. */

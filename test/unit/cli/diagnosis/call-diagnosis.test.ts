@@ -41,6 +41,11 @@ const outside = (result?: 'refused' | 'timed out', onHost = result): Scene => ({
   fromCaller: result ? { '192.0.2.7:5432': result } : {},
   fromHost: onHost ? { '192.0.2.7:5432': onHost } : {},
 });
+const vpn = container('vpn');
+const inRestartedNetwork: Scene = {
+  caller: { ...container('app'), HostConfig: { NetworkMode: 'container:vpn', Dns: [resolver] } },
+  neighbors: [{ ...vpn, State: { ...vpn.State, StartedAt: '2026-03-01T11:59:59Z' } }],
+};
 
 type Cause = readonly [title: string, call: string, scene: Scene, code: string, says: RegExp];
 
@@ -196,6 +201,27 @@ describe('a failed lookup', () => {
       { neighbors: [container('db')], callerSystem: file('/etc/resolv.conf', 'nameserver 10.0.0.53') },
       'caller_resolver',
       /127\.0\.0\.11 has that name for the container db, but .* lists 10\.0\.0\.53 instead/,
+    ],
+    [
+      'a resolv.conf that has replaced the dns setting',
+      web,
+      { callerSystem: { resolve: silent, ...file('/etc/resolv.conf', 'nameserver 127.0.0.1') } },
+      'caller_resolver',
+      /names the agent, but its \/etc\/resolv\.conf lists 127\.0\.0\.1 instead/,
+    ],
+    [
+      "a restart of the container that owns the caller's network",
+      web,
+      { ...inRestartedNetwork, callerSystem: { resolve: silent, query: silent } },
+      'caller_isolated',
+      /network of the container vpn, which has stopped or restarted since/,
+    ],
+    [
+      "a container on the host's network",
+      'db:80',
+      { neighbors: [container('db', { networks: { host: '' } })] },
+      'caller_isolated',
+      /it uses the host's network\.\n.*host-gateway/,
     ],
     [
       'a caller without the dns setting',
@@ -439,6 +465,20 @@ describe('a failed connection', () => {
       { ...blocked, problems: [problem('ip_forwarding_disabled')] },
       'ip_forwarding_disabled',
       /^IP forwarding is off/,
+    ],
+    [
+      'ip_forward=0 that the agent has not reported yet',
+      web,
+      { ...blocked, hostSystem: file('/proc/sys/net/ipv4/ip_forward', '0\n') },
+      'ip_forwarding_disabled',
+      /^IP forwarding is off/,
+    ],
+    [
+      "a restart of the container that owns the caller's network",
+      '192.0.2.7:5432',
+      { ...inRestartedNetwork, fromCaller: { '192.0.2.7:5432': 'unreachable' } },
+      'caller_isolated',
+      /no interface except loopback/,
     ],
     [
       "ip_forward=0 on the instance's host",
