@@ -15,7 +15,7 @@ export interface Release {
   readonly directory: string;
 }
 
-const releaseCommits = { '0.2.0': '6b551ca', '0.3.0': '609edb6d' } as const;
+const releaseCommits = { '0.2.0': '6b551ca', '0.3.0': '609edb6d', '0.4.0': '8d57398b' } as const;
 
 export type ReleasedVersion = keyof typeof releaseCommits;
 
