@@ -91,5 +91,8 @@ test("a server asks the worker's agent for the sockets of a service, for a token
     ['worker', 'other'].map((node) => tokenWith(`sockets-of-${node}`, `agent "${node}" { policy = "read" }`)),
   );
   expect((await server.get(path, ofOther)).status).toBe(403);
-  expect((await server.get(path, ofWorker)).json).toEqual({ listeners: [], error: 'it is not a container' });
+  expect((await server.get(path, ofWorker)).json).toEqual({
+    listeners: [],
+    error: 'its agent has ACLs, and tells other hosts only through encrypted gossip',
+  });
 });
