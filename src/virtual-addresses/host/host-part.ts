@@ -29,7 +29,7 @@ export interface HostPart {
   readonly realNetworks: readonly Route[];
   /** The bridges whose containers may connect. */
   readonly bridges: readonly string[];
-  /** The paths by service ID. A container is left out until the host is prepared for it. */
+  /** The paths by service ID. It omits the containers for which the host is not yet prepared. */
   readonly paths: ReadonlyMap<string, PortPath>;
 }
 

@@ -1,5 +1,5 @@
 // One run of the simulated host's agent. The agent's own assembly connects the host's components, and its lifecycle starts
-// and stops them. Gossip, the host report, the HTTP API and the ordinary DNS port are left out.
+// and stops them. It omits gossip, the host report, the HTTP API and the ordinary DNS port.
 import type { RemoteInfo } from 'node:dgram';
 import type { ClusterComponents } from '../../../../src/agent/assembly/cluster.ts';
 import { assembleConnectByName } from '../../../../src/agent/assembly/connect-by-name.ts';

@@ -172,7 +172,7 @@ export class HostSimulation implements World {
   /** Waits for the end of all faults, after which every container must reach every service. */
   async #checkRecovery(): Promise<void> {
     const { clock, docker, properties } = this;
-    // Containers and networks whose start is under way appear first.
+    // This lets the containers and networks that are still starting appear.
     await clock.advance(4000);
     await clock.advance(Math.max(0, this.#expectations.allDueAtMs - clock.monotonicMs()));
     this.logger.trace('== all faults have ended');
