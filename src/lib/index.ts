@@ -40,6 +40,7 @@ export {
   redactUrlAndQuery,
   redactUrls,
 } from './redaction.ts';
+export { hostNetwork, probeSourcePorts } from './private-ports.ts';
 export { fieldsOf, StateFile } from './state-file.ts';
 export { trimTrailing } from './trim-trailing.ts';
 export { callMetaKeys, ownershipMetaKeys, parseContainerPort, readServiceMeta } from './service-meta.ts';

@@ -1,5 +1,6 @@
 /** The keys of a service's metadata, and their one reader. They are not in `model/`, because the web UI can import only its types. */
 import { portMax } from './host-port.ts';
+import { hostNetwork } from './private-ports.ts';
 
 /** Keys in a service's metadata. An instance without them is called at its registered address and port. */
 export const callMetaKeys = {
@@ -7,6 +8,8 @@ export const callMetaKeys = {
   clusterPort: 'portolan-cluster-port',
   /** A `ClusterPortAccess`. It is omitted if the container also publishes the port. */
   access: 'portolan-cluster-access',
+  /** The networks whose containers may call a private port, separated by commas. It is {@link hostNetwork} if there are none. */
+  privateTo: 'portolan-private-to',
   /** Whether the published port is `dynamic` or `fixed`. It is omitted if its number or its cluster port shows that. */
   hostPort: 'portolan-host-port',
   /** It is `dynamic` if the service has a container's address that the engine or ECS chose, and may give to another one. */
@@ -46,6 +49,8 @@ interface ServiceMeta {
   readonly protocol: string;
   readonly clusterPort: number | undefined;
   readonly access: string | undefined;
+  /** The networks whose containers may call the port, if it is private. The hosts' own programs always may. */
+  readonly privateTo: readonly string[] | undefined;
   readonly hostPort: string | undefined;
   readonly hasDynamicAddress: boolean;
   readonly baseName: string | undefined;
@@ -65,6 +70,7 @@ export function readServiceMeta(meta: Readonly<Record<string, string>> | null | 
     protocol,
     clusterPort: portOf(meta?.[callMetaKeys.clusterPort]),
     access: meta?.[callMetaKeys.access],
+    privateTo: meta?.[callMetaKeys.privateTo]?.split(',').filter((network) => network !== hostNetwork),
     hostPort: meta?.[callMetaKeys.hostPort],
     hasDynamicAddress: meta?.[callMetaKeys.address] === 'dynamic',
     baseName: meta?.[callMetaKeys.baseName],
