@@ -27,12 +27,15 @@ export function connectionAdvice(
       sentences: [`Send ${protocol.toUpperCase()} to ${destination}. Virtual addresses carry only TCP.`],
     };
   }
-  const { baseName, shortName, project } = readServiceMeta(meta);
+  const { baseName, shortName, project, privateTo } = readServiceMeta(meta);
   const virtualName = virtualNameOf(baseName ?? name, target);
   if (shortName !== undefined) {
     const destination = `${shortName}:${port}`;
-    const others = virtualName === undefined ? [] : [`Other programs connect to ${virtualName}:${port}.`];
-    return { destination, sentences: [`Containers of the project ${project} connect to ${destination}.`, ...others] };
+    const [containers, programs] =
+      privateTo === undefined ? ['Containers', 'programs'] : ['Permitted containers', 'permitted callers'];
+    const others = virtualName === undefined ? [] : [`Other ${programs} connect to ${virtualName}:${port}.`];
+    const own = `${containers} of the project ${project} connect to ${destination}.`;
+    return { destination, sentences: [own, ...others] };
   }
   if (virtualName === undefined) return undefined;
   const hasOtherPort = (container?.services ?? []).some((other) => {

@@ -39,6 +39,11 @@ const namesMax = 3;
  */
 export function formatList(names: readonly string[], all = names.length): string {
   if (all > namesMax) return `${names.slice(0, namesMax).join(', ')} and ${all - namesMax} more`;
+  return formatFullList(names);
+}
+
+/** Formats a list as `a, b, c and d`, where no name may be omitted. */
+export function formatFullList(names: readonly string[]): string {
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }
 

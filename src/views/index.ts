@@ -26,10 +26,11 @@ export {
 export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
 export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
-export { bytes, portText, shortImage } from './format.ts';
+export { bytes, formatFullList, portText, shortImage } from './format.ts';
 export { separateVolumeFindings } from './findings/separate-volume-findings.ts';
 export { calledNamesOf, sharedNameFindings } from './findings/shared-name-findings.ts';
 export { connectionAdvice } from './connection-advice.ts';
+export { describePrivatePorts, privatePortText } from './private-port-text.ts';
 export { describeVirtualAddress, describeVirtualAddresses, virtualNameOf } from './virtual-address-text.ts';
 export {
   availabilityNames,
@@ -41,7 +42,7 @@ export {
 } from './availability.ts';
 export { checkTypeName, summarizeOutput } from './check-text.ts';
 export { absenceFindings } from './findings/absence-findings.ts';
-export { exitFindings } from './findings/container-findings.ts';
+export { exitFindings, misconfigurationFinding } from './findings/container-findings.ts';
 export { criticalFirst, describeReportAge, type Finding, logsCommand, problemFinding } from './findings/finding.ts';
 export { isRevoked, revokedHostFinding } from './findings/revoked-hosts.ts';
 export { findingsOf } from './findings/findings.ts';

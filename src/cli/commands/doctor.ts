@@ -12,6 +12,7 @@ import {
   diagnosisJson,
   diagnosisLines,
   findDeadResolversOf,
+  findMisconfiguredContainers,
   findMixedImages,
   nodeSystem,
   probeCall,
@@ -36,8 +37,8 @@ export const doctor = command({
   summary: 'Diagnose this host, the whole cluster, or the calls to a name',
   description: [
     'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
-    "It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. On the host's network, it warns of containers whose resolver is a bridge address at which no DNS server responds. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.",
-    "With NAME, it follows a call instead. A short-lived container of the agent's image resolves the name and connects with the network and the resolver settings of the caller. No data is sent to the service. The first step that fails is the verdict, and its cause is printed first, such as a crashed container or a program that listens only on loopback. Success means only that the connection opens. The exit code is 1 if calls fail or can fail.",
+    "It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. It repeats the warnings about the labels of running containers. On the host's network, it warns of containers whose resolver is a bridge address at which no DNS server responds. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.",
+    "With NAME, it follows a call instead. A short-lived container of the agent's image resolves the name and connects with the network and the resolver settings of the caller. No data is sent to the service. The first step that fails is the verdict, and its cause is printed first, such as a crashed container, a program that listens only on loopback, or a network that the caller of a private port lacks. Success means only that the connection opens. The exit code is 1 if calls fail or can fail.",
     'NAME is the HOST:PORT that the caller dials, such as db:5432, primary.db.virtual.consul:5432 or an outside address, or the name of a service. A URL works too, but "docker exec" shows its password in the events of Docker and in the process list.',
     'With -cluster, it lists the failed containers, failing checks and problems of all hosts. A failure is only a warning while its service has another healthy instance. A new container gets two minutes to pass its checks, and a drain five minutes, so a rollout is not reported.',
   ],
@@ -48,7 +49,7 @@ export const doctor = command({
     from: {
       kind: 'string',
       value: 'CONTAINER',
-      help: 'Test the call to NAME from this container. Default: a likely caller on this host, or the default bridge.',
+      help: 'Test the call to NAME from this container. Default: a likely caller on this host, or the default bridge. For a private port, it is a permitted caller or the host.',
     },
     probe: {
       kind: 'string',
@@ -154,6 +155,7 @@ export const doctor = command({
     const examined = await Promise.all([
       findSharedNames(client(), services),
       findMixedImages(client(), services),
+      state === 'read' ? findMisconfiguredContainers(client()) : [],
       examineResolvers(engine, report),
     ]);
     const ofContainers = examined.flat().map(({ cause, remedy }) => ({ text: cause, fix: remedy }));

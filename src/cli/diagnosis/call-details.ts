@@ -1,8 +1,9 @@
 /** Describes what `doctor NAME` has examined, as tables and for scripts. */
-import { formatDuration, formatList, logsCommand } from '../../views/index.ts';
+import { describePrivatePorts, formatDuration, formatList, logsCommand } from '../../views/index.ts';
 import type { Diagnosis } from './diagnosis.ts';
 import { isConnected } from './probe/call-probe.ts';
 import { describeCaller } from './steps/explanation.ts';
+import { privateNetworksOf } from './trace/private-access.ts';
 import { endpointText } from './trace/select-instances.ts';
 import type { TracedInstance } from './trace/targets.ts';
 import type { CallTrace } from './trace/trace-call.ts';
@@ -22,6 +23,9 @@ export function callDetails(
     sections: {
       'If calls still fail': isConnection ? describeNextSteps(trace, sources).map((line) => [line]) : [],
       Test: describeTest(trace).map((line) => [line]),
+      'Who may call': describePrivatePorts(trace.instances.map(({ instance }) => instance.Service)).map((line) => [
+        line,
+      ]),
       Instances: rows.map(({ node, container, id, image, target, connection, state, check }) => [
         node,
         container ?? id,
@@ -91,14 +95,10 @@ function describeTest(trace: CallTrace): readonly string[] {
   ];
 }
 
-function instanceRow({
-  instance: { Node, Service },
-  health,
-  endpoint,
-  attempt,
-  isUsed,
-  target: { container },
-}: TracedInstance) {
+function instanceRow(traced: TracedInstance) {
+  const { instance, health, endpoint, attempt, isUsed, target } = traced;
+  const { Node, Service } = instance;
+  const { container } = target;
   return {
     node: Node.Node,
     id: Service.ID,
@@ -108,6 +108,7 @@ function instanceRow({
     state: health.label,
     check: health.line.trim(),
     target: endpointText(endpoint),
+    privateTo: privateNetworksOf(traced) ?? null,
     getsCalls: isUsed,
     connection: attempt?.result ?? null,
   };

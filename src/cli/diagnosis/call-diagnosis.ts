@@ -26,6 +26,7 @@ import { listensOnlyOnUdp } from './steps/listener-findings.ts';
 import { lookupFindings } from './steps/lookup-findings.ts';
 import { catalogFindings, virtualAddressesOff } from './steps/name-findings.ts';
 import { hostFindings, observedCallFindings } from './steps/path-findings.ts';
+import { denialFinding, denyingInstances, untestedPrivateFinding } from './steps/private-port-findings.ts';
 import { isOutsideName } from './trace/called-name.ts';
 import type { TraceOptions } from './trace/container-path.ts';
 import { type CallTrace, traceCall } from './trace/trace-call.ts';
@@ -55,7 +56,11 @@ function firstFailure(trace: CallTrace, nowMs: number): Outcome | undefined {
     const remedy = 'Test the HOST:PORT of one of those records.';
     return { result: 'were not tested', findings: [asWarning({ code: 'caller_not_tested', cause, remedy })] };
   }
-  if (lookup.error !== undefined) return { result: 'fail', findings: lookupFindings(trace, nowMs) };
+  if (lookup.error !== undefined) {
+    // A denied call would fail again after the lookup has been repaired.
+    const denial = trace.name === trace.dnsName || trace.meaning.project ? denialFinding(trace) : undefined;
+    return { result: 'fail', findings: [...lookupFindings(trace, nowMs), denial] };
+  }
   if (attempts.some(isConnected)) return undefined;
   const cause = attempt === undefined ? untriedFinding(trace) : connectionFinding(trace, attempt, nowMs);
   const result = attempt === undefined ? 'were not tested' : 'fail';
@@ -78,6 +83,8 @@ function untriedFinding(trace: CallTrace): Explanation | undefined {
     };
   }
   if (isCluster && !instances.some(({ isUsed }) => isUsed)) return virtualAddressesOff(trace);
+  const ofPrivatePorts = isCluster ? untestedPrivateFinding(trace) : undefined;
+  if (ofPrivatePorts !== undefined) return asWarning(ofPrivatePorts);
   const [cause, remedy] =
     isCluster || called.scheme === 'udp'
       ? ['Only a TCP port can be tested without sending data.', "Read the receiver's logs to see whether data arrives."]
@@ -115,7 +122,12 @@ function success(trace: CallTrace, nowMs: number): Outcome {
   if (target.kind === 'cluster') {
     const hasFailure = instances.some(({ isUsed, attempt }) => isUsed && attempt && !isConnected(attempt));
     const ofCall = [virtualAddressesOff(trace), partial, ...instanceFindings(trace, nowMs), packetSizeFinding(trace)];
-    const warnings = [...nameWarnings(trace), ...observedCallFindings(trace)];
+    const denial = partial?.code === 'caller_not_permitted' ? undefined : denialFinding(trace);
+    // A container's call by name has covered the private ports, even if this command could not.
+    const untested =
+      trace.access === undefined && trace.called.kind !== 'service' ? untestedPrivateFinding(trace) : undefined;
+    const ofPrivatePorts = [denial, untested].map((it) => it && asWarning(it));
+    const warnings = [...ofPrivatePorts, ...nameWarnings(trace), ...observedCallFindings(trace)];
     return { result: 'connect', findings: [...hostFindings(trace, hasFailure), ...ofCall, ...warnings] };
   }
   const isInstance = instances.some((it) => it.instance.Node.Node === host?.name && it.target.name === target.name);
@@ -159,8 +171,11 @@ function complete(explanation: Explanation, { called, host, caller }: CallTrace)
   return { severity: 'critical', services: [called.service], ...owner, ...explanation };
 }
 
-function describeReached({ target: { kind, container }, instances, attempts }: CallTrace): string {
-  const used = instances.filter(({ isUsed }) => isUsed);
+function describeReached(trace: CallTrace): string {
+  const { target, instances, attempts } = trace;
+  const { kind, container } = target;
+  const denying = denyingInstances(trace);
+  const used = instances.filter((it) => it.isUsed && !denying.includes(it));
   if (kind === 'cluster' && used.length > 0) return `${used.length} of ${count(instances.length, 'instance')}`;
   const addresses = formatList([...new Set(attempts.filter(isConnected).map(({ host }) => host))]);
   // Several containers can share one loopback interface.

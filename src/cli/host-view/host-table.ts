@@ -9,10 +9,11 @@ import {
   formatList,
   formatDuration,
   isHealthy,
+  privatePortText,
   shortImage,
   summarizeWarnings,
 } from '../../views/index.ts';
-import { addressOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
+import { addressOf, metaOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
 import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from './split-table.ts';
 
 /**
@@ -57,6 +58,7 @@ export function drawHostTable(
   ].join('; ');
   const rowOptions = {
     stateOf: ({ state }: HostRow) => state,
+    note: (line: HostRow) => privatePortText(metaOf(line))?.label ?? '',
     warning: summarizeWarnings,
     rightOverride: (line: HostRow) => (line.skipped === undefined ? undefined : `not registered: ${reasonOf(line)}`),
   };

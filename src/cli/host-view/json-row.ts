@@ -1,9 +1,11 @@
 /** Converts a host row to the data that `-format=json` prints. */
+import { readServiceMeta } from '../../lib/index.ts';
 import { type HostRow, stateName } from '../../views/index.ts';
-import { addressOf, nameOf, tagsOf } from './row-field-formatting.ts';
+import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
 
 export function toJsonRow(line: HostRow): object {
   const { container, port, state, since, checks, skipped } = line;
+  const { privateTo } = readServiceMeta(metaOf(line));
   return {
     container: container?.name ?? null,
     image: container?.image ?? null,
@@ -11,6 +13,7 @@ export function toJsonRow(line: HostRow): object {
     port,
     service: nameOf(line) || null,
     address: skipped === undefined ? addressOf(line) : null,
+    ...(privateTo && { privateTo }),
     tags: tagsOf(line),
     // A service without a check is reported as `passing`, because scripts expect that state for every discoverable
     // service. Scripts can recognize such a service by its empty `checks` list.

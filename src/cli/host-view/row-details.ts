@@ -26,8 +26,9 @@ import {
   describeVirtualAddress,
   connectionAdvice,
   portMappingOf,
+  privatePortText,
 } from '../../views/index.ts';
-import { addressOf, nameOf, reasonOf, styleOf } from './row-field-formatting.ts';
+import { addressOf, metaOf, nameOf, reasonOf, styleOf } from './row-field-formatting.ts';
 import { type Line, printable, styled, widthOf, wrapText } from './styled-text.ts';
 
 export interface RowDetailsOptions {
@@ -61,11 +62,11 @@ export function rowDetails(line: HostRow, options: RowDetailsOptions): readonly 
   const information = notes
     .filter((note) => !warnings.includes(note))
     .flatMap((note) => paragraph(asSentence(note), width));
-  return [warningLines, ...sections, information, privatePorts(line, width)].filter(({ length }) => length > 0);
+  return [warningLines, ...sections, information, unpublishedPorts(line, width)].filter(({ length }) => length > 0);
 }
 
 /** Lists the unpublished ports of a registered container, because the user may have published the wrong one. */
-function privatePorts({ container, isFirst, service, meta, port }: HostRow, width: number): Line[] {
+function unpublishedPorts({ container, isFirst, service, meta, port }: HostRow, width: number): Line[] {
   const ports = container?.skipped.filter(({ meant, set }) => meant && set.some(({ what }) => what === 'port')) ?? [];
   if (!isFirst || service === undefined || ports.length === 0) return [];
   const names = ports.map((each) => portText(each.port));
@@ -119,7 +120,8 @@ function registered(line: HostRow, options: RowDetailsOptions, width: number): S
   const advice = virtualAddresses && connectionAdvice(line, queryTarget);
   const names = [name, readServiceMeta(line.meta).baseName].map((each) => each?.toLowerCase());
   const addresses = (virtualAddresses ?? []).filter((each) => names.includes(each.service));
-  const connecting = [...(advice?.sentences ?? []), ...addresses.flatMap(describeVirtualAddress)];
+  const callers = privatePortText(metaOf(line))?.description ?? [];
+  const connecting = [callers, advice?.sentences ?? [], addresses.flatMap(describeVirtualAddress)].flat();
   const usage = [
     ...connecting.flatMap((text) => paragraph(text, width)),
     ...exampleQueries.map((each) => [styled(each)]),

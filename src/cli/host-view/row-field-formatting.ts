@@ -9,6 +9,9 @@ export const addressOf = ({ service, own: agentService }: HostRow): string =>
 export const tagsOf = ({ service, own: agentService }: HostRow): readonly string[] =>
   service?.tags ?? agentService?.Tags ?? [];
 
+export const metaOf = ({ meta, own: agentService }: HostRow): HostRow['meta'] =>
+  meta ?? agentService?.Meta ?? undefined;
+
 export const styleOf = (state: string): TextStyle | undefined =>
   state === 'critical' || state === 'warning' ? state : undefined;
 

@@ -44,6 +44,8 @@ export interface Columns<T> {
    * divider.
    */
   readonly secondLine?: (item: T) => string;
+  /** Returns a further line that is aligned like `secondLine`, or "" for none. */
+  readonly note?: (item: T) => string;
   /** Returns a warning that is shown in full width below the row, or "" for none. */
   readonly warning?: (item: T) => string;
 }
@@ -72,7 +74,7 @@ export function drawSplitTable<T>(
   renderOptions: RenderOptions,
 ): SplitTable {
   const { glyphs, width, range: [from, to] = [0, items.length] } = renderOptions;
-  const { left, right, tail, stateOf, rightOverride, secondLine, warning } = layout;
+  const { left, right, tail, stateOf, rightOverride, secondLine, note, warning } = layout;
   const columns = [...left, ...right];
   const overrides = items.map((item) => rightOverride?.(item));
   const texts = items.map((item) => columns.map(({ text }) => printable(text(item))));
@@ -110,10 +112,10 @@ export function drawSplitTable<T>(
     if (override !== undefined) return [row(before, 'none', [styled(override)])];
     const tailSpans = tail === undefined ? [] : [styled(tail.text(item), 'dim')];
     const line = row(before, state, [...rightSpans(texts[itemIndex]!, state), ...tailSpans]);
-    const extraLine = secondLine?.(item) ?? '';
-    if (extraLine === '') return [line];
+    const extraLines = [secondLine?.(item) ?? '', note?.(item) ?? ''].filter((text) => text !== '');
+    if (extraLines.length === 0) return [line];
     const indent = styled(' '.repeat(widths[left.length]! + gap));
-    return [line, row(leftSpans([]), 'none', [indent, styled(extraLine, 'dim')])];
+    return [line, ...extraLines.map((text) => row(leftSpans([]), 'none', [indent, styled(text, 'dim')]))];
   };
   const warningLines = (text = ''): Line[] =>
     text === '' ? [] : [row(leftSpans([]), 'none', [styled('warning', 'warning'), styled(`: ${text}`)])];

@@ -123,12 +123,18 @@ export function restartLoopFinding(
 }
 
 function registrationFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
-  const { name, state, skipped, warnings = [], requestedNames = [] } = container;
+  const { name, state, skipped, requestedNames = [] } = container;
   const mistake = skipped.find(({ meant }) => !meant);
   if (mistake !== undefined) {
     if (state === 'restarting') return restartLoopFinding(node, name, requestedNames, undefined, 0);
     return notRegisteredFinding(node, container, mistake);
   }
+  return misconfigurationFinding(node, container);
+}
+
+/** Returns undefined unless the registrator has a warning about the container. */
+export function misconfigurationFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
+  const { name, warnings = [], requestedNames = [] } = container;
   if (warnings.length === 0) return undefined;
   // A label may override a variable's name on purpose, so a missing name counts only with a warning about a name.
   const services = warnings.some(suggestsNameLabel) ? requestedNames : [];

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { consulServerTags } from '../../../src/gossip/index.ts';
 import { memberStatus } from '../../../src/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome, run } from '../../helpers/components/cli.ts';
+import { sampleResponses } from './host-sample.ts';
 
 const argv = ['doctor', '-metadata=never', '-advertise=10.0.0.1'];
 const env = { DOCKER_HOST: 'unix:///nonexistent/docker.sock' };
@@ -63,6 +64,24 @@ test('doctor asks for a token only if the agent has denied the request', async (
     (await doctor({ leader: { json: '' }, problems })).stdout;
   expect(await withoutLeader({ status: 403, text: 'Permission denied' })).toContain('pass a token');
   expect(await withoutLeader(disconnect)).not.toContain('pass a token');
+});
+
+test("doctor repeats the registrator's warning about a running container, and still succeeds", async () => {
+  const warnings = ['port 5432 is published, so it is not private'];
+  const containers = [
+    { name: 'db', warnings },
+    { name: 'old', warnings, ageMs: Infinity },
+  ];
+  const { self, ...host } = sampleResponses(containers);
+  const { exit, stdout } = await doctor({
+    ...Object.fromEntries(Object.entries(host).map(([name, json]) => [name, { json }])),
+    self: { json: { ...self, Config: { ...self.Config, Server: true } } },
+  });
+  expect(exit).toBe(0);
+  expect(stdout).toMatch(
+    /db on host-1 is misconfigured\. Port 5432 is published, so it is not private\.\n.*portolan ps db/,
+  );
+  expect(stdout).not.toContain('The container old');
 });
 
 test('doctor fails if the token file is missing', async () => {

@@ -49,6 +49,33 @@ describe("the agent's problems", () => {
   });
 });
 
+describe('a private port', () => {
+  const withNetworks = (networks: string) =>
+    sampleRoutes([{ name: 'db', services: [{ name: 'db', port: 56_000, containerPort: '5432' }] }], {
+      own: [{ ID: 'host-1:db:5432', Meta: { 'portolan-port': '5432/tcp', 'portolan-private-to': networks } }],
+    });
+
+  test.each(['80', '200'])('the table names its networks in a terminal with %s columns', async (COLUMNS) => {
+    const { exit, stdout } = await ps(withNetworks('shop_back'), [], { env: { COLUMNS } });
+    expect(stdout).toMatch(/192\.0\.2\.10:56000.*\n.* private to shop_back\n/);
+    expect(exit).toBe(0);
+  });
+
+  test.each([
+    ['shop_back', "the network shop_back. Containers on that network and the hosts' own programs may call it"],
+    ['a,b,c,d', "the networks a, b, c and d. Containers on these networks and the hosts' own programs may call it"],
+    ['host', "the hosts' own programs. They and containers on a host's network may call it"],
+  ])('the details say who may call a port that is private to %s', async (networks, text) => {
+    const { stdout } = await ps(withNetworks(networks), ['db']);
+    expect(stdout.replaceAll('\n', ' ')).toContain(`Port 5432 is private to ${text}, and only by name.`);
+  });
+
+  test('the JSON output lists its networks', async () => {
+    const { stdout } = await ps(withNetworks('a,b'), ['-format=json']);
+    expect(JSON.parse(stdout)).toMatchObject([{ service: 'db', privateTo: ['a', 'b'] }]);
+  });
+});
+
 describe('the host overview of ps', () => {
   test('ps shows a summary and a table that lists rows with problems first and then the newest rows', async () => {
     const { exit, stdout } = await ps(sample);

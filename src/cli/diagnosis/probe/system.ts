@@ -48,8 +48,8 @@ export interface ProbeSystem {
   resolve(name: string): Promise<Lookup>;
   /** Asks a DNS server for IPv4 addresses. The default is the system's own. */
   query(name: string, server?: Endpoint): Promise<Lookup>;
-  /** Opens a TCP connection and closes it without sending data. */
-  connect(endpoint: Endpoint): Promise<Attempt>;
+  /** Opens a TCP connection and closes it without sending data. A source port that is in use gives `no local port`. */
+  connect(endpoint: Endpoint, sourcePort?: number): Promise<Attempt>;
   isDatagramRefused(endpoint: Endpoint, bytes: number): Promise<boolean>;
   /** Returns "" for a missing file, and undefined if its permissions deny access. */
   readFile(path: string): Promise<string | undefined>;
@@ -86,11 +86,11 @@ export const nodeSystem: ProbeSystem = {
   interfaces: interfacesOnRoutes,
 };
 
-function tryConnection({ host, port }: Endpoint): Promise<Attempt> {
+function tryConnection({ host, port }: Endpoint, localPort?: number): Promise<Attempt> {
   if (!Number.isInteger(port) || port < 1 || port > portMax)
     return Promise.resolve({ host, port, result: 'unreachable' });
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: timeoutMs });
+    const socket = connect({ host, port, timeout: timeoutMs, ...(localPort !== undefined && { localPort }) });
     let source: string | undefined;
     const finish = (result: Connection, greeting?: string): void => {
       socket.destroy();
@@ -113,6 +113,7 @@ function tryConnection({ host, port }: Endpoint): Promise<Attempt> {
 function failureOf(code: string | undefined, host: string): Connection {
   if (code === 'ECONNRESET') return 'closed';
   if (code === 'ECONNREFUSED') return 'refused';
+  if (code === 'EADDRINUSE') return 'no local port';
   // For IPv6, this code usually means that the caller has no IPv6 address.
   return code === 'EADDRNOTAVAIL' && isIP(host) === 4 ? 'no local port' : 'unreachable';
 }

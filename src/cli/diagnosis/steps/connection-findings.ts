@@ -3,14 +3,19 @@ import { formatList, isNodeDown } from '../../../views/index.ts';
 import { isConnected, isRejected } from '../probe/call-probe.ts';
 import type { Attempt } from '../probe/system.ts';
 import { sharedNetworks } from '../trace/callers.ts';
+import { iccOption, isPrivate } from '../trace/private-access.ts';
 import { containerAt, publishedPortOf, type Target, type TracedInstance } from '../trace/targets.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import { describeAttempt, describeCaller, type Explanation, listUsableNames } from './explanation.ts';
 import { explainListeners } from './listener-findings.ts';
 import { callerBlock, hasKnownBlock, isolationOf, lostNetworkOf, overlapOf } from './path-findings.ts';
-
-/** The option of a bridge network that allows inter-container communication. */
-const iccOption = 'com.docker.network.bridge.enable_icc';
+import {
+  denialFinding,
+  directCallFinding,
+  invalidMarkHint,
+  markFinding,
+  untestedPrivateFinding,
+} from './private-port-findings.ts';
 
 const localPortsRemedy =
   "Make the caller's programs close or reuse their connections, or widen the caller's net.ipv4.ip_local_port_range.";
@@ -32,7 +37,15 @@ export function instanceFinding(traced: TracedInstance, trace: CallTrace, nowMs:
   const overlap = mayOverlap ? overlapOf(trace, Address, observed) : undefined;
   // The finding about the node explains an instance that is only the last resort.
   if (overlap !== undefined || !isUsed || isNodeDown(instance.Checks) || hasKnownBlock(trace, node)) return overlap;
-  if (isRejected(attempt)) return rejection(attempt, observed, target, nowMs);
+  // A host reaches its own private ports without a mark.
+  const needsMark = isPrivate(traced) && node !== trace.host?.name;
+  const ofMark = needsMark ? markFinding(traced, observed) : undefined;
+  if (ofMark !== undefined) return ofMark;
+  if (isRejected(attempt)) {
+    const finding = rejection(attempt, observed, target, nowMs);
+    const mayLackMark = needsMark && attempt.result === 'refused' && target.sockets?.error !== '';
+    return mayLackMark ? { ...finding, cause: finding.cause + invalidMarkHint } : finding;
+  }
   const code = 'instance_unreachable';
   if (attempt.result === 'no local port') return { code, cause: observed, remedy: localPortsRemedy };
   if (attempt.host === instance.Service.Address && attempt.host !== Address) {
@@ -54,6 +67,8 @@ export function connectionFinding(trace: CallTrace, failed: Attempt, nowMs: numb
   if (failed.result === 'no local port') return { code: 'caller_blocked', cause: observed, remedy: localPortsRemedy };
   const lostNetwork = lostNetworkOf(caller, observed);
   if (lostNetwork !== undefined) return lostNetwork;
+  const direct = directCallFinding(trace, failed, observed);
+  if (direct !== undefined) return direct;
   if (target.kind === 'cluster') return clusterFinding(trace, failed, observed);
   if (target.kind === 'neighbor') return neighborFinding(trace, failed, observed, nowMs);
   const elsewhere = otherAddress(trace, observed);
@@ -89,9 +104,15 @@ function clusterFinding(trace: CallTrace, failed: Attempt, observed: string): Ex
     return { code: 'unknown_port', cause, remedy };
   }
   const isolation = isolationOf(caller, true, observed);
+  const denial = denialFinding(trace, failed.port);
+  // A partial denial explains the failure only if nothing else does.
+  if (isolation === undefined && denial !== undefined && denial.severity !== 'warning') return denial;
   const isExplained =
     used.some(({ attempt }) => attempt && !isConnected(attempt)) || hasKnownBlock(trace, host?.name ?? '');
   if (isolation !== undefined || isExplained) return isolation;
+  if (denial !== undefined) return { ...denial, severity: 'critical', cause: `${observed} ${denial.cause}` };
+  const untested = isVirtual && hostAttempt === undefined ? untestedPrivateFinding(trace) : undefined;
+  if (untested !== undefined) return { ...untested, cause: `${observed} ${untested.cause}` };
   if (access !== undefined && (hostAttempt === undefined || isConnected(hostAttempt)))
     return callerBlock(trace, observed);
   const cause = `${describeAttempt('this host', hostAttempt ?? failed)} The instances accept direct connections, so the rules of the virtual address are probably missing, or a firewall or route on this host comes first.`;

@@ -91,6 +91,9 @@ export const mentions = ({ configuration }: LocalContainer, name: string): boole
 export const sharedNetworks = (a: LocalContainer, b: LocalContainer): readonly NetworkInspect[] =>
   a.networks.filter(({ Name }) => b.networks.some((other) => other.Name === Name));
 
+export const hasRoute = ({ networks }: LocalContainer): boolean =>
+  networks.some(({ Internal, Driver }) => Internal !== true && Driver === 'bridge');
+
 export const resolversOf = ({ owner }: LocalContainer): readonly string[] => owner.HostConfig?.Dns ?? [];
 
 interface CallerCriteria {
@@ -115,10 +118,9 @@ export function chooseCaller(containers: readonly LocalContainer[], criteria: Ca
       const isInstance = instanceIds.has(container.id);
       const isKnownCaller = !isInstance && mentions(container, name);
       const usesAgent = resolversOf(container).includes(agentResolver);
-      const hasRoute = container.networks.some(({ Internal, Driver }) => Internal !== true && Driver === 'bridge');
       const caller = { ...container, isKnownCaller };
       if (isKnownCaller) return { caller, rank: usesAgent ? 3 : 4 };
-      if (usesAgent && hasRoute && !isInstance) return { caller, rank: 2 };
+      if (usesAgent && hasRoute(container) && !isInstance) return { caller, rank: 2 };
       return { caller, rank: project === undefined ? 0 : 1 };
     });
   return ranked.filter(({ rank }) => rank > 0).sort((a, b) => b.rank - a.rank)[0]?.caller;

@@ -2,6 +2,7 @@
 import type { AgentClient } from '../../../api-client/index.ts';
 import {
   inRange,
+  isUnspecified,
   type ListeningSockets,
   messageOf,
   parseSocketTables,
@@ -11,10 +12,12 @@ import {
 } from '../../../lib/index.ts';
 import type { Member, NodeService, ReceivedHostReport } from '../../../model/index.ts';
 import { containerOfInstance, isNodeDown } from '../../../views/index.ts';
-import { dial, isRejected } from '../probe/call-probe.ts';
+import { dial, isConnected, isRejected } from '../probe/call-probe.ts';
+import { dialMarked } from '../probe/marked-connection.ts';
 import { type Attempt, connectionsMax, type ProbeSystem } from '../probe/system.ts';
 import type { LocalContainer } from './callers.ts';
 import type { ContainerAccess } from './container-path.ts';
+import { isPrivate } from './private-access.ts';
 import { containerPortOf, isConnectable, type SelectedInstance } from './select-instances.ts';
 
 /** The maximum number of instances whose sockets are read. An agent reads as many at once. */
@@ -33,12 +36,27 @@ export interface Target {
     | { readonly name: string; readonly image?: string; readonly startedAt: string | undefined }
     | undefined;
   readonly sockets?: ListeningSockets | undefined;
+  /** The service whose private port was dialed at its host's address. */
+  readonly privateService?: NodeService;
 }
+
+export const listensOnAllAddresses = ({ port, sockets }: Pick<Target, 'port' | 'sockets'>): boolean =>
+  sockets?.listeners.some((it) => it.protocol === 'tcp' && it.port === port && isUnspecified(it.address)) === true;
 
 export interface TracedInstance extends SelectedInstance {
   /** The connection from this host. Undefined if none was tried, as for a UDP port. */
   readonly attempt: Attempt | undefined;
+  /** After a marked connection to a private port has timed out, the same connection without the mark. */
+  readonly unmarkedAttempt: Attempt | undefined;
   readonly target: Target;
+}
+
+interface InstanceScope {
+  readonly reports: readonly ReceivedHostReport[];
+  /** Another datacenter. */
+  readonly dc: string | undefined;
+  /** Whether this host marks the command's connections to the name's private ports. */
+  readonly canMark: boolean;
 }
 
 async function askForSockets(agent: AgentClient, node: string, { ID, Meta }: NodeService): Promise<ListeningSockets> {
@@ -53,21 +71,36 @@ export function connectToEach(
   system: ProbeSystem,
   agent: AgentClient,
   instances: readonly SelectedInstance[],
-  { reports, dc }: { readonly reports: readonly ReceivedHostReport[]; readonly dc: string | undefined },
+  { reports, dc, canMark }: InstanceScope,
 ): Promise<readonly TracedInstance[]> {
   const hasUsed = instances.some(({ isUsed }) => isUsed);
   let reads = 0;
   const read = async (node: string, service: NodeService): Promise<ListeningSockets> =>
     dc === undefined ? await askForSockets(agent, node, service) : unreadSockets('it is in another datacenter');
+  const connect = async (each: SelectedInstance): Promise<Attempt | undefined> => {
+    if (!isPrivate(each)) return await dial(system, each.endpoint);
+    // Only the connections to an instance that gets calls are marked.
+    return canMark && each.isUsed ? await dialMarked(system, each.endpoint) : undefined;
+  };
   const trace = async (each: SelectedInstance, index: number): Promise<TracedInstance> => {
     const { Node, Service, Checks } = each.instance;
-    const attempt = index < connectionsMax && isConnectable(each) ? await dial(system, each.endpoint) : undefined;
-    const isRead = isRejected(attempt) && (each.isUsed || !hasUsed) && !isNodeDown(Checks) && reads++ < socketReadsMax;
-    const sockets = isRead ? await read(Node.Node, Service) : undefined;
+    const attempt = index < connectionsMax && isConnectable(each) ? await connect(each) : undefined;
+    const unmarkedAttempt =
+      isPrivate(each) && attempt?.result === 'timed out' ? await system.connect(each.endpoint) : undefined;
+    const mayReject = isRejected(attempt) || (isPrivate(each) && !each.isUsed && isConnectable(each));
+    const isRead = mayReject && (each.isUsed || !hasUsed) && !isNodeDown(Checks) && reads++ < socketReadsMax;
+    const found = { port: containerPortOf(Service), sockets: isRead ? await read(Node.Node, Service) : undefined };
+    // Without a refusal, the sockets matter only if they show a fault.
+    const sockets = attempt === undefined && listensOnAllAddresses(found) ? undefined : found.sockets;
     const report = reports.find(({ node }) => node === Node.Node);
     const container = containerOfInstance(Service, report);
     const name = container?.name ?? Service.ID;
-    return { ...each, attempt, target: { kind: 'cluster', name, port: containerPortOf(Service), container, sockets } };
+    return {
+      ...each,
+      attempt,
+      unmarkedAttempt,
+      target: { kind: 'cluster', name, port: found.port, container, sockets },
+    };
   };
   return Promise.all(instances.map(trace));
 }
@@ -91,6 +124,8 @@ interface Surroundings {
   readonly system: ProbeSystem;
   readonly agent: AgentClient;
   readonly members: readonly Member[];
+  /** The name of this host's node, if it is known. */
+  readonly localNode: string | undefined;
   /** Undefined if the call was made from the host. */
   readonly access: ContainerAccess | undefined;
   readonly caller: LocalContainer | undefined;
@@ -100,7 +135,7 @@ interface Surroundings {
 export async function examineTarget(
   address: string,
   attempt: Attempt | undefined,
-  { system, agent, members, access, caller }: Surroundings,
+  { system, agent, members, localNode, access, caller }: Surroundings,
 ): Promise<Target> {
   const [port, isRead] = [attempt?.port ?? 0, isRejected(attempt)];
   const inContainer = async (kind: Target['kind'], container: LocalContainer, own = port): Promise<Target> => {
@@ -113,9 +148,17 @@ export async function examineTarget(
   const neighbor = containerAt(address, access?.containers ?? []);
   if (neighbor !== undefined) return inContainer('neighbor', neighbor);
   const isOwn = system.interfaces().some((each) => each.address === address);
-  if (!isLoopback && !isOwn && access?.gateways.includes(address) !== true) {
-    const node = isRead ? members.find(({ Addr }) => Addr === address)?.Name : undefined;
-    if (node !== undefined) return serviceOnNode(agent, node, port);
+  const isLocal = isLoopback || isOwn || access?.gateways.includes(address) === true;
+  const isFromHost = access === undefined || caller?.owner.HostConfig?.NetworkMode === 'host';
+  // A host's own programs reach its private ports directly.
+  const ownNode = isFromHost ? undefined : localNode;
+  const node = isLocal ? ownNode : members.find(({ Addr }) => Addr === address)?.Name;
+  const hasFailed = attempt !== undefined && !isConnected(attempt);
+  const service = hasFailed && node !== undefined ? await serviceAtPort(agent, node, port) : undefined;
+  if (service !== undefined && readServiceMeta(service.Meta).privateTo !== undefined)
+    return { kind: isLocal ? 'host' : 'outside', name: service.Service, port, privateService: service };
+  if (!isLocal) {
+    if (isRead && node !== undefined) return serviceOnNode(agent, node, port, service);
     return { kind: 'outside', name: address, port, sockets: unreadSockets('it is outside of the cluster') };
   }
 
@@ -132,11 +175,19 @@ export async function examineTarget(
   return inContainer('host', publisher, publishedPortOf(publisher, port));
 }
 
-async function serviceOnNode(agent: AgentClient, node: string, port: number): Promise<Target> {
+async function serviceAtPort(agent: AgentClient, node: string, port: number): Promise<NodeService | undefined> {
   const listed = await agent
     .json<{ readonly Services: readonly NodeService[] | null } | null>('GET', `/v1/catalog/node-services/${node}`)
     .catch(() => null);
-  const service = listed?.Services?.find(({ Port }) => Port === port);
+  return listed?.Services?.find(({ Port }) => Port === port);
+}
+
+async function serviceOnNode(
+  agent: AgentClient,
+  node: string,
+  port: number,
+  service: NodeService | undefined,
+): Promise<Target> {
   if (service === undefined)
     return {
       kind: 'outside',

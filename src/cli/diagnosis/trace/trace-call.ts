@@ -10,7 +10,7 @@ import { explainDownNodes } from '../down-nodes.ts';
 import { isConnected, probeCall, type ProbeRequest, type ProbeResult } from '../probe/call-probe.ts';
 import { type Attempt, connectionsMax, type Lookup, type ProbeSystem } from '../probe/system.ts';
 import { type CalledName, isOutsideName, parseCalledName } from './called-name.ts';
-import { type Caller, chooseCaller, type LocalContainer, sharedNetworks } from './callers.ts';
+import { type Caller, chooseCaller, hasRoute, type LocalContainer, mentions, sharedNetworks } from './callers.ts';
 import {
   accessContainers,
   type ContainerAccess,
@@ -18,6 +18,7 @@ import {
   type TraceOptions,
   type Untested,
 } from './container-path.ts';
+import { admits, isPrivate } from './private-access.ts';
 import { askAgent, domainOf, firstLabelOf, type KnownName, readName } from './read-name.ts';
 import { isConnectable, portsOf } from './select-instances.ts';
 import { connectToEach, containerAt, examineTarget, type Target, type TracedInstance } from './targets.ts';
@@ -79,8 +80,11 @@ export async function traceCall(agent: AgentClient, text: string, options: Trace
   const down = cluster.nodes.filter(
     ({ Node, Checks }) => isNodeDown(Checks) && selected.some((it) => it.instance.Node.Node === Node),
   );
+  const isOnHostNetwork =
+    host !== undefined && isOnHostOf(host, system) && ('reason' in containers || containers.isOnHostNetwork);
+  const canMark = isOnHostNetwork && known.isVirtual && (known.agentLookup?.addresses.length ?? 0) > 0;
   const [instances, downNodes, test] = await Promise.all([
-    connectToEach(system, agent, selected, { reports: cluster.reports, dc }),
+    connectToEach(system, agent, selected, { reports: cluster.reports, dc, canMark }),
     explainDownNodes(system, down, members),
     'reason' in containers ? callFromHost(system, known, containers) : callFromContainer(system, known, containers),
   ]);
@@ -92,7 +96,7 @@ export async function traceCall(agent: AgentClient, text: string, options: Trace
   const target: Target =
     address === undefined || isClusterAddress(address, known, test)
       ? { kind: 'cluster', name, port: 0 }
-      : await examineTarget(address, attempt, { system, agent, members, access, caller });
+      : await examineTarget(address, attempt, { system, agent, members, localNode: host?.name, access, caller });
   const isUnexplained =
     attempt?.result !== 'connected' && instances.every((it) => !it.isUsed || it.attempt?.result === 'connected');
   const isCompared =
@@ -122,12 +126,15 @@ function requestFor(name: string, { called, dnsName, isVirtual, selected, fullNa
   const isUdp = called.scheme === 'udp' || (isFull && used.length > 0 && !used.some(isConnectable));
   const own = isVirtual ? portsOf(used.length > 0 ? used : selected).slice(0, portsMax) : [];
   const ports = called.port === undefined ? own : [called.port];
+  // A direct connection to a private port fails by design, so it is made only if the caller would make it too.
+  const isDirect = called.kind === 'service' || (host !== undefined && !isVirtual);
+  const direct = used.filter((it) => isConnectable(it) && (isDirect || !isPrivate(it)));
   return {
     name,
     // The port of a name such as `web:80` says nothing about the published port that its `.service` name needs.
     ports: isUdp || (isFull && !isVirtual && called.kind !== 'service') ? [] : ports,
     // A client that reads SRV records connects to the instances' own ports.
-    targets: (isUdp || !isFull ? [] : used.filter(isConnectable)).slice(0, connectionsMax).map((it) => it.endpoint),
+    targets: (isUdp || !isFull ? [] : direct).slice(0, connectionsMax).map((it) => it.endpoint),
     hosts: [],
     agentResolver: undefined,
     agentName: `consul.service.${domainOf(host)}`,
@@ -153,8 +160,20 @@ async function callFromContainer(system: ProbeSystem, known: KnownName, access: 
   const { project } = known.meaning;
   const instanceIds = new Set(cluster.instances.map(({ Service }) => readServiceMeta(Service.Meta).container));
   const wanted = isService(known) && project === undefined ? dnsName : called.host;
+  // A denial is intended, so the test uses a caller that every private instance admits.
+  const restricted = known.isVirtual ? selected.filter((it) => it.isUsed && isPrivate(it)) : [];
+  const isPermitted = (container: LocalContainer | undefined): boolean =>
+    restricted.every((it) => admits(it, container));
+  const candidates =
+    restricted.length === 0
+      ? containers
+      : containers.filter((it) => isPermitted(it) && (hasRoute(it) || mentions(it, wanted)));
   const caller =
-    named ?? chooseCaller(containers, { name: wanted, project, agentResolver: agentResolver!, instanceIds });
+    named ?? chooseCaller(candidates, { name: wanted, project, agentResolver: agentResolver!, instanceIds });
+  if (caller === undefined && !isPermitted(undefined)) {
+    const reason = 'no likely caller on this host is on a network of the private port';
+    return callFromHost(system, known, { reason, isExpected: false });
+  }
   const neighbors = containers.filter((it) => caller && it.id !== caller.id && sharedNetworks(caller, it).length > 0);
   // `doctor db` asks about the service. With a port or such a neighbor, the name comes from the caller's configuration.
   const isNeighbor = neighbors.some(({ dnsNames }) => dnsNames.includes(called.host.toLowerCase()));

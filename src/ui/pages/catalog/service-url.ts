@@ -38,12 +38,14 @@ function schemeOf({ Service, Checks }: Instance): string | undefined {
 }
 
 /**
- * Returns a URL, or `host:port` if the protocol is unknown. Returns undefined if the instances have no common port.
+ * Returns a URL, or `host:port` if the protocol is unknown. Returns undefined if the instances have no common port,
+ * or if one is private and so accepts no direct connection.
  * @param host The service's DNS name.
  */
 export function serviceUrl(host: string, instances: readonly Instance[]): string | undefined {
   const port = instances[0]?.Service.Port ?? 0;
   if (port === 0 || instances.some(({ Service }) => Service.Port !== port)) return undefined;
+  if (instances.some(({ Service }) => readServiceMeta(Service.Meta).privateTo !== undefined)) return undefined;
   const scheme = instances.map(schemeOf).find((each) => each !== undefined);
   if (scheme === undefined) return `${host}:${port}`;
   return `${scheme}://${host}:${port}${scheme.startsWith('http') ? '/' : ''}`;

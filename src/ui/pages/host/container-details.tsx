@@ -26,6 +26,7 @@ import { pageUrl } from '../../router.ts';
 import { CheckList } from '../catalog/check-list.tsx';
 import { HealthLabel } from '../catalog/health-cell.tsx';
 import { instanceUrl } from '../catalog/instance-accessors.ts';
+import { PermittedCallers } from '../catalog/private-ports.tsx';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { LogsButton } from './container-logs.tsx';
 import { flapWindowMs, type HostItem, serviceIdOf, serviceNameOf, tagsOf } from './host-items.ts';
@@ -80,6 +81,7 @@ export function ContainerDetails(props: {
         {!isRemote && logs}
         <a href={instanceUrl(name, node, serviceIdOf(line))}>Instance details and maintenance</a>
       </div>
+      <PermittedCallers services={[line.own ?? { Meta: line.meta ?? {} }]} heading="h3" />
       {line.checks.length > 0 && (
         <section>
           <h3>Health checks</h3>

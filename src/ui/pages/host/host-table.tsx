@@ -11,7 +11,6 @@ import {
   shortImage,
   summarizeWarnings,
 } from '../../../views/index.ts';
-import { CopyButton } from '../../components/copy-button.tsx';
 import { age } from '../../components/live-time.ts';
 import { nameWidthPx } from '../../components/name-width.ts';
 import { Row, SplitTable } from '../../components/split-table.tsx';
@@ -19,6 +18,7 @@ import { StatusIcon } from '../../components/status-icon.tsx';
 import { navigate, pageUrl } from '../../router.ts';
 import { removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
+import { DirectAddress } from '../catalog/private-ports.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { NoMatchRow, twoLineRowPx, VirtualRows, WideRow } from '../catalog/shared-row-components.tsx';
 import { TagSummary } from '../catalog/tags-and-metadata.tsx';
@@ -249,7 +249,9 @@ function ItemRow(props: ItemRowProps): JSX.Element {
       warning={isRemoved ? '' : summarizeWarnings(item)}
       third={
         <>
-          {address !== '' && <CopyButton text={hostPort(address, service?.port ?? own!.Port)} />}
+          {address !== '' && (
+            <DirectAddress address={hostPort(address, service?.port ?? own!.Port)} meta={item.meta ?? own?.Meta} />
+          )}
           {container !== undefined && port !== '' && <small>container port {port}</small>}
         </>
       }

@@ -35,6 +35,7 @@ import {
   instanceName,
   useInstances,
 } from '../catalog/instance-accessors.ts';
+import { DirectAddress, PermittedCallers } from '../catalog/private-ports.tsx';
 import { PairList, TagList } from '../catalog/tags-and-metadata.tsx';
 import { LogsButton } from '../host/container-logs.tsx';
 import { RemoteLogs } from '../host/remote-logs.tsx';
@@ -43,7 +44,7 @@ import { RemoteMaintenance } from './remote-drain-instructions.tsx';
 
 /** The metadata keys with which the registrator marks its services. */
 const ownershipKey =
-  /^(?:external-source|portolan-(?:engine|container|port|digest|network|project|base-name|short-name|cluster-port))$/;
+  /^(?:external-source|portolan-(?:engine|container|port|digest|network|project|base-name|short-name|cluster-port|private-to))$/;
 /** The length of a container ID as the Docker CLI displays it. */
 const shortIdLength = 12;
 
@@ -140,6 +141,7 @@ function Instance(props: {
             <h2>Registration</h2>
             <PairList pairs={registrationOf(instance, container?.image)} />
           </section>
+          <PermittedCallers services={[service]} heading="h2" />
           <section>
             <h2>Tags</h2>
             <TagList tags={service.Tags ?? []} />
@@ -217,8 +219,9 @@ function registrationOf(
   const name = containerNameOf(service);
   const { Passing = 1, Warning = 1 } = service.Weights ?? {};
   const { containerPort, protocol, clusterPort } = readServiceMeta(service.Meta);
+  const address = service.SocketPath || hostPort(addressOf(instance), service.Port);
   const pairs: readonly (readonly [string, JSX.Element | string | undefined])[] = [
-    ['Address', <CopyButton key="address" text={service.SocketPath || hostPort(addressOf(instance), service.Port)} />],
+    ['Address', <DirectAddress key="address" address={address} meta={service.Meta} />],
     ...Object.entries(service.TaggedAddresses ?? {})
       .filter(([, { Address, Port }]) => Address !== addressOf(instance) || Port !== service.Port)
       .map(([tag, { Address, Port }]) => [`Address (${tag})`, hostPort(Address, Port)] as const),

@@ -23,7 +23,6 @@ import {
   revokedHostFinding,
 } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
-import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty } from '../../components/data-states.tsx';
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
@@ -37,6 +36,7 @@ import { FindingList } from '../catalog/finding-list.tsx';
 import { removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import { OpenOnAgent } from '../catalog/open-on-agent.tsx';
+import { DirectAddress } from '../catalog/private-ports.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
 import { instanceName, instanceUrl } from '../catalog/instance-accessors.ts';
@@ -268,7 +268,7 @@ function InstanceRow(props: {
       health={health}
       third={
         <>
-          <CopyButton text={hostPort(service.Address || node.Address, service.Port)} />
+          <DirectAddress address={hostPort(service.Address || node.Address, service.Port)} meta={service.Meta} />
           <TagSummary tags={service.Tags ?? []} />
         </>
       }

@@ -22,13 +22,15 @@ export function ConnectByName(props: {
     props.instances.every(({ Service }) => readServiceMeta(Service.Meta).protocol === 'udp');
   if (data?.enabled !== true || virtualName === undefined || isUdp) return null;
   const lines = data.addresses.filter((each) => each.datacenter === datacenter.value).flatMap(describeVirtualAddress);
+  const isPrivate = props.instances.some(({ Service }) => readServiceMeta(Service.Meta).privateTo !== undefined);
+  const connection = isPrivate ? "permitted caller's connection" : 'connection';
   return (
     <section>
       <h2>Calls by name</h2>
       <div class="snip">
         <CopyButton text={virtualName} />
       </div>
-      <p class="muted">A connection to any TCP port of this name goes to a healthy instance.</p>
+      <p class="muted">A {connection} to any TCP port of this name goes to a healthy instance.</p>
       {lines.map((line) => (
         <p key={line} class="muted">
           {line}

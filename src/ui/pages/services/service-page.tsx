@@ -18,9 +18,9 @@ import {
   type DisplayedHealth,
   healthOf,
   isDiscoverable,
+  privatePortText,
   reportedChangeMs,
 } from '../../../views/index.ts';
-import { CopyButton } from '../../components/copy-button.tsx';
 import { Empty, Loading } from '../../components/data-states.tsx';
 import { age, clock, now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
@@ -35,6 +35,7 @@ import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
 import { addressOf, instanceName, instanceUrl, useInstances } from '../catalog/instance-accessors.ts';
+import { DirectAddress, PermittedCallers } from '../catalog/private-ports.tsx';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { ConnectByName } from './connect-by-name.tsx';
@@ -149,6 +150,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
         <InstanceTable instances={instances} />
       </div>
       <aside class="panel" aria-label={`Details of ${name}`}>
+        <PermittedCallers services={data.map((each) => each.Service)} heading="h2" />
         <ConnectByName name={name} instances={data} />
         <section>
           <h2>Query this service</h2>
@@ -208,6 +210,9 @@ function DnsRecords({ available }: { readonly available: readonly Instance[] }):
     <section>
       <h3>Current DNS records (returned in random order)</h3>
       <pre>{records.join('\n') || '(no healthy instances)'}</pre>
+      {available.some((each) => privatePortText(each.Service.Meta) !== undefined) && (
+        <p class="muted">A private port does not accept connections to the address and port of its record.</p>
+      )}
       {available.length > udpRecordsMax && (
         <p class="muted">
           and {available.length - udpRecordsMax} more. A UDP response contains up to {udpRecordsMax} records.
@@ -251,7 +256,7 @@ function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly
       note={`on ${node.Node}`}
       health={hasFailed ? { ...health, line: `${health.line} (since ${clock(since)})` } : health}
       detail={since === undefined ? '' : age(since)}
-      third={<CopyButton text={hostPort(addressOf(row.item), service.Port)} />}
+      third={<DirectAddress address={hostPort(addressOf(row.item), service.Port)} meta={service.Meta} />}
       last={
         <>
           <small title={image}>{shortImage(image)}</small>

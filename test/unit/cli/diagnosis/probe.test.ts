@@ -154,3 +154,11 @@ test.each([
   const attempt = await nodeSystem.connect({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
   expect(attempt).toMatchObject({ ...expected, source: '127.0.0.1' });
 });
+
+test('a real connection reports a source port that is in use', async () => {
+  const server = createServer();
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  expect(await nodeSystem.connect({ host: '127.0.0.1', port }, port)).toMatchObject({ result: 'no local port' });
+});

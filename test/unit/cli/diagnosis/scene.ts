@@ -5,7 +5,7 @@ import { diagnoseCall, probeCall } from '../../../../src/cli/diagnosis/index.ts'
 import type { Connection, Lookup, ProbeSystem } from '../../../../src/cli/diagnosis/probe/system.ts';
 import { toAnsi } from '../../../../src/cli/host-view/index.ts';
 import { EngineError, type HelperContainer, type ProblemCode, problemKinds } from '../../../../src/interfaces/index.ts';
-import { callMetaKeys, mayBelongTo, parseSocketTables } from '../../../../src/lib/index.ts';
+import { callMetaKeys, mayBelongTo, parseSocketTables, probeSourcePorts } from '../../../../src/lib/index.ts';
 import { reportAbout } from '../../../../src/model/index.ts';
 
 export const [virtual, resolver, clusterPort] = ['198.18.0.1', '172.17.0.1', '10.0.0.2:56000'];
@@ -147,6 +147,8 @@ export interface Scene {
   readonly names?: Readonly<Record<string, readonly string[]>>;
   /** The results of connections by `HOST:PORT`. The rest succeed, unless they go to a name without a working instance. */
   readonly fromHost?: Readonly<Record<string, Connection>>;
+  /** The same for the host's connections from one of `probeSourcePorts`. The default is `fromHost`. */
+  readonly marked?: Readonly<Record<string, Connection>>;
   readonly fromCaller?: Readonly<Record<string, Connection>>;
   readonly hostSystem?: Partial<ProbeSystem>;
   readonly callerSystem?: Partial<ProbeSystem>;
@@ -165,9 +167,13 @@ function systemsOf(scene: Scene, instances: NonNullable<Scene['instances']>, use
   const isHealthy = instances.some(({ Checks }) => Checks.every(({ Status }) => Status === 'passing'));
   const connect =
     (results: Scene['fromHost'], source: string): ProbeSystem['connect'] =>
-    async ({ host, port }) => {
-      const behindName = isHealthy ? scene.fromHost?.[clusterPort] : 'refused';
-      const result = results?.[`${host}:${port}`] ?? (host === virtual ? behindName : undefined) ?? 'connected';
+    async ({ host, port }, sourcePort = 0) => {
+      const behindName = isHealthy ? (scene.marked ?? scene.fromHost)?.[clusterPort] : 'refused';
+      const isMarked = sourcePort >= probeSourcePorts.first && sourcePort <= probeSourcePorts.last;
+      const result =
+        ((isMarked && scene.marked) || results)?.[`${host}:${port}`] ??
+        (host === virtual ? behindName : undefined) ??
+        'connected';
       return { host, port, result, source };
     };
   const resolve = async (name: string): Promise<Lookup> =>

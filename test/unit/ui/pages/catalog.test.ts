@@ -36,6 +36,7 @@ test.each<[string | undefined, Partial<NodeService>, string?]>([
   ['x:9000', { Port: 9000 }, 'HTTP GET http://10.0.0.1:9001/health: 200 OK'],
   ['http://x:9000/', { Port: 9000, Tags: ['traefik.http.routers.x.rule=Host(`x`)'] }],
   [undefined, { Port: 0 }],
+  [undefined, { Port: 56_000, Meta: { 'portolan-port': '5432/tcp', 'portolan-private-to': 'shop_back' } }],
 ])('the suggested URL is %s for %j', (url, service, Output = '') => {
   expect(serviceUrl('x', [{ Service: service as NodeService, Checks: [check({ Output })] }])).toBe(url);
 });

@@ -1,0 +1,145 @@
+/** Explains a call to a private port that is denied, is not made by name, or loses its mark between the hosts. */
+import { isLoopback, readServiceMeta } from '../../../lib/index.ts';
+import type { NodeService } from '../../../model/index.ts';
+import { count, formatFullList, formatList, privatePortText, virtualNameOf } from '../../../views/index.ts';
+import type { Attempt } from '../probe/system.ts';
+import { admits, iccOption, isPrivate, networkNamesOf, privateNetworksOf } from '../trace/private-access.ts';
+import { domainOf } from '../trace/read-name.ts';
+import { containerPortOf, portsOf } from '../trace/select-instances.ts';
+import { listensOnAllAddresses, type TracedInstance } from '../trace/targets.ts';
+import type { CallTrace } from '../trace/trace-call.ts';
+import { asWarning, type Explanation } from './explanation.ts';
+
+const firewallRemedy =
+  'connect the hosts with WireGuard, which hides the mark, or remove "/private" for an ordinary port';
+
+/** Returns the instances in use that deny the caller. A call from the host is never denied. */
+export function denyingInstances({ instances, isVirtual, access, caller }: CallTrace): readonly TracedInstance[] {
+  return isVirtual && access !== undefined ? instances.filter((it) => it.isUsed && !admits(it, caller)) : [];
+}
+
+/** Returns the instances in use behind one port of the name. A port that none of them has leads to all of them. */
+function instancesAt({ instances, isVirtual }: CallTrace, port: number | undefined): readonly TracedInstance[] {
+  const used = instances.filter(({ isUsed }) => isUsed);
+  const atPort = used.filter((it) => (isVirtual ? containerPortOf(it.instance.Service) : it.endpoint.port) === port);
+  return atPort.length > 0 ? atPort : used;
+}
+
+/** Names the missing network if the caller is denied. It is only a warning while an instance of the port admits it. */
+export function denialFinding(trace: CallTrace, port?: number): Explanation | undefined {
+  const { called, namedPorts, caller, access } = trace;
+  const reached = instancesAt(trace, port);
+  const denying = denyingInstances(trace).filter((it) => reached.includes(it));
+  if (denying.length === 0) return undefined;
+  const isPartial = denying.length < reached.length;
+  const ports = portsOf(denying).map(String);
+  const subject = isPartial
+    ? `${denying.length} of the ${count(reached.length, 'instance')} of ${called.service} ${denying.length === 1 ? 'is' : 'are'}`
+    : namedPorts.length > ports.length
+      ? `Port ${formatList(ports)} of ${called.service} is`
+      : `${called.service} is`;
+  const phrases = new Set(denying.map(({ instance }) => privatePortText(instance.Service.Meta)!.phrase));
+  const cause = `${subject} ${[...phrases].join(', or ')}. ${describeCallerNetworks(trace)}`;
+
+  const wanted = [...new Set(denying.flatMap((it) => privateNetworksOf(it)!))];
+  const local = access!.networks.filter(({ Name = '' }) => wanted.includes(Name));
+  const attach =
+    wanted.length === 0
+      ? `Attach both containers to a network without the option ${iccOption}=false`
+      : `Attach ${caller?.sharedNetworkOwner ?? 'it'} to ${wanted.join(' or ')}`;
+  // A container with only internal networks cannot have an ordinary cluster port.
+  const isInternal = local.length > 0 && local.length === wanted.length && local.every((it) => it.Internal === true);
+  const alternative = isInternal ? ', and keep a network that is not internal' : ', or remove "/private"';
+  const absent = wanted.length > 0 && local.length === 0 ? ' This host has no such network yet.' : '';
+  const finding = { code: 'caller_not_permitted', cause, remedy: `${attach}${alternative}.${absent}` } as const;
+  return isPartial ? asWarning(finding) : finding;
+}
+
+function describeCallerNetworks({ caller }: CallTrace): string {
+  const name = caller?.name ?? 'A new container';
+  const owner = caller?.sharedNetworkOwner;
+  const subject = owner === undefined ? name : `${name} uses the network of ${owner}, which`;
+  const networks = networkNamesOf(caller);
+  const withoutIcc = (caller?.networks ?? [])
+    .filter(({ Options }) => Options?.[iccOption] === 'false')
+    .map(({ Name }) => ` The network ${Name} has the option enable_icc=false, so it permits no calls.`);
+  const where = networks.length === 0 ? 'on no network' : `only on ${formatFullList(networks)}`;
+  return `${subject} is ${where}.${withoutIcc.join('')}`;
+}
+
+/** Explains a failed connection to a private port's registered address, as with a `.service` name. */
+export function directCallFinding(trace: CallTrace, failed: Attempt, observed: string): Explanation | undefined {
+  const { target, host } = trace;
+  const service = target.kind === 'cluster' ? privateServiceBehind(trace, failed) : target.privateService;
+  if (service === undefined) return undefined;
+  const { baseName, containerPort } = readServiceMeta(service.Meta);
+  const name = virtualNameOf(baseName ?? service.Service, { domain: domainOf(host) });
+  const byName = name === undefined ? 'its virtual name' : `${name}:${containerPort}`;
+  const advice =
+    host !== undefined && host.virtualAddresses === undefined
+      ? `Start this host's agent with -virtual-addresses and -container-dns, and call ${byName}.`
+      : `Call ${byName}.`;
+  return {
+    code: 'private_port_needs_name',
+    services: [service.Service],
+    cause: `${observed} ${service.Service} is ${privatePortText(service.Meta)!.phrase}. A private port accepts only calls by its virtual or short name, from its own datacenter.`,
+    remedy: `${advice} For a client that must connect directly, remove "/private".`,
+  };
+}
+
+function privateServiceBehind(trace: CallTrace, failed: Attempt): NodeService | undefined {
+  if (trace.isVirtual) return undefined;
+  const reached = instancesAt(trace, failed.port).filter(({ endpoint }) => endpoint.host === failed.host);
+  return reached.every(isPrivate) ? reached[0]?.instance.Service : undefined;
+}
+
+/** Explains why this host's marked connection to a private port of another host fails, if the mark may be the cause. */
+export function markFinding(traced: TracedInstance, observed: string): Explanation | undefined {
+  const { attempt, unmarkedAttempt, instance, target } = traced;
+  const node = instance.Node.Node;
+  const mark = "Its port is private, so this host marks the SYN in the packet's acknowledgement number.";
+  if (attempt?.result === 'timed out' && unmarkedAttempt?.result === 'refused') {
+    return {
+      code: 'marked_syn_dropped',
+      cause: `${observed} ${mark} A connection without the mark is refused at once, so the port of ${node} is reachable. Either a firewall between the hosts drops the marked SYN, or a rule in the chain DOCKER-USER on ${node} drops it on its way to the container.`,
+      remedy: `If that chain has such a rule, as with ufw-docker, allow the container's port ${target.port} from this host there. Otherwise ${firewallRemedy}.`,
+    };
+  }
+  const evidence = attempt?.result === 'refused' ? evidenceOfListener(traced) : undefined;
+  if (evidence === undefined) return undefined;
+  return {
+    code: 'marked_syn_refused',
+    cause: `${observed} ${evidence} ${mark} ${node} refuses a SYN without a valid mark. A firewall between the hosts may alter the mark or reject the port, this host's agent may be version 0.4.0 or earlier, or the two agents may have different gossip keys.`,
+    remedy: `Upgrade this host's agent, compare the keys with "portolan keyring -list", and allow TCP port ${attempt!.port} from this host. If a firewall alters the mark, ${firewallRemedy}.`,
+  };
+}
+
+/** Returns a sentence that shows that the program accepts connections, or undefined if nothing does. */
+function evidenceOfListener({ target, instance: { Service, Checks } }: TracedInstance): string | undefined {
+  const { name, port, sockets } = target;
+  if (listensOnAllAddresses(target)) return `${name} listens on port ${port} of all its addresses.`;
+  // The sockets are newer than the result of a check.
+  const mayListen =
+    sockets?.error !== '' || sockets.listeners.some((it) => it.port === port && !isLoopback(it.address));
+  const isPassing = Checks.some((it) => it.ServiceID === Service.ID && it.Type === 'tcp' && it.Status === 'passing');
+  return mayListen && isPassing ? 'Its TCP check passes.' : undefined;
+}
+
+/** Names the other cause of a refusal, for a private port whose sockets are unknown. It has a leading space. */
+export const invalidMarkHint =
+  ' Its port is private, so a firewall that alters the marked SYN, an agent of version 0.4.0 on this host or a different gossip key also causes a refusal.';
+
+/** Reports the private ports to which this command could not connect itself. */
+export function untestedPrivateFinding(trace: CallTrace): Explanation | undefined {
+  const { instances, called, host } = trace;
+  if (!instances.some((it) => it.isUsed && isPrivate(it) && it.attempt === undefined)) return undefined;
+  const why =
+    host === undefined
+      ? 'the token lacks agent:read'
+      : "this command does not run in the network of the agent's host, or cannot query its DNS server";
+  return {
+    code: 'caller_not_tested',
+    cause: `The private instances of ${called.service} were not tested directly, because ${why}.`,
+    remedy: "Run the command in the agent's container on the caller's host, with a token that has agent:read.",
+  };
+}
