@@ -27,12 +27,15 @@ export interface BroadcastQueueOptions {
   readonly memberCount: () => number;
   /** The maximum queue length. On overflow, the messages with the most transmissions are dropped, oldest first. */
   readonly lengthMax: number;
+  /** Called for each queued message. It must wake the gossip ticker, which sleeps while all queues are empty. */
+  readonly onQueued: () => void;
 }
 
 export class BroadcastQueue {
   readonly #retransmitMultiplier: number;
   readonly #memberCount: () => number;
   readonly #lengthMax: number;
+  readonly #onQueued: () => void;
   /**
    * `#tiers[n]` lists the entries that have been sent `n` times. Each tier is sorted longest first, then newest first.
    */
@@ -45,6 +48,7 @@ export class BroadcastQueue {
     this.#retransmitMultiplier = options.retransmitMultiplier;
     this.#memberCount = options.memberCount;
     this.#lengthMax = options.lengthMax;
+    this.#onQueued = options.onQueued;
   }
 
   get length(): number {
@@ -65,6 +69,7 @@ export class BroadcastQueue {
     if (name !== undefined) this.#named.set(name, entry);
     this.#insert(entry);
     if (this.#length > this.#lengthMax) this.prune(this.#lengthMax);
+    this.#onQueued();
   }
 
   /**

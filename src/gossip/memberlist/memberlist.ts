@@ -64,11 +64,14 @@ class MemberlistNode implements Memberlist {
   readonly #pushPull: PushPull;
   readonly #streams: StreamService;
   readonly #handoff: IncomingMessageQueue<{ readonly type: number; readonly body: Uint8Array }>;
-  readonly #tickers: readonly Ticker[];
+  readonly #gossipTicker: Ticker;
+  readonly #pushPullTicker: Ticker;
   /** Callbacks that reject the pending operations at shutdown. */
   readonly #pendingRejections = new Set<(error: Error) => void>();
   #socket: DatagramSocket | undefined;
   #listener: StreamListener | undefined;
+  /** Whether the last gossip tick sent a message, or a message or a peer has been added since. */
+  #mayHaveGossip = false;
   #isShutDown = false;
 
   constructor(options: MemberlistOptions) {
@@ -95,6 +98,7 @@ class MemberlistNode implements Memberlist {
       sendToAccuser: ({ address, port, protocol }, message) =>
         this.#send({ address, port }, [message], protocol.max >= featureVersion.crc),
       onPeerAdded: () => this.#wakeTickers(),
+      onBroadcastQueued: () => this.wakeGossip(),
       clock,
       random,
       logger,
@@ -134,17 +138,17 @@ class MemberlistNode implements Memberlist {
       ({ type, body }, sender) => this.#handleQueued(type, body, sender),
       () => metrics.count(['memberlist', 'handoff', 'dropped']),
     );
-    const every = (intervalMs: () => number, tick: () => void): Ticker =>
-      new Ticker(clock, random, { intervalMs, tick, isNeeded: () => !this.#transitions.table.isAlone });
-    const gossip = every(
-      () => profile.gossipIntervalMs,
-      () => this.#gossip(),
-    );
-    const pushPull = every(
-      () => pushPullScaledMs(profile.pushPullIntervalMs, this.numRecords),
-      () => this.#startPushPull(),
-    );
-    this.#tickers = profile.pushPullIntervalMs > 0 ? [gossip, pushPull] : [gossip];
+    const { table } = this.#transitions;
+    this.#gossipTicker = new Ticker(clock, random, {
+      intervalMs: () => profile.gossipIntervalMs,
+      isNeeded: () => !table.isAlone && this.#mayHaveGossip,
+      tick: () => this.#gossip(),
+    });
+    this.#pushPullTicker = new Ticker(clock, random, {
+      intervalMs: () => pushPullScaledMs(profile.pushPullIntervalMs, this.numRecords),
+      isNeeded: () => !table.isAlone,
+      tick: () => this.#startPushPull(),
+    });
   }
 
   get name(): string {
@@ -212,7 +216,13 @@ class MemberlistNode implements Memberlist {
   /** Starts the probe, gossip and push/pull tickers. They are idle while the local member has no peers. */
   #wakeTickers(): void {
     this.#prober.wake();
-    for (const ticker of this.#tickers) ticker.wake();
+    this.wakeGossip();
+    this.#pushPullTicker.wake();
+  }
+
+  wakeGossip(): void {
+    this.#mayHaveGossip = true;
+    if (!this.#transitions.table.isAlone) this.#gossipTicker.wake();
   }
 
   async join(addresses: readonly string[]): Promise<JoinResult> {
@@ -270,7 +280,8 @@ class MemberlistNode implements Memberlist {
     if (this.#isShutDown) return;
     this.#isShutDown = true;
     this.#prober.stop();
-    for (const ticker of this.#tickers) ticker.stop();
+    this.#gossipTicker.stop();
+    this.#pushPullTicker.stop();
     this.#transitions.stop();
     this.#acks.clear();
     this.#handoff.clear();
@@ -446,9 +457,11 @@ class MemberlistNode implements Memberlist {
       record !== this.#transitions.self &&
       (record.isPresent ||
         (record.member.state === 'dead' && nowMs - record.stateChangedMs <= profile.gossipToTheDeadMs));
+    this.#mayHaveGossip = false;
     for (const { member } of this.#transitions.table.choose(profile.gossipNodes, isTarget)) {
       const messages = this.#takeBroadcasts(crcHeaderBytes);
       if (messages.length === 0) return;
+      this.#mayHaveGossip = true;
       this.#send({ address: member.address, port: member.port }, messages, member.protocol.max >= featureVersion.crc);
     }
   }

@@ -85,6 +85,7 @@ export class StateTransitions {
     readonly sendToAccuser: (accuser: MemberlistMember, message: Uint8Array) => void;
     /** Called for each remote member that is added to the table. */
     readonly onPeerAdded: () => void;
+    readonly onBroadcastQueued: () => void;
   }) {
     this.#selfName = options.name;
     this.#sendToAccuser = options.sendToAccuser;
@@ -100,6 +101,7 @@ export class StateTransitions {
       retransmitMultiplier: options.profile.retransmitMultiplier,
       memberCount: () => this.table.size,
       lengthMax: broadcastsMax,
+      onQueued: options.onBroadcastQueued,
     });
   }
 

@@ -58,7 +58,7 @@ export interface MemberlistDelegate {
   notifyMessage(message: Uint8Array): void;
   /**
    * Returns non-empty user messages for an outgoing packet. Their total size, with `overhead` bytes per message, must
-   * be at most `limit`.
+   * be at most `limit`. The delegate calls {@link Memberlist.wakeGossip} whenever it has a new message.
    */
   broadcasts(overhead: number, limit: number): readonly Uint8Array[];
   /** Returns the delegate's state for a push/pull exchange, or no bytes if it has none. */
@@ -154,6 +154,8 @@ export interface Memberlist {
   /** The number of membership messages in the broadcast queue, which indicates how busy the pool is. */
   readonly queuedBroadcasts: number;
 
+  /** Resumes the gossip ticker, which sleeps from the first tick that has nothing to send. */
+  wakeGossip(): void;
   /** Binds the sockets and starts the node. @throws Error if binding fails or the options are invalid. */
   start(): Promise<void>;
   /**

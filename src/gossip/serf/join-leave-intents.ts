@@ -34,10 +34,12 @@ export class JoinLeaveIntents {
     readonly table: MemberTable;
     /** How long to wait for a broadcast to be transmitted. */
     readonly broadcastTimeoutMs: number;
+    /** Called whenever the Lamport clock of the intents advances. */
+    readonly onTimeAdvanced: () => void;
     readonly clock: Clock;
     readonly logger: Logger;
   }) {
-    this.lamport = new LamportClock(options.clock);
+    this.lamport = new LamportClock(options.clock, options.onTimeAdvanced);
     this.queue = new BroadcastQueue(options.queue);
     this.#self = options.self;
     this.#memberlist = options.memberlist;

@@ -18,10 +18,12 @@ export function lamportTimeMax(clock: Clock): number {
 
 export class LamportClock {
   readonly #clock: Clock;
+  readonly #onAdvanced: (() => void) | undefined;
   #time = 1;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, onAdvanced?: () => void) {
     this.#clock = clock;
+    this.#onAdvanced = onAdvanced;
   }
 
   /** The time that the next message carries. */
@@ -31,7 +33,9 @@ export class LamportClock {
 
   /** Returns the current time and increments the clock. */
   increment(): number {
-    return this.#time++;
+    const time = this.#time++;
+    this.#onAdvanced?.();
+    return time;
   }
 
   /**
@@ -42,6 +46,7 @@ export class LamportClock {
     if (time < this.#time) return true;
     if (time > lamportTimeMax(this.#clock)) return false;
     this.#time = time + 1;
+    this.#onAdvanced?.();
     return true;
   }
 }

@@ -257,6 +257,7 @@ class SerfNode implements Serf {
       retransmitMultiplier: options.profile.retransmitMultiplier,
       memberCount: () => this.#table.size,
       lengthMax: queueLengthMax,
+      onQueued: () => this.#memberlist.wakeGossip(),
     };
     this.#intents = new JoinLeaveIntents({
       self: nodeName,
@@ -264,6 +265,7 @@ class SerfNode implements Serf {
       memberlist: this.#memberlist,
       table: this.#table,
       broadcastTimeoutMs: settings.broadcastTimeoutMs,
+      onTimeAdvanced: () => this.#snapshot?.memberTimeAdvanced(),
       clock,
       logger,
     });
@@ -343,7 +345,6 @@ class SerfNode implements Serf {
     this.#every('reap', reapIntervalMs, () => this.#table.reap());
     this.#every('reconnect', reconnectIntervalMs, () => void this.#reconnect());
     this.#every('queues', queueCheckIntervalMs, () => this.#checkQueues());
-    this.#snapshot?.start();
     if (previous.size > 0) void this.#rejoin(previous);
   }
 

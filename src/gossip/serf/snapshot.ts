@@ -7,8 +7,8 @@
 import type { AppendFile, Clock, Logger, Timer } from '../../interfaces/index.ts';
 import { lamportTimeMax } from './lamport-clock.ts';
 
-/** The interval at which the Lamport clock of join and leave messages is written to the file, in ms. */
-const clockIntervalMs = 500;
+/** The Lamport clock of join and leave messages is written this many ms after a change, so that a burst adds one line. */
+const clockDelayMs = 500;
 /**
  * The file is compacted when it is larger than `compactBytesMin` and also larger than `compactBytesPerMember` times the
  * number of alive members.
@@ -88,6 +88,7 @@ export class Snapshot {
   /** The file size in UTF-16 code units, which approximates bytes. */
   #size: number;
   #leaving = false;
+  #isStopped = false;
   #timer: Timer | undefined;
 
   /** @param options.text The current content of the file. */
@@ -114,9 +115,11 @@ export class Snapshot {
     if (options.text !== '' && !options.text.endsWith('\n')) this.#compact();
   }
 
-  start(): void {
-    this.#timer = this.#clock.after(clockIntervalMs, () => {
-      this.start();
+  /** Call this whenever the value of `memberClock` has changed. */
+  memberTimeAdvanced(): void {
+    if (this.#isStopped) return;
+    this.#timer ??= this.#clock.after(clockDelayMs, () => {
+      this.#timer = undefined;
       this.#recordMemberTime();
     });
   }
@@ -159,6 +162,7 @@ export class Snapshot {
   }
 
   async stop(): Promise<void> {
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#recordMemberTime();
     await this.#file.close().catch(this.#report);

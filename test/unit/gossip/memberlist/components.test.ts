@@ -85,7 +85,7 @@ describe('formulas', () => {
 
 describe('the broadcast queue', () => {
   const queueOf = (n: number, lengthMax = 1_000): BroadcastQueue =>
-    new BroadcastQueue({ retransmitMultiplier: 1, memberCount: () => n, lengthMax });
+    new BroadcastQueue({ retransmitMultiplier: 1, memberCount: () => n, lengthMax, onQueued: () => {} });
   const text = (length: number, letter: string): Uint8Array => Buffer.from(letter.repeat(length));
   const letters = (messages: readonly Uint8Array[]): string[] =>
     messages.map((message) => String.fromCharCode(message[0]!));

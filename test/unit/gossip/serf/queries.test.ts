@@ -58,7 +58,7 @@ function setUp(others = 3) {
   for (let i = 0; i < others; i++) table.joined(node(`n${i}`, i + 2));
   const queries = new Queries({
     self: 'self',
-    queue: { retransmitMultiplier: 1, memberCount: () => 1, lengthMax: 100 },
+    queue: { retransmitMultiplier: 1, memberCount: () => 1, lengthMax: 100, onQueued: () => {} },
     memberlist,
     table,
     clock,

@@ -71,8 +71,11 @@ describe('writing a snapshot', () => {
       rejoinAfterLeave,
       memberClock: () => memberTime,
     });
-    snapshot.start();
-    return { clock, file, snapshot, setMemberTime: (time: number) => (memberTime = time) };
+    const setMemberTime = (time: number): void => {
+      memberTime = time;
+      snapshot.memberTimeAdvanced();
+    };
+    return { clock, file, snapshot, setMemberTime };
   }
 
   test('writing a snapshot appends a line for each change', async () => {

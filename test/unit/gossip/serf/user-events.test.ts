@@ -5,7 +5,7 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 test('a recent event and its queued broadcast do not keep the buffers alive that they were part of', () => {
   const events = new UserEvents({
-    queue: { retransmitMultiplier: 4, memberCount: () => 3, lengthMax: 10 },
+    queue: { retransmitMultiplier: 4, memberCount: () => 3, lengthMax: 10, onQueued: () => {} },
     bytesMax: 512,
     clock: new VirtualClock(),
     metrics: silentMetrics,
