@@ -998,7 +998,9 @@ export class RaftCore {
       const through = Math.min(last, prevIndex + this.#timing.appendEntriesMax);
       follower.inFlight++;
       follower.nextIndex = through + 1;
-      follower.scheduleKeepalive(this.#nowMs, this.#timing.commitTimeoutMs, this.#random);
+      const isIdle = Math.min(follower.matchIndex, this.#commitIndex) === last;
+      if (isIdle) follower.scheduleIdleKeepalive(this.#nowMs, this.#timing.commitTimeoutMs);
+      else follower.scheduleKeepalive(this.#nowMs, this.#timing.commitTimeoutMs, this.#random);
       this.#send(
         follower.id,
         follower.address,

@@ -118,6 +118,16 @@ export class Follower {
     this.keepaliveDueMs = nowMs + randomTimeout(commitTimeoutMs, random);
   }
 
+  /**
+   * Schedules the keepalive of a follower that has everything. It is still needed, because it bounds the age of stale
+   * reads and the last contact that autopilot judges. The interval is the mean of the random one, and all followers share
+   * its due times, so that an idle leader wakes up once for all of them.
+   */
+  scheduleIdleKeepalive(nowMs: number, commitTimeoutMs: number): void {
+    const intervalMs = 1.5 * commitTimeoutMs;
+    this.keepaliveDueMs = (Math.floor(nowMs / intervalMs) + 1) * intervalMs;
+  }
+
   scheduleHeartbeat(nowMs: number, heartbeatTimeoutMs: number, random: Random): void {
     this.heartbeatDueMs = nowMs + randomTimeout(heartbeatTimeoutMs / 10, random);
   }

@@ -146,6 +146,9 @@ class ClientConnection {
   /** A response consists of two msgpack values. This holds the first one, the error text. */
   #error: Uint8Array | undefined;
   #timer: Timer | undefined;
+  #timerDueMs = Number.POSITIVE_INFINITY;
+  /** The time of the last response, in monotonic ms. */
+  #respondedMs = 0;
   #drained: (() => void) | undefined;
   #closeReason: Error | undefined;
 
@@ -158,7 +161,7 @@ class ClientConnection {
     return new Promise((resolve, reject) => {
       const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
       this.#calls.push({ rpc: message.rpc, deadlineMs, resolve, reject });
-      if (this.#calls.length === 1) this.#resetTimer();
+      this.#watchDeadline();
       this.#write(encodeRequest(message));
     });
   }
@@ -232,7 +235,8 @@ class ClientConnection {
     this.#error = undefined;
     const call = this.#calls.shift();
     if (call === undefined) throw new Error('received a response that matches no request');
-    if (this.#calls.length === 0) this.#resetTimer();
+    this.#respondedMs = this.#options.clock.monotonicMs();
+    this.#watchDeadline();
     try {
       call.resolve(decodeReply(call.rpc, error, value));
     } catch (failure) {
@@ -240,22 +244,31 @@ class ClientConnection {
     }
   }
 
-  /** Sets the timer to the deadline of the oldest request, or to the idle timeout if there is none. */
-  #resetTimer(): void {
+  /**
+   * Enforces the deadline of the oldest request, or the idle timeout if there is none. A timer that is due earlier is
+   * kept and checks again, because replacing it twice for each request would take CPU time.
+   */
+  #watchDeadline(): void {
     const { clock } = this.#options;
+    const dueMs = this.#deadlineMs;
+    if (dueMs >= this.#timerDueMs) return;
     this.#timer?.cancel();
-    const oldest = this.#calls[0];
-    const dueMs = oldest?.deadlineMs ?? clock.monotonicMs() + idleMs;
+    this.#timerDueMs = dueMs;
     this.#timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
-      const now = this.#calls[0];
-      if (now === undefined || now.deadlineMs <= clock.monotonicMs()) this.#disconnect(new Error('i/o timeout'));
-      else this.#resetTimer();
+      this.#timerDueMs = Number.POSITIVE_INFINITY;
+      if (this.#deadlineMs <= clock.monotonicMs()) this.#disconnect(new Error('i/o timeout'));
+      else this.#watchDeadline();
     });
+  }
+
+  get #deadlineMs(): number {
+    return this.#calls[0]?.deadlineMs ?? this.#respondedMs + idleMs;
   }
 
   /** Closes the connection and rejects its pending requests. The next request dials again. */
   #disconnect(error: Error): void {
     this.#timer?.cancel();
+    this.#timerDueMs = Number.POSITIVE_INFINITY;
     const calls = this.#calls;
     this.#calls = [];
     this.#unsent = [];

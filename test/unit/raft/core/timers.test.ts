@@ -66,6 +66,24 @@ describe('a leader', () => {
     expect(server.sentTo('b', 'heartbeat')).toHaveLength(1);
   });
 
+  test('sends the keepalives of all followers that have everything together, every 75 ms', () => {
+    const server = new DrivenCore().lead('b');
+    server.advance(10);
+    server.acknowledge('c');
+    const sentMs: Record<string, number[]> = { b: [], c: [] };
+    for (const endMs = server.nowMs + 1000; server.nowMs < endMs; server.wait()) {
+      for (const [peer, times] of Object.entries(sentMs)) {
+        if (server.sentTo(peer, 'heartbeat').length > 0) server.respond(peer, 'heartbeat');
+        if (server.sentTo(peer, 'appendEntries').length === 0) continue;
+        server.respond(peer, 'appendEntries');
+        times.push(server.nowMs);
+      }
+    }
+    const last = sentMs['b']!.slice(-10);
+    expect(last).toEqual(Array.from({ length: 10 }, (_, at) => last[0]! + 75 * at));
+    expect(sentMs['c']!.slice(-10)).toEqual(last);
+  });
+
   test('sends one request and one heartbeat to a silent follower, and wakes up only to check its lease', () => {
     const server = leaderOfB();
     server.propose();

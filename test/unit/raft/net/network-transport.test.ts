@@ -174,6 +174,28 @@ describe('requests', () => {
     await client.close();
   });
 
+  test('a request on a used connection gets its own ten seconds, and an idle connection closes after thirty', async () => {
+    let isResponding = true;
+    const { client, clock, dialled, settle } = connected(() =>
+      isResponding ? Promise.resolve(appended(0)) : new Promise(() => {}),
+    );
+    const callAndWait = async (openMs: number): Promise<readonly boolean[]> => {
+      client.call(peer, append(0)).catch(() => {});
+      await settle();
+      await clock.advance(openMs - 1);
+      const wasClosed = dialled.at(-1)!.closed;
+      await clock.advance(1);
+      return [wasClosed, dialled.at(-1)!.closed];
+    };
+    expect(await callAndWait(30_000)).toEqual([false, true]);
+    for (const idleMs of [4_000, 12_000]) {
+      isResponding = true;
+      expect(await callAndWait(idleMs)).toEqual([false, false]);
+      isResponding = false;
+      expect(await callAndWait(10_000)).toEqual([false, true]);
+    }
+  });
+
   test('requests fail together when the connection breaks', async () => {
     const { client, dialled, settle } = connected(() => new Promise(() => {}));
     const calls = [client.call(peer, append(0)), client.call(peer, append(1))];
