@@ -48,7 +48,26 @@ services:
       # Container DNS forwards to the host's resolvers. Docker's copy of this file does not follow changes.
       - /etc/resolv.conf:/host/etc/resolv.conf:ro
       - data:/portolan/data
-    healthcheck: { interval: 30s } # Each check starts a process through Docker, which takes CPU time.
+    # The agent is probed every 30 s. Docker needs much more CPU time to start a check than a probe takes, and with a
+    # longer interval, Docker 20.10 would report a starting agent late. So if the previous check of this Docker daemon
+    # has passed, a check repeats the probe ten times, and ends at the first failure. Any other check probes once.
+    healthcheck:
+      test:
+        - CMD-SHELL
+        - |
+          probes=1 passed=/dev/shm/health-check-passed daemon=/host/run/docker.pid
+          [ -e $$daemon ] && [ $$passed -nt $$daemon ] && probes=10
+          rm -f $$passed
+          while output=$$(timeout 30 portolan health 2>&1); do
+            probes=$$((probes - 1))
+            [ $$probes = 0 ] && { touch $$passed; echo "$$output"; exit 0; }
+            sleep 30
+          done
+          echo "$${output:-The agent did not respond within 30 seconds}"
+          exit 1
+      interval: 30s
+      timeout: 10m
+      start_period: 30s
     labels:
       SERVICE_IGNORE: "true"
     logging:
