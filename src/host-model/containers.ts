@@ -34,8 +34,8 @@ export interface HostContainer {
   readonly run: string;
   readonly startedAtMs: number;
   readonly project: string | undefined;
-  /** The container's IPv4 address on each of its networks, by the network's name. */
-  readonly networks: ReadonlyMap<string, string>;
+  /** The container's IPv4 address and hardware address on each of its networks, by the network's name. */
+  readonly networks: ReadonlyMap<string, { readonly address: string; readonly hardwareAddress: string }>;
   /** The generation of the host's interfaces before the inspection. */
   readonly generation: number;
 }
@@ -86,13 +86,14 @@ export class HostContainers {
     const miss = this.#misses.get(address);
     if (owner() || (miss?.generation === generation && clock.monotonicMs() < miss.untilMs)) return owner();
     const last = this.byAddress.get(address);
-    if (last !== undefined) await waitAtMost(clock, lastOwnerWaitMs, this.#verify(last.engine, last.id));
+    if (last !== undefined) await waitAtMost(clock, lastOwnerWaitMs, this.verify(last.engine, last.id));
     let onFound!: () => void;
     const found = new Promise<void>((resolve) => (onFound = resolve));
+    const hasAddress = (addresses: readonly string[]): boolean => addresses.includes(address);
     let searches: readonly Promise<void>[] = [];
     for (const pauseMs of searchPausesMs) {
       if (owner()) return owner();
-      searches = engines.map((engine) => this.#search(engine, address).then(() => owner() && onFound()));
+      searches = engines.map((engine) => this.#search(engine, hasAddress).then(() => owner() && onFound()));
       // An engine that fails matters only if no other has the container.
       const foundOrFailed = Promise.any(searches).then(() => found);
       await Promise.race([foundOrFailed, waitAtMost(clock, pauseMs, found)]).catch(() => Promise.all(searches));
@@ -103,15 +104,21 @@ export class HostContainers {
     return owner();
   }
 
-  /** The list may still show a container that has released its address. An inspection waits until such a change is complete. */
-  async #search(engine: DockerEngine, address: string): Promise<void> {
-    if (this.foreignEngines.has(engine) || (await engine.remoteAddress?.()) !== undefined) return;
-    const listed = await this.#request(engine, 'list', (signal) => engine.listContainers({ all: false }, signal));
-    const candidates = listed.filter((each) => endpointsOf(each).some(({ IPAddress }) => IPAddress === address));
-    await Promise.all(candidates.map(({ Id }) => this.#verify(engine, Id)));
+  /** Inspects all containers that have several networks. @throws Error if an engine does not respond. */
+  async findWithSeveralNetworks(): Promise<void> {
+    await Promise.all(this.#deps.engines.map((engine) => this.#search(engine, (addresses) => addresses.length > 1)));
   }
 
-  async #verify(engine: DockerEngine, id: string): Promise<void> {
+  /** The list may still show a container that has released its address. An inspection waits until such a change is complete. */
+  async #search(engine: DockerEngine, isWanted: (addresses: readonly string[]) => boolean): Promise<void> {
+    if (this.foreignEngines.has(engine) || (await engine.remoteAddress?.()) !== undefined) return;
+    const listed = await this.#request(engine, 'list', (signal) => engine.listContainers({ all: false }, signal));
+    const candidates = listed.filter((each) => isWanted(endpointsOf(each).map(({ IPAddress }) => IPAddress)));
+    await Promise.all(candidates.map(({ Id }) => this.verify(engine, Id)));
+  }
+
+  /** Inspects a container again, unless that is already in progress. @throws Error if the engine does not respond. */
+  async verify(engine: DockerEngine, id: string): Promise<void> {
     const inspection = this.#request(engine, id, (signal) => this.inspect(engine, id, signal));
     await inspection.catch((error: unknown) => {
       if (!isUnknownContainer(error)) throw error;
@@ -142,7 +149,12 @@ export class HostContainers {
       run: runOf(inspect),
       startedAtMs: Date.parse(State?.StartedAt ?? '') || 0,
       project: (containerLabels.some((label) => label in labels) && labels[projectLabel]) || undefined,
-      networks: new Map(endpoints.map(({ network, IPAddress }) => [network, IPAddress])),
+      networks: new Map(
+        endpoints.map(({ network, IPAddress, MacAddress = '' }) => [
+          network,
+          { address: IPAddress, hardwareAddress: MacAddress.toLowerCase() },
+        ]),
+      ),
     };
     // An overlay network has no gateway, and its addresses may be those of a bridge too.
     const addresses = endpoints.filter(({ Gateway }) => Gateway !== '').map(({ IPAddress }) => IPAddress);
@@ -162,5 +174,5 @@ export const runOf = ({ Id, State }: ContainerInspect): string => `${Id} ${State
 
 const endpointsOf = ({ NetworkSettings }: ContainerInspect | ContainerSummary) =>
   Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([network, endpoint]) =>
-    endpoint?.IPAddress ? { network, IPAddress: endpoint.IPAddress, Gateway: endpoint.Gateway } : [],
+    endpoint?.IPAddress ? { ...endpoint, network, IPAddress: endpoint.IPAddress } : [],
   );

@@ -65,6 +65,7 @@ export class HostModel {
       onOwner: (address, owner) => {
         this.#revision++;
         if (owner !== undefined) this.registrations.onOwner(address, owner.run);
+        notify({ kind: 'containers', serviceIds: [] });
       },
     });
     this.registrations = new Registrations(options.scannedEngines, this.containers, notify);

@@ -1,4 +1,4 @@
-export { runOf } from './containers.ts';
+export { type HostContainer, runOf } from './containers.ts';
 export { HostModel, type HostSnapshot } from './host-model.ts';
-export { defaultBridges } from './networks.ts';
-export { isValidPort, unknownRun } from './registrations.ts';
+export { allowsNeighbors, defaultBridges } from './networks.ts';
+export { isHardwareAddress, isValidPort, unknownRun } from './registrations.ts';

@@ -22,6 +22,11 @@ export interface HostInterfacesOptions {
   readonly interfaces: () => readonly InterfaceAddress[];
 }
 
+interface Link {
+  readonly index: string;
+  readonly generation: number;
+}
+
 export class HostInterfaces {
   /** It increases whenever an interface appears, and at each read if the indexes are unknown. */
   generation = 0;
@@ -34,7 +39,7 @@ export class HostInterfaces {
   readonly #onChange: () => void;
   /** Whether the host still has each address that it has ever had. */
   readonly #addresses = new Map<string, boolean>();
-  #indexes = { text: '', all: new Set<string>(), readAtMs: -Infinity };
+  #indexes = { text: '', all: new Map<string, Link>(), readAtMs: -Infinity };
   #routesText = '';
   #readAtMs = -Infinity;
 
@@ -53,6 +58,15 @@ export class HostInterfaces {
     return this.#addresses.has(address);
   }
 
+  /**
+   * Returns the generation in which an interface has appeared, or undefined if it is missing. Podman uses its names again,
+   * so an observation of an earlier generation may belong to another interface.
+   */
+  generationOf(name: string): number | undefined {
+    const { all } = this.#indexes;
+    return all.size === 0 ? 0 : all.get(name)?.generation;
+  }
+
   /** @param need is `indexes` if the generation must be exact, and `addresses` if the caller misses an address. */
   refresh(need?: 'indexes' | 'addresses'): void {
     const { clock, readNetFile, interfaces } = this.#options;
@@ -62,11 +76,12 @@ export class HostInterfaces {
     const hasNewIndex = (need === 'indexes' || nowMs - this.#indexes.readAtMs >= currentMs) && this.#readIndexes();
     const text = isDue || hasNewIndex ? readNetFile('route') : this.#routesText;
     const hasSameRoutes = text === this.#routesText;
-    if (!isDue && hasSameRoutes) return;
+    const isRecreated = hasNewIndex && this.routed.some(({ name }) => this.generationOf(name) === this.generation);
+    if (!isDue && hasSameRoutes && !isRecreated) return;
     this.#readAtMs = nowMs;
     // The interface of each container has a link-local address.
     const connected = interfaces().filter(({ address }) => !address.startsWith('fe80:'));
-    if (hasSameRoutes && isDeepStrictEqual(connected, this.connected)) return;
+    if (hasSameRoutes && !isRecreated && isDeepStrictEqual(connected, this.connected)) return;
     if (!hasSameRoutes) this.routes = parseRoutes((this.#routesText = text));
     this.connected = connected;
     this.routed = addressesOnRoutes(this.routes, readNetFile('fib_trie'));
@@ -78,9 +93,14 @@ export class HostInterfaces {
   /** Unlike `/sys`, this file follows the network namespace. It lists the interfaces that are up. */
   #readIndexes(): boolean {
     const [known, text] = [this.#indexes, this.#options.readNetFile('igmp')];
-    const all = text === known.text ? known.all : new Set(text.match(/^\d+/gm));
-    const hasNewIndex = all.size === 0 || (all !== known.all && [...all].some((index) => !known.all.has(index)));
-    if (hasNewIndex) this.generation++;
+    const next = this.generation + 1;
+    const linkOf = ([, index = '', name = '']: RegExpExecArray): [string, Link] => {
+      const link = known.all.get(name);
+      return [name, link?.index === index ? link : { index, generation: next }];
+    };
+    const all = text === known.text ? known.all : new Map([...text.matchAll(/^(\d+)\s+([^\s:]+)/gm)].map(linkOf));
+    const hasNewIndex = all.size === 0 || (all !== known.all && [...all.values()].some((it) => it.generation === next));
+    if (hasNewIndex) this.generation = next;
     this.#indexes = { text, all, readAtMs: this.#options.clock.monotonicMs() };
     return hasNewIndex;
   }

@@ -27,7 +27,20 @@ export interface ContainerBridge {
   readonly subnets: readonly Cidr[];
   /** Whether the network was created with `--internal`. It is undefined until the engine has told. */
   readonly isInternal: boolean | undefined;
+  /** The name of its network, if that is known and lets its containers connect to each other. */
+  readonly network: string | undefined;
 }
+
+interface Listing {
+  readonly startedAtMs: number;
+  /** The generation of the interfaces at that time. */
+  readonly generation: number;
+  readonly all: readonly NetworkInspect[];
+}
+
+/** Returns whether a network's containers may connect to each other. Go's syntax for false applies. */
+export const allowsNeighbors = (network: NetworkInspect | undefined): boolean =>
+  !/^(0|f|false)$/i.test(network?.Options?.['com.docker.network.bridge.enable_icc'] ?? '');
 
 export interface HostNetworksOptions {
   readonly clock: Clock;
@@ -45,13 +58,14 @@ export class HostNetworks {
   readonly #options: HostNetworksOptions;
   readonly #interfaces: HostInterfaces;
   readonly #onChange: () => void;
-  readonly #listed = new Map<DockerEngine, { readonly startedAtMs: number; readonly all: readonly NetworkInspect[] }>();
+  readonly #listed = new Map<DockerEngine, Listing>();
   #listing = { startedAtMs: -Infinity, done: Promise.resolve() };
   /** The generation of the interfaces at the start of the last listing, if that has failed. */
   #failedGeneration: number | undefined;
   #routed: readonly string[] = [];
   #newAddressAtMs = -Infinity;
-  #restored: readonly string[] = [];
+  #restored: ReadonlyMap<string, string | undefined> = new Map();
+  #restoredGeneration = 0;
 
   constructor(options: HostNetworksOptions, interfaces: HostInterfaces, onChange: () => void) {
     this.#options = options;
@@ -91,9 +105,19 @@ export class HostNetworks {
     return this.#failedGeneration === this.#interfaces.generation ? decide() : listing.then(() => decide());
   }
 
-  /** Adds the bridges in the table of an earlier process. They count until every engine has listed its networks. */
-  restore(bridges: readonly string[]): void {
+  /** Returns whether the containers of a network may connect to each other, as far as that is known. */
+  allowsNeighbors(name: string): boolean {
+    return [...this.#listed.values()].every(({ all }) => all.every((it) => it.Name !== name || allowsNeighbors(it)));
+  }
+
+  /**
+   * Adds the bridges in the table of an earlier process. They count until every engine has listed its networks.
+   * @param bridges the name of each bridge's network, if it is known.
+   */
+  restore(bridges: ReadonlyMap<string, string | undefined>): void {
+    this.#interfaces.refresh('indexes');
     this.#restored = bridges;
+    this.#restoredGeneration = this.#interfaces.generation;
     this.update();
   }
 
@@ -102,7 +126,7 @@ export class HostNetworks {
     const { clock, extraInterfaces } = this.#options;
     const { routed } = this.#interfaces;
     const known = new Set(this.#routed);
-    this.#routed = routed.map(({ name, address }) => `${name} ${address}`);
+    this.#routed = routed.map(({ name, address }) => `${name} ${address} ${this.#interfaces.generationOf(name)}`);
     if (this.#routed.some((each) => !known.has(each))) this.#newAddressAtMs = clock.monotonicMs();
     const names = [...defaultBridges, ...extraInterfaces];
     this.gateway = names.flatMap((name) => routed.filter((each) => each.name === name))[0]?.address;
@@ -125,15 +149,24 @@ export class HostNetworks {
     }
     const networks = new Map(listed.map((network) => [deviceOf(network, subnets), network]));
     const uplinks = routes.filter(({ destination }) => destination.prefixLength === 0).map(({ device }) => device);
-    const restored = this.#listed.size < this.#options.engines.length ? this.#restored : [];
+    const restored = this.#listed.size < this.#options.engines.length ? this.#restored : undefined;
     return [...subnets].flatMap(([name, subnets]): ContainerBridge[] => {
-      if (external.includes(name)) return [{ name, subnets, isInternal: false }];
+      const network = this.#networkOf(name, networks.get(name), restored?.get(name));
+      if (external.includes(name)) return [{ name, subnets, isInternal: false, network }];
       // A network can be put on the bridge of the host's LAN, whose other machines must not count as containers.
       if (uplinks.includes(name)) return [];
       const isInternal = networks.get(name)?.Internal === true;
-      if (networks.has(name) || restored.includes(name)) return [{ name, subnets, isInternal }];
-      return dockerBridge.test(name) ? [{ name, subnets, isInternal: undefined }] : [];
+      if (networks.has(name) || restored?.has(name) === true) return [{ name, subnets, isInternal, network }];
+      return dockerBridge.test(name) ? [{ name, subnets, isInternal: undefined, network }] : [];
     });
+  }
+
+  /** A bridge that is newer than the listing may have the name and the subnet of a network that was removed. */
+  #networkOf(bridge: string, listed: NetworkInspect | undefined, restored: string | undefined): string | undefined {
+    const generation = this.#interfaces.generationOf(bridge) ?? 0;
+    if (listed === undefined) return generation <= this.#restoredGeneration ? restored : undefined;
+    const listing = [...this.#listed.values()].find(({ all }) => all.includes(listed))!;
+    return generation <= listing.generation && allowsNeighbors(listed) ? listed.Name : undefined;
   }
 
   /** Callers share a listing that has just started. An older one may lack a network that they have seen in use. */
@@ -145,7 +178,7 @@ export class HostNetworks {
       const request = async (signal: AbortSignal) => (await engine.listNetworks?.(signal)) ?? [];
       const all = await withProbeTimeout(clock, listTimeoutMs, new AbortController().signal, request);
       if (startedAtMs < (this.#listed.get(engine)?.startedAtMs ?? -Infinity)) return;
-      this.#listed.set(engine, { startedAtMs, all });
+      this.#listed.set(engine, { startedAtMs, generation, all });
       this.update();
     };
     const done = Promise.allSettled(engines.map(list)).then((results) => {

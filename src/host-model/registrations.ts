@@ -11,7 +11,7 @@ import type { HostContainers } from './containers.ts';
 export const unknownRun = '';
 
 export interface HostChange {
-  readonly kind: 'networks' | 'ports' | 'confirmations';
+  readonly kind: 'networks' | 'containers' | 'ports' | 'confirmations';
   readonly serviceIds: readonly string[];
 }
 
@@ -134,13 +134,17 @@ export class Registrations {
   }
 }
 
+export const isHardwareAddress = (text: string): boolean => /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(text);
+
 /** Returns whether a port may be written to the table. The values come from an engine or from the disk. */
-export function isValidPort({ address, port, hardwareAddress, clusterPort, publishedOn }: ContainerPort): boolean {
+export function isValidPort(containerPort: ContainerPort): boolean {
+  const { address, port, hardwareAddress, clusterPort, publishedOn, privateTo } = containerPort;
   const isPort = (number: number): boolean => Number.isInteger(number) && number >= 1 && number <= portMax;
   return (
     isIPv4(address) &&
     isPort(port) &&
-    /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(hardwareAddress) &&
+    isHardwareAddress(hardwareAddress) &&
+    (privateTo === undefined || (Array.isArray(privateTo) && publishedOn === undefined)) &&
     (clusterPort === undefined || (isPort(clusterPort) && (publishedOn === undefined || isIPv4(publishedOn))))
   );
 }

@@ -21,6 +21,10 @@ export interface ContainerPort {
   readonly clusterPort: number | undefined;
   /** The service's address on this host if the container publishes the port, and otherwise undefined. */
   readonly publishedOn: string | undefined;
+  /** The networks whose containers may connect, if the port is private. */
+  readonly privateTo?: readonly string[] | undefined;
+  /** Whether the container has only internal networks. Only a private port can be there. */
+  readonly isOnInternalNetwork?: boolean | undefined;
 }
 
 export interface ClusterPortTable {

@@ -17,3 +17,9 @@ export interface DatagramNetwork {
    */
   bind(at: SocketAddress, onPacket: (packet: Uint8Array, from: SocketAddress) => void): Promise<DatagramSocket>;
 }
+
+/** Finds out what the host's packet filter does with outgoing datagrams. */
+export interface LoopbackProbe {
+  /** Sends a datagram of each size from a loopback address to itself. It never rejects. */
+  send(address: string, sizes: readonly number[]): Promise<readonly ('sent' | 'dropped' | 'failed')[]>;
+}

@@ -1,6 +1,6 @@
 export type { AppendFile } from './append-file.ts';
 export { type Clock, sleep, type Timer } from './clock.ts';
-export type { DatagramNetwork, DatagramSocket } from './datagram.ts';
+export type { DatagramNetwork, DatagramSocket, LoopbackProbe } from './datagram.ts';
 export type * from './docker-engine.ts';
 export { EngineError, isUnknownContainer } from './docker-engine.ts';
 export type { FileStore } from './file-store.ts';

@@ -2,7 +2,8 @@
 import { stat } from 'node:fs/promises';
 import { release } from 'node:os';
 import type { DnsSockets } from '../dns/index.ts';
-import type { DatagramNetwork, StreamNetwork } from '../interfaces/index.ts';
+import type { DatagramNetwork, LoopbackProbe, StreamNetwork } from '../interfaces/index.ts';
+import { UdpLoopbackProbe } from './net/loopback-probe.ts';
 import { readNetFile } from './net/no-carrier-interfaces.ts';
 import { TcpNetwork } from './net/tcp-network.ts';
 import { UdpNetwork } from './net/udp-network.ts';
@@ -11,6 +12,7 @@ export interface HostPlatform {
   readonly kernelRelease: string;
   readonly streams: StreamNetwork;
   readonly datagrams: DatagramNetwork;
+  readonly loopbackProbe: LoopbackProbe;
   /** Replaces the sockets of container DNS in simulations. */
   readonly dnsSockets?: DnsSockets;
   readonly readNetFile: typeof readNetFile;
@@ -23,6 +25,7 @@ export function createHostPlatform(): HostPlatform {
     kernelRelease: release(),
     streams: new TcpNetwork(),
     datagrams: new UdpNetwork(),
+    loopbackProbe: new UdpLoopbackProbe(),
     readNetFile,
     modifiedAtMs: async (path) => (await stat(path).catch(() => undefined))?.mtimeMs,
   };

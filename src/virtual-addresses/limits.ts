@@ -11,6 +11,7 @@ type Subject =
   | 'docker-filter'
   | 'docker-rules'
   | 'bridge-ports'
+  | 'private-callers'
   | 'routing'
   | 'missing-route'
   | 'protected-networks'

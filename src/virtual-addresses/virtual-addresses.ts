@@ -88,6 +88,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       realNetworks: () => this.#rules.part.realNetworks.map(({ destination }) => destination),
       containersSettled: () => this.#rules.derived(),
       isLocalAddress: (address) => this.#isLocalAddress(address),
+      onPrivateNetworks: (address, networks) => this.#rules.privateCalls.setName(address, networks),
       onNodes: (name, failed, alive) =>
         this.#deadHosts.report(name, name.entry.name.datacenter === options.datacenter, failed, alive),
     });
@@ -150,10 +151,14 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     return this.#names.addressOf(name);
   }
 
-  /** Returns a promise if the table does not serve the client's network yet. It rejects if the table cannot do so. */
+  /** Returns a promise if the table does not serve the client yet. It rejects if the table cannot serve the client's network. */
   prepareFor(client: string): Promise<void> | undefined {
     const bridge = this.#options.host.networks.bridgeOf(client);
-    return this.#isStarted && bridge !== undefined ? this.#rules.bridgeApplied(bridge.name) : undefined;
+    if (!this.#isStarted || bridge === undefined) return undefined;
+    const waits = [this.#rules.bridgeApplied(bridge.name), this.#rules.privateCalls.prepareFor(client)];
+    return waits.every((wait) => wait === undefined)
+      ? undefined
+      : Promise.all(waits.flatMap((wait) => wait ?? [])).then(() => undefined);
   }
 
   /** Makes the resolvers of containers wait for the next agent, instead of failing at its closed port. */
@@ -252,19 +257,22 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     if (isUsed || this.#kernel.needsRepair) await this.#kernel.repair();
     await this.#rules.update();
     await this.#routing.update(isUsed);
-    if (!this.#kernel.needsRepair) await this.#observeCalls();
+    if (!this.#kernel.needsRepair) await this.#observeCalls(isUsed && this.#kernel.isQuiet);
   }
 
-  async #observeCalls(): Promise<void> {
+  /** @param isQuiet whether the kernel is known to remember no call. One more reading then ends the last reports. */
+  async #observeCalls(isQuiet: boolean): Promise<void> {
     const { clock, logger } = this.#options;
     const nowMs = clock.monotonicMs();
     const state = this.#names.size === 0 ? 'unused' : 'usual';
-    if (nowMs - this.#failedCallsAtMs >= failedCallsIntervalMs[this.#failedCalls.hasReports ? 'reported' : state]) {
+    const isDue =
+      nowMs - this.#failedCallsAtMs >= failedCallsIntervalMs[this.#failedCalls.hasReports ? 'reported' : state];
+    if (isDue && (!isQuiet || this.#failedCalls.hasSeenCalls)) {
       this.#failedCallsAtMs = nowMs;
-      const wasCalled = await this.#failedCalls.update(this.#names.all).catch((error: unknown) => {
+      await this.#failedCalls.update(this.#names.all).catch((error: unknown) => {
         logger.debug('cannot read the failed calls', { error });
       });
-      if (wasCalled === true) this.#wasCalledSinceCount = true;
+      this.#wasCalledSinceCount ||= this.#failedCalls.hasSeenCalls;
     }
     if (nowMs - this.#countedAtMs < countIntervalMs[this.#wasCalledSinceCount ? 'busy' : 'idle']) return;
     this.#countedAtMs = nowMs;

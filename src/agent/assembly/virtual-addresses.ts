@@ -38,6 +38,7 @@ export function assembleVirtualAddresses(
     permissions: role.permissions,
     memberCount: () => membership.memberCount,
     hasOnlyPortolanServers: () => hasOnlyPortolanServers(membership),
+    gossipKeys: membership.lanKeys,
     members: () => membership.members({ wan: false }),
     ownInstances: role.ownInstances,
     localServices: () => [...local.state.services.values()].map(({ service }) => service),

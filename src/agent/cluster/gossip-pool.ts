@@ -59,7 +59,13 @@ export interface PoolIdentity {
   readonly advertisePort: number;
 }
 
-export type PoolHooks = Pick<SerfOptions, 'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict'>;
+export interface PoolHooks extends Pick<
+  SerfOptions,
+  'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict'
+> {
+  /** Receives the keys at the start and after each change, which is confirmed only when it has resolved. */
+  readonly onKeys?: (keys: readonly Uint8Array[]) => Promise<void>;
+}
 
 /**
  * Creates the Serf instance for the LAN or WAN pool. The instance binds no port until its `start` method is called.
@@ -69,7 +75,7 @@ export async function createGossipPool(
   kind: PoolKind,
   config: Config,
   identity: PoolIdentity,
-  hooks: PoolHooks,
+  { onKeys, ...hooks }: PoolHooks,
   deps: GossipDeps,
 ): Promise<Serf> {
   const { addresses, gossip } = config;
@@ -81,6 +87,10 @@ export async function createGossipPool(
     files: gossip.disableKeyringFile ? undefined : deps.files,
     logger,
   });
+  await onKeys?.(keys?.keyring.keys ?? []);
+  const saveKeyring = async (changed: readonly Uint8Array[]): Promise<void> => {
+    await Promise.all([keys?.save(changed), onKeys?.(changed)]);
+  };
   const onEvent = (event: SerfEvent): void => {
     if (event.type === 'member-join' && event.members.some(({ Name }) => Name !== identity.name)) {
       keys
@@ -101,7 +111,7 @@ export async function createGossipPool(
       ...consulSettings,
       reconnectTimeoutMs: isLan ? config.reconnectTimeoutMs : config.reconnectTimeoutWanMs,
     },
-    ...(keys === undefined ? {} : { keyring: keys.keyring, saveKeyring: keys.save }),
+    ...(keys === undefined ? {} : { keyring: keys.keyring, saveKeyring }),
     verifyIncoming: gossip.verifyIncoming,
     verifyOutgoing: gossip.verifyOutgoing,
     allowedNetworks: isLan ? addresses.serfLanAllowedCidrs : addresses.serfWanAllowedCidrs,

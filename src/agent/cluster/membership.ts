@@ -36,6 +36,7 @@ import {
   CallError,
 } from '../../model/index.ts';
 import type { KeyringOperation } from '../../server/index.ts';
+import { GossipKeys } from './gossip-keys.ts';
 import { createGossipPool, type GossipDeps, type PoolHooks, type PoolKind } from './gossip-pool.ts';
 import type { DuplicateNodeIdGuard } from './duplicate-node-id-guard.ts';
 
@@ -79,6 +80,7 @@ export class Membership {
   readonly wan: Serf | undefined;
   /** Whether the LAN pool accepts only encrypted messages. */
   readonly requiresKey: boolean;
+  readonly lanKeys: GossipKeys;
   readonly #lanTags: Readonly<Record<string, string>>;
   readonly #datacenter: string;
   readonly #isServer: boolean;
@@ -89,7 +91,7 @@ export class Membership {
   #flooding = false;
 
   private constructor(
-    pools: { lan: Serf; wan: Serf | undefined; lanTags: Readonly<Record<string, string>> },
+    pools: { lan: Serf; wan: Serf | undefined; lanTags: Readonly<Record<string, string>>; lanKeys: GossipKeys },
     config: Config,
     nodeIdGuard: DuplicateNodeIdGuard,
     deps: GossipDeps,
@@ -98,6 +100,7 @@ export class Membership {
     this.lan = pools.lan;
     this.wan = pools.wan;
     this.requiresKey = config.gossip.verifyIncoming && pools.lan.stats['encrypted'] === 'true';
+    this.lanKeys = pools.lanKeys;
     this.#lanTags = pools.lanTags;
     this.#datacenter = config.datacenter;
     this.#isServer = config.server.enabled;
@@ -143,7 +146,9 @@ export class Membership {
     const localNode = { nodeName, nodeId, datacenter, segment: '' };
     const logger = deps.logger;
     const { nodeIdGuard } = hooks;
+    const lanKeys = new GossipKeys();
     const lanHooks: PoolHooks = {
+      onKeys: (keys) => lanKeys.replace(keys),
       validateMerge: (members) => {
         nodeIdGuard.inspect(members);
         return validateLanMerge(localNode, members);
@@ -184,7 +189,12 @@ export class Membership {
           deps,
         )
       : undefined;
-    const membership: Membership = new Membership({ lan, wan, lanTags: tags('lan') }, config, nodeIdGuard, deps);
+    const membership: Membership = new Membership(
+      { lan, wan, lanTags: tags('lan'), lanKeys },
+      config,
+      nodeIdGuard,
+      deps,
+    );
     return membership;
   }
 

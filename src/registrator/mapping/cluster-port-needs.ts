@@ -38,6 +38,6 @@ function identityOf({ definition: { name, tags, meta }, translation }: DesiredSe
   const { baseName, project, shortName } = callMetaKeys;
   const names = [name, ...[baseName, project, shortName].map((key) => meta?.[key])];
   const nameTags = (tags ?? []).filter((tag) => !tag.includes('=')).sort();
-  const { port, isPublished } = translation!;
-  return JSON.stringify([names, port, isPublished, nameTags]);
+  const { port, isPublished, privateTo } = translation!;
+  return JSON.stringify([names, port, isPublished, nameTags, ...(privateTo === undefined ? [] : ['private'])]);
 }

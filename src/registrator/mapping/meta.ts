@@ -7,7 +7,7 @@ import { callMetaKeys } from '../../model/index.ts';
 
 /** Consul's limits on the key size and value size in bytes, and on the number of pairs per service. */
 const keyBytesMax = 128;
-const valueBytesMax = 512;
+export const valueBytesMax = 512;
 const pairsMax = 64;
 /** Consul reserves the keys with this prefix. */
 const reservedPrefix = 'consul-';

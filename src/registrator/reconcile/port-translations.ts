@@ -139,7 +139,7 @@ export class PortTranslations {
     return services.flatMap(({ id, definition, translation, hasOwnAddress }): ContainerPort[] => {
       if (translation === undefined) return [];
       if (!hasOwnAddress && !this.#isOwnAddress(definition.address!)) return [];
-      const { address, port, hardwareAddress, clusterPort, isPublished } = translation;
+      const { address, port, hardwareAddress, clusterPort, isPublished, privateTo, isOnInternalNetwork } = translation;
       return [
         {
           serviceId: id,
@@ -151,6 +151,7 @@ export class PortTranslations {
           firewall: engine.firewall,
           clusterPort,
           publishedOn: isPublished ? definition.address : undefined,
+          ...(privateTo && { privateTo, isOnInternalNetwork }),
         },
       ];
     });

@@ -40,6 +40,7 @@ export class FailedCalls {
   /** The time of the first known attempt without a reply, by target. */
   #unansweredSinceMs = new Map<string, number>();
   #hasReports = false;
+  #hasSeenCalls = false;
 
   /** @param onRefused receives each reading of the calls that had no target. */
   constructor(
@@ -57,8 +58,13 @@ export class FailedCalls {
     return this.#hasReports;
   }
 
-  /** @returns whether any program has called a name lately. @throws Error if nft fails. */
-  async update(names: readonly WatchedName[]): Promise<boolean> {
+  /** Whether the last update has found that a program has called a name lately. */
+  get hasSeenCalls(): boolean {
+    return this.#hasSeenCalls;
+  }
+
+  /** @throws Error if nft fails. */
+  async update(names: readonly WatchedName[]): Promise<void> {
     const { nft } = this.#options;
     const refused = await nft.list('refused');
     this.#onRefused(refused);
@@ -67,7 +73,7 @@ export class FailedCalls {
     const reports = [...this.#refusals(refused, names), ...this.#unreachable(attempted, replied, names)];
     this.#problems.replace(reports);
     this.#hasReports = reports.length > 0;
-    return refused.length + attempted.length > 0;
+    this.#hasSeenCalls = refused.length + attempted.length > 0;
   }
 
   #refusals(refused: readonly ListedElement[], names: readonly WatchedName[]): readonly ProblemReport[] {

@@ -17,8 +17,8 @@ const markRule = `-m conntrack --ctstate DNAT -m mark --mark ${acceptMark}/${acc
 const ownRules = [labelRule, markRule];
 /** Docker uses one of the two backends of iptables. Some hosts install only one, without a suffix. */
 const programNames = ['iptables-nft', 'iptables-legacy', 'iptables'];
-/** How often FORWARD is read while it needs no copy, in ms. Most changes of a firewall also remove the rule. */
-const forwardIntervalMs = 10_000;
+/** How often a host without calls reads FORWARD while it needs no copy, in ms. Most changes of a firewall also remove the rule. */
+const quietForwardIntervalMs = 60_000;
 
 export interface AcceptRuleOptions {
   readonly programs: HostPrograms;
@@ -51,14 +51,15 @@ export class AcceptRule {
   /**
    * Adds the rule if FORWARD leads to DOCKER-USER, and returns what FORWARD does.
    * @param mayUseLabel is false if the rule must match the mark.
+   * @param isQuiet whether no program has called a name lately.
    * @throws ProgramError
    */
-  async maintain(mayUseLabel: boolean): Promise<ForwardChain> {
+  async maintain(mayUseLabel: boolean, isQuiet: boolean): Promise<ForwardChain> {
     if (mayUseLabel !== this.#mayUseLabel) {
       this.#mayUseLabel = mayUseLabel;
       this.#rule = mayUseLabel ? labelRule : markRule;
     }
-    const forward = await this.#verify().catch(() => undefined);
+    const forward = isQuiet ? await this.#verify().catch(() => undefined) : undefined;
     // A concurrent change of Docker can make one attempt fail.
     return forward ?? (await this.#repair().catch(() => this.#repair()));
   }
@@ -67,7 +68,7 @@ export class AcceptRule {
   async #verify(): Promise<ForwardChain | undefined> {
     if (this.#known === undefined) return undefined;
     const { iptables, readAtMs } = this.#known;
-    if (this.#options.clock.monotonicMs() - readAtMs >= forwardIntervalMs) return undefined;
+    if (this.#options.clock.monotonicMs() - readAtMs >= quietForwardIntervalMs) return undefined;
     const userRules = reachableOf(await iptables.userRules());
     if (userRules.at(-1) !== this.#rule) return undefined;
     const needsCopy = userRules.some(returnsEarly);

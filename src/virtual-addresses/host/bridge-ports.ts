@@ -1,36 +1,24 @@
-/** Finds the bridge port of each local container, and configures the two things that depend on it. */
+/** Keeps the bridge table and the hairpin mode current, which depend on the bridge port of each local container. */
 import { isDeepStrictEqual } from 'node:util';
 import type { HostSnapshot } from '../../host-model/index.ts';
-import {
-  type Clock,
-  type ContainerPort,
-  type DatagramNetwork,
-  type ProblemReporter,
-  sleep,
-} from '../../interfaces/index.ts';
-import { messageOf, parseIpBytes } from '../../lib/index.ts';
+import type { ContainerPort, ProblemReporter } from '../../interfaces/index.ts';
+import { type Cidr, messageOf, parseIpBytes } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
-import type { HostPrograms } from '../host-programs.ts';
-import { ipv4Of } from '../ipv4.ts';
+import { cidrText, ipv4Of } from '../ipv4.ts';
 import { reportLimit } from '../limits.ts';
+import type { Caller } from '../private/callers.ts';
+import { groupOf } from '../private/tags.ts';
+import { bridgeRulesetText } from '../table/bridge-ruleset.ts';
 import { deleteCommands } from '../table/commands.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import type { Nft } from '../table/nft.ts';
-import { bridgeRulesetText, bridgeTable } from '../table/ruleset.ts';
+import { bridgeTable } from '../table/ruleset.ts';
+import { type BridgePortSearchOptions, findBridgePorts, lookupsMax } from './bridge-port-search.ts';
 
-/** The port of the discard protocol. A datagram to it makes the container reply, which tells the bridge where it is. */
-const discardPort = 9;
-/** The time for that reply, in ms. The container's kernel sends it at once. */
-const replyWaitMs = 10;
-/** How often a container is looked for. A later success could be that of another container with the same addresses. */
-const lookupsMax = 3;
-
-export interface BridgePortsOptions {
-  readonly programs: HostPrograms;
+export interface BridgePortsOptions extends BridgePortSearchOptions {
   readonly nft: Nft;
-  readonly datagrams: DatagramNetwork;
+  readonly range: Cidr;
   readonly readFile: (path: string) => Promise<string | undefined>;
-  readonly clock: Clock;
   readonly problems: ProblemReporter;
 }
 
@@ -50,6 +38,7 @@ export class BridgePorts {
   /** The containers by their run and address. */
   #containers = new Map<string, Container>();
   #guarded: ReadonlyMap<string, string> = new Map();
+  #callers: readonly Caller[] = [];
   /** Whether this process has written the bridge table, and the kernel still has it. */
   #isWritten = false;
   /** The input of the last update, if that has left nothing to do. */
@@ -75,7 +64,8 @@ export class BridgePorts {
 
   /** A flush of the firewall removes both tables, and this one must return before the other leads to containers again. */
   async writeAgain(): Promise<void> {
-    if (this.#isWritten && this.#guarded.size > 0) await this.#write(this.#guarded).catch(() => undefined);
+    if (this.#isWritten && this.#guarded.size + this.#callers.length > 0)
+      await this.#write(this.#guarded, this.#callers).catch(() => undefined);
   }
 
   /** Makes the next update write the bridge table, which a firewall may have removed. */
@@ -88,13 +78,14 @@ export class BridgePorts {
    * another container with the same addresses.
    * @returns false if the bridge table must wait for a write of the other table that has failed.
    */
-  async update(snapshot: HostSnapshot): Promise<boolean> {
+  async update(snapshot: HostSnapshot, callers: readonly Caller[]): Promise<boolean> {
     const { readFile, problems } = this.#options;
     const { ports, restoredPorts } = snapshot;
     // With br_netfilter, a connection of a container to itself is bridged back to the port from which it came.
     const needsHairpin =
       ports.length > 0 && (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables'))?.trim() === '1';
-    if (this.#isWritten && this.#done?.snapshot === snapshot && this.#done.needsHairpin === needsHairpin) return true;
+    const isWritten = this.#isWritten && callers === this.#callers;
+    if (isWritten && this.#done?.snapshot === snapshot && this.#done.needsHairpin === needsHairpin) return true;
     this.#done = undefined;
     const entryOf = (port: ContainerPort): [string, Container] => {
       const key = `${port.run} ${port.address}`;
@@ -116,7 +107,7 @@ export class BridgePorts {
         await this.#find(needsHairpin ? containers : guarded);
       } finally {
         // An outdated entry would block the container that has the address now.
-        isGuarded = await this.#guard(guarded);
+        isGuarded = await this.#guard(guarded, callers);
       }
       if (needsHairpin) await this.#enableHairpin(containers);
       if (isGuarded && !(needsHairpin ? containers : guarded).some(isMissing)) this.#done = { snapshot, needsHairpin };
@@ -125,54 +116,46 @@ export class BridgePorts {
       reportLimit(problems, 'bridge-ports', {
         cause:
           `The agent cannot configure the bridge ports of its containers (${messageOf(error)}). A container may not reach ` +
-          "itself by name, or may get the calls to a stopped container's address while the agent is down.",
+          "itself by name, or may get the calls to a stopped container's address while the agent is down. One with several " +
+          'networks may be denied by a private port.',
         remedy:
-          'Install the package iproute2. The kernel needs NF_TABLES_BRIDGE, unless Docker has version 28 or later.',
+          'Install the package iproute2. The kernel needs NF_TABLES_BRIDGE for private ports, and before Docker 28.',
       });
     }
     return isGuarded;
   }
 
   async #find(containers: readonly Container[]): Promise<void> {
-    const { programs, datagrams, clock } = this.#options;
     const missing = containers.filter(isMissing);
     if (missing.length === 0) return;
-    const socket = await datagrams.bind({ address: '0.0.0.0', port: 0 }, () => undefined);
-    for (const { address } of missing) socket.send(new Uint8Array(), { address, port: discardPort });
-    await sleep(clock, replyWaitMs);
-    socket.close();
-    const entries = JSON.parse(await programs.read(['bridge', '-j', 'fdb', 'show'])) as readonly Record<
-      string,
-      string
-    >[];
-    const learned = new Map(
-      entries.filter(({ master }) => master !== undefined).map(({ mac, ifname }) => [mac, ifname]),
-    );
-    for (const container of missing) {
-      const port = learned.get(container.hardwareAddress);
+    const ports = await findBridgePorts(this.#options, missing);
+    for (const [at, container] of missing.entries()) {
       container.lookups++;
-      if (port !== undefined && isInterfaceName(port)) container.bridgePort = port;
+      container.bridgePort = ports[at];
     }
   }
 
-  async #guard(containers: readonly Container[]): Promise<boolean> {
+  async #guard(containers: readonly Container[], callers: readonly Caller[]): Promise<boolean> {
     const ports = new Map(containers.flatMap(({ address, bridgePort }) => (bridgePort ? [[address, bridgePort]] : [])));
-    if (this.#isWritten && isDeepStrictEqual(ports, this.#guarded)) return true;
+    if (this.#isWritten && callers === this.#callers && isDeepStrictEqual(ports, this.#guarded)) return true;
     // A stopped container's entry is all that keeps the next one at its address from answering its calls. It therefore
     // stays until the other table no longer leads there. The repair of that table causes another update.
     await this.#kernel.applied().catch(() => undefined);
     if (this.#kernel.needsRepair) return false;
-    await this.#write(ports);
+    await this.#write(ports, callers);
     this.#guarded = ports;
+    this.#callers = callers;
     this.#isWritten = true;
     return true;
   }
 
-  async #write(ports: ReadonlyMap<string, string>): Promise<void> {
-    const { nft } = this.#options;
+  async #write(guarded: ReadonlyMap<string, string>, callers: readonly Caller[]): Promise<void> {
+    const { nft, range } = this.#options;
+    const content = { guarded, callers: callers.map((caller) => ({ ...caller, group: groupOf(caller.networks) })) };
+    const ruleset = bridgeRulesetText(content, cidrText(range));
     // A kernel that rejects the family has no table to delete.
-    if (ports.size === 0) await nft.apply(deleteCommands(bridgeTable)).catch(() => undefined);
-    else await nft.apply([...deleteCommands(bridgeTable), bridgeRulesetText(ports)]);
+    if (ruleset === undefined) await nft.apply(deleteCommands(bridgeTable)).catch(() => undefined);
+    else await nft.apply([...deleteCommands(bridgeTable), ruleset]);
   }
 
   async #enableHairpin(containers: readonly Container[]): Promise<void> {

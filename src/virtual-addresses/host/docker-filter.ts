@@ -61,14 +61,14 @@ export class DockerFilter {
   }
 
   /** Opens the filter as far as possible. If Docker has not named its firewall, the setting decides. */
-  async open(firewall: DockerFirewall | undefined): Promise<FilterState> {
+  async open(firewall: DockerFirewall | undefined, isQuiet: boolean): Promise<FilterState> {
     const { dockerAcceptsMark, host } = this.#options;
     if (firewall === 'nftables' || (firewall === undefined && dockerAcceptsMark)) {
       return dockerAcceptsMark ? { passage: 'open', needsMark: true } : withoutSettings;
     }
     const requiresMark = this.requiresMarkRule(firewall);
     try {
-      const { hasDockerRules, hasUserChain, dropsByDefault } = await this.#rule.maintain(!requiresMark);
+      const { hasDockerRules, hasUserChain, dropsByDefault } = await this.#rule.maintain(!requiresMark, isQuiet);
       const { needsMark } = this.#rule;
       if ((hasDockerRules && hasUserChain) || !host.networks.hasMasquerading) return { passage: 'open', needsMark };
       const mayDrop = !hasUserChain && (hasDockerRules || dropsByDefault);

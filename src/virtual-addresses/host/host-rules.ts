@@ -5,6 +5,8 @@ import { type Cidr, type StateFile, waitAtMost } from '../../lib/index.ts';
 import { CatalogList, type CatalogListOptions } from '../catalog-list.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText, outermost } from '../ipv4.ts';
+import { PrivateCalls, type PrivateCallsOptions } from '../private/private-calls.ts';
+import { tagsOf } from '../private/tags.ts';
 import { interfaceElement, markElements, memberElements, portElements } from '../table/elements.ts';
 import { readInterfaces, readMarking } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
@@ -15,13 +17,17 @@ import { emptyPart, type HostPart, hostPartOf, type PortPath } from './host-part
 import { checkForwarding, type HostProblemsOptions, reportNetworks, reportPorts } from './host-problems.ts';
 import { type LocalService, readInheritedPorts } from './inherited-ports.ts';
 import { memberAddressesOf } from './members.ts';
-import { type SavedState, savedStateFile } from './saved-state.ts';
+import { documentOf, type SavedState, savedStateFile } from './saved-state.ts';
 
 /** How long the registration of the first unpublished port waits for the list of members, in ms. */
 const membersWaitMs = 1000;
+/** How often Docker's filter is checked while nothing changes, in ms. The periodic check rounds it up to 8 s. */
+const filterIntervalMs = 7000;
+/** How long a step of a key rotation waits for the table, in ms. Its originator waits about three seconds for each member. */
+const keyChangeWaitMs = 1000;
 
 export interface HostRulesOptions
-  extends BridgePortsOptions, CatalogListOptions, DockerFilterOptions, HostProblemsOptions {
+  extends BridgePortsOptions, CatalogListOptions, DockerFilterOptions, HostProblemsOptions, PrivateCallsOptions {
   readonly host: HostModel;
   /** `cluster_ports.allowed_networks`. */
   readonly allowedNetworks: readonly Cidr[];
@@ -53,6 +59,7 @@ const portOwner = (serviceId: string): string => `the container of ${serviceId}`
 
 export class HostRules {
   part: HostPart = emptyPart;
+  readonly privateCalls: PrivateCalls;
   readonly #options: HostRulesOptions;
   readonly #parts: HostRulesParts;
   readonly #filter: DockerFilter;
@@ -63,6 +70,7 @@ export class HostRules {
   #byEndpoint = new Map<string, ContainerPort>();
   #prepared: readonly ContainerPort[] = [];
   #filterState: FilterState = openFilter;
+  #filterCheckedAtMs = -Infinity;
   #hasUserlandProxy = true;
   #members: readonly string[] = [];
   #firstMembers: Promise<void> | undefined;
@@ -77,6 +85,7 @@ export class HostRules {
     this.#parts = parts;
     this.#filter = new DockerFilter(options);
     this.#bridgePorts = new BridgePorts(options, parts.kernel);
+    this.privateCalls = new PrivateCalls(options, parts.kernel, () => this.update());
     this.#file = savedStateFile(options.files, options.logger);
   }
 
@@ -90,7 +99,7 @@ export class HostRules {
     this.#setMembers(file.value?.members ?? []);
     if (bridges === undefined) return false;
     const inherited = file.value === undefined ? await readInheritedPorts(nft, localServices()) : undefined;
-    const { ports, members, bridgePorts } = (file.value ?? inherited)!;
+    const { ports, members, bridgePorts, networks = {}, callers = [] } = (file.value ?? inherited)!;
     // The rule that an earlier process has left may need the mark, until this one has checked it.
     const [needsMark] = await Promise.all([readMarking(nft), this.#bridgePorts.inherit(ports)]);
     this.#setFilterState({ ...openFilter, needsMark });
@@ -102,19 +111,23 @@ export class HostRules {
       ({ address }) => bridgePorts === undefined || bridgePorts[address] === guarded.get(address),
     );
     host.registrations.restorePorts(this.#prepared);
-    host.networks.restore(bridges);
+    const networkOf = (name: string): string | undefined =>
+      typeof networks[name] === 'string' ? networks[name] : undefined;
+    host.networks.restore(new Map(bridges.map((name) => [name, networkOf(name)])));
+    this.privateCalls.restore(callers);
     return true;
   }
 
   /** Lets the table be written, and follows the model from now on. */
   start(): void {
     const { kernel, signal, onChange } = this.#parts;
-    const { host } = this.#options;
+    const { host, gossipKeys } = this.#options;
     const isPrepared = (id: string): boolean =>
       this.part.paths.has(id) || this.#prepared.some(({ run }) => run === host.registrations.ports.get(id)?.port.run);
     kernel.beforeRewrite = () => this.#bridgePorts.writeAgain();
     kernel.onRewrite(() => {
       this.#bridgePorts.forgetTable();
+      this.#filterCheckedAtMs = -Infinity;
       this.#derive();
       void this.update();
     });
@@ -123,8 +136,10 @@ export class HostRules {
       onChange(serviceIds);
       // A new container waits until the host is prepared for it. Every other change reaches the table at once.
       if (kind === 'networks' || (kind === 'ports' && serviceIds.some(isPrepared))) this.#derive();
-      if (kind === 'ports') void this.update();
+      if (kind === 'ports' || kind === 'networks') this.#filterCheckedAtMs = -Infinity;
+      if (kind === 'ports' || (kind === 'containers' && this.privateCalls.isUsed)) void this.update();
     });
+    gossipKeys.onChange(() => this.#followKeys());
     this.#derive();
     void this.update();
   }
@@ -195,18 +210,23 @@ export class HostRules {
       // Without its userland proxy, Docker lets the bridge route loopback addresses. It has no API for the setting.
       this.#hasUserlandProxy = (await readFile('/proc/sys/net/ipv4/conf/docker0/route_localnet'))?.trim() !== '1';
     }
-    if (!hasRules || (await this.#bridgePorts.update(snapshot))) this.#prepared = snapshot.ports;
+    await this.privateCalls.identifyCallers();
+    if (!hasRules || (await this.#bridgePorts.update(snapshot, this.privateCalls.callers)))
+      this.#prepared = snapshot.ports;
     this.#derive();
     void checkForwarding(this.#options, this.part.bridges[0]);
   }
 
   async #openFilter(firewall: ContainerPort['firewall']): Promise<void> {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#filterState.fault === undefined && nowMs - this.#filterCheckedAtMs < filterIntervalMs) return;
     if (!this.#filterState.needsMark && this.#filter.requiresMarkRule(firewall)) {
       // The packets must have the mark before its rule replaces the one with the label.
       this.#setFilterState({ ...this.#filterState, needsMark: true });
       await this.#parts.kernel.applied();
     }
-    this.#setFilterState(await this.#filter.open(firewall));
+    this.#filterCheckedAtMs = nowMs;
+    this.#setFilterState(await this.#filter.open(firewall, this.#parts.kernel.isQuiet));
   }
 
   #setFilterState(state: FilterState): void {
@@ -220,7 +240,8 @@ export class HostRules {
     const { passage, fault } = this.#filterState;
     const hasRules = this.#parts.kernel.expects('containers');
     const preparation = { range, ports: this.#prepared, hasRules, passage, hasUserlandProxy: this.#hasUserlandProxy };
-    const inputs = [snapshot, ...Object.values(preparation), fault?.cause, this.#bridgePorts.guarded];
+    const { callers } = this.privateCalls;
+    const inputs = [snapshot, ...Object.values(preparation), fault?.cause, this.#bridgePorts.guarded, callers];
     if (inputs.every((input, at) => input === this.#inputs[at])) return;
     this.#inputs = inputs;
     const previous = this.part;
@@ -229,6 +250,7 @@ export class HostRules {
     if (snapshot.ports.some(({ publishedOn }) => publishedOn === undefined))
       this.#firstMembers ??= this.#followMembers();
     this.#writeChanges(previous, part);
+    this.privateCalls.writeGrants();
     const realNetworks = outermost(part.realNetworks.map(({ destination }) => destination));
     this.#parts.kernel.setLayout({ range: cidrText(range), realNetworks, allowedNetworks: outermost(allowedNetworks) });
     reportNetworks(this.#options, snapshot, part);
@@ -244,12 +266,29 @@ export class HostRules {
       return old?.port !== path?.port || old?.kind !== path?.kind;
     });
     onChange(changed);
-    for (const id of changed) {
-      const path = after.paths.get(id);
-      kernel.set(portOwner(id), (numberOf) => (path ? portElements(path.port, path.kind === 'direct', numberOf) : []));
-    }
+    for (const id of changed) this.#writePort(id, after.paths.get(id));
     for (const name of new Set([...after.bridges, ...before.bridges]))
       kernel.set(bridgeOwner(name), () => (after.bridges.includes(name) ? [interfaceElement(name)] : []));
+  }
+
+  #writePort(serviceId: string, path: PortPath | undefined): void {
+    const tagsFor = (network: string): readonly number[] => tagsOf(this.#options, network);
+    this.#parts.kernel.set(portOwner(serviceId), (numberOf) =>
+      path === undefined ? [] : portElements(path.port, path.kind === 'direct', numberOf, tagsFor),
+    );
+  }
+
+  /** The next step of a rotation may follow at once, so this one ends only when the kernel has the new tags. */
+  async #followKeys(): Promise<void> {
+    const { kernel, signal } = this.#parts;
+    if (signal.aborted) return;
+    for (const [id, path] of this.part.paths) this.#writePort(id, path);
+    this.privateCalls.writeGrants();
+    await waitAtMost(
+      this.#options.clock,
+      keyChangeWaitMs,
+      kernel.applied().catch(() => undefined),
+    );
   }
 
   #followMembers(): Promise<void> {
@@ -273,11 +312,14 @@ export class HostRules {
 
   /** After a failure, the next update saves again. */
   #save(): void {
+    const { networks } = this.#options.host;
     const state = (): SavedState => ({
       ports: [...this.part.paths.values()].map(({ port }) => port),
       members: this.#members,
       bridgePorts: Object.fromEntries(this.#bridgePorts.guarded),
+      networks: Object.fromEntries(networks.bridges.map(({ name, network }) => [name, network])),
+      callers: this.privateCalls.callers,
     });
-    void this.#file.write(state).catch(() => (this.#inputs = []));
+    void this.#file.write(() => documentOf(state())).catch(() => (this.#inputs = []));
   }
 }

@@ -36,6 +36,8 @@ export interface Entry {
    * Version 0.2.0 did not store them.
    */
   acceptedIds: readonly string[] | undefined;
+  /** The networks of the name's private instances. Their containers keep their access until the catalog responds. */
+  privateTo?: readonly string[] | undefined;
 }
 
 export interface AddressBookOptions {
@@ -220,7 +222,7 @@ export class AddressBook {
 
 function entryOf(stored: unknown): Entry | undefined {
   const { datacenter, service, tag, short, address, ...fields } = fieldsOf(stored) ?? {};
-  const { state, usedAtMs, dialedAtMs, wasCalled, acceptedIds } = fields;
+  const { state, usedAtMs, dialedAtMs, wasCalled, acceptedIds, privateTo } = fields;
   const ip = parseIp(String(address));
   if (ip === undefined) return undefined;
   const name = { datacenter: String(datacenter), service: String(service) };
@@ -232,6 +234,7 @@ function entryOf(stored: unknown): Entry | undefined {
     dialedAtMs: typeof dialedAtMs === 'number' ? dialedAtMs : undefined,
     wasCalled: wasCalled !== false,
     acceptedIds: Array.isArray(acceptedIds) ? acceptedIds.map(String) : undefined,
+    privateTo: Array.isArray(privateTo) ? privateTo.map(String) : undefined,
   };
 }
 

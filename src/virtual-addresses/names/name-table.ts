@@ -33,7 +33,10 @@ export interface NameTableOptions extends AddressBookOptions, CatalogListOptions
   readonly onReleased: () => void;
 }
 
-export interface NameTableParts extends Pick<NameContext, 'kernel' | 'facts' | 'isLocalAddress' | 'onNodes'> {
+export interface NameTableParts extends Pick<
+  NameContext,
+  'kernel' | 'facts' | 'isLocalAddress' | 'onNodes' | 'onPrivateNetworks'
+> {
   readonly catalog: CatalogReader;
   readonly signal: AbortSignal;
   readonly realNetworks: () => readonly Cidr[];

@@ -52,10 +52,11 @@ export function select(candidates: readonly Candidate[], host: Pick<HostFacts, '
 /** Returns the candidates that stand in for a name's remote instances until the catalog responds. */
 export function inheritedCandidates({ byPort, anyPort }: InheritedRoutes): readonly Candidate[] {
   const acceptsAnyPort = new Set(anyPort.map(endpointText));
-  const candidateOf = ({ weight, ...target }: Target, containerPort: number): Candidate => ({
+  const candidateOf = ({ weight, privateTo, ...target }: Target, containerPort: number): Candidate => ({
     endpoint: undefined,
     target,
     weight,
+    privateTo,
     host: target.address,
     containerPort,
     needsItsPort: !acceptsAnyPort.has(endpointText(target)),
@@ -113,8 +114,9 @@ function ringOf(candidates: readonly Usable[]): readonly Usable[] {
 }
 
 function targetsOf(candidates: readonly Usable[]): readonly Target[] {
-  return candidates.map(({ target, weight }) => ({
+  return candidates.map(({ target, weight, privateTo }) => ({
     ...target,
+    ...(privateTo && { privateTo }),
     weight: weight > 0 ? Math.min(Math.ceil(weight), weightMax) : 1,
   }));
 }

@@ -40,6 +40,8 @@ export interface Candidate extends PortRule {
   /** The kernel's destination, or the reason for skipping the instance. */
   readonly target: SocketAddress | { readonly reason: string };
   readonly weight: number;
+  /** The networks whose containers may connect, if it is a private port. */
+  readonly privateTo: readonly string[] | undefined;
   /** Instances with the same value share a host, and may fail together. */
   readonly host: string;
   readonly use: 'always' | 'last-resort' | 'never';
@@ -70,6 +72,7 @@ export function candidatesOf(
     endpoint,
     target: targetOf(name, endpoint, host, inherited),
     weight: endpoint.weight,
+    privateTo: readServiceMeta(endpoint.instance.Service.Meta).privateTo,
     host: endpoint.instance.Node.Node,
     ...rules[index]!,
     use: endpoint.health === 'healthy' ? 'always' : 'never',
@@ -83,7 +86,7 @@ function targetOf(
   inherited: ReadonlySet<string>,
 ): Candidate['target'] {
   const { Node, Service } = instance;
-  const { container, protocol, clusterPort, access } = readServiceMeta(Service.Meta);
+  const { container, protocol, clusterPort, access, privateTo } = readServiceMeta(Service.Meta);
   if (protocol === 'udp') return { reason: 'It is a UDP port.' };
   const isLocal = isOwn(instance, name, host);
   const path = isLocal && container !== undefined ? host.pathTo(Service.ID) : undefined;
@@ -99,6 +102,9 @@ function targetOf(
     return { reason: 'The agent has not yet compared it with its container.' };
   }
   if (path?.kind === 'other' && clusterPort !== undefined) return { reason: 'Its container is not running.' };
+  if (name.datacenter !== host.datacenter && privateTo !== undefined) {
+    return { reason: 'Its port is private, so only its own datacenter can call it.' };
+  }
   if (name.datacenter !== host.datacenter && access === 'members') {
     return {
       reason: 'Its port is unpublished, and its host sets no cluster_ports.allowed_networks for other datacenters.',

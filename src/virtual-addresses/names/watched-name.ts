@@ -9,7 +9,7 @@ import { type CheckServiceNode, nodeMaintenanceCheckId, type VirtualInstance } f
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
-import { endpointText, noRoutes, type Routes } from '../table/routes.ts';
+import { endpointText, noRoutes, privateNetworksOf, type Routes } from '../table/routes.ts';
 import type { AddressBook, Entry } from './address-book.ts';
 import type { CatalogWatches, FirstRead, ServiceWatch } from './catalog-watches.ts';
 import { hasFailedNode, LastResort } from './last-resort.ts';
@@ -26,6 +26,8 @@ const noWatches: ReadonlyMap<string, ServiceWatch> = new Map();
 export interface NameContext {
   readonly book: AddressBook;
   readonly kernel: KernelTable;
+  /** Receives the networks of a name's private targets, or undefined if it has none. */
+  readonly onPrivateNetworks: (address: string, networks: readonly string[] | undefined) => void;
   readonly watches: CatalogWatches;
   readonly own: OwnServices;
   readonly dns: () => DnsOptions;
@@ -105,6 +107,7 @@ export class WatchedName {
   release(): void {
     for (const watch of this.#watches.values()) watch.release();
     this.#context.kernel.set(this.owner, () => []);
+    this.#context.onPrivateNetworks(this.entry.address, undefined);
     this.#context.onNodes(this, [], []);
   }
 
@@ -148,6 +151,9 @@ export class WatchedName {
     if (isRead) this.instances = selection.instances;
     const nodes = selection.instances.filter(({ excluded }) => excluded === '').map(({ node }) => node);
     if (nodes.length > 0) this.lastNodes = [...new Set(nodes)];
+    const networks = privateNetworksOf(selection.routes);
+    if (isRead) book.change(this.entry, { privateTo: networks });
+    this.#context.onPrivateNetworks(address, networks && [...new Set([...networks, ...(this.entry.privateTo ?? [])])]);
     kernel.set(this.owner, (numberOf) => nameElements(address, selection.routes, numberOf));
     this.#reportNodes(candidates);
   }

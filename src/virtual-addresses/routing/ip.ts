@@ -54,6 +54,8 @@ interface ListedRoute {
 export const ruleCommand = (verb: 'add' | 'delete', { network, action }: PolicyRule): string =>
   `rule ${verb} priority ${priority} protocol ${protocol} to ${cidrText(network)} ${action}`;
 
+const routeLookup = (address: IpNumber): string => `route get fibmatch ${formatIp(address)}`;
+
 /** `ip` omits the prefix length of a single address. */
 function networkOf(text: string): Cidr {
   return parseCidr(text === 'default' ? '0.0.0.0/0' : text.includes('/') ? text : `${text}/32`)!;
@@ -109,7 +111,7 @@ export class Ip {
   /** Returns the distinct routes that the kernel chooses for the addresses of other hosts. @throws Error */
   async chosenRoutes(addresses: readonly IpNumber[]): Promise<readonly Route[]> {
     if (addresses.length === 0) return [];
-    const batch = addresses.map((address) => `route get fibmatch ${formatIp(address)}\n`).join('');
+    const batch = addresses.map((address) => `${routeLookup(address)}\n`).join('');
     // An address without a route makes `ip` fail after it has printed the other routes.
     const output = await this.#programs
       .read(['ip', '-json', '-force', '-batch', '-'], batch)
@@ -120,6 +122,13 @@ export class Ip {
         const device = dev ?? nexthops?.[0]?.dev;
         return type === undefined && device !== undefined ? { device, destination: networkOf(dst) } : [];
       });
+  }
+
+  /** Returns a text that changes with the rules, the interface and the routes to the addresses. It needs one run of `ip`. */
+  describe(addresses: readonly IpNumber[]): Promise<string | undefined> {
+    const listings = ['rule show', `link show ${sinkInterface}`, `route show table ${routingTable}`];
+    const batch = [...listings, ...addresses.map(routeLookup)].map((command) => `${command}\n`).join('');
+    return this.#programs.read(['ip', '-json', '-Numeric', '-batch', '-'], batch).catch(() => undefined);
   }
 
   /** Succeeds if there is nothing to remove. The route is deleted with its interface. @throws Error */

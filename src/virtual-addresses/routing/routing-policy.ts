@@ -53,7 +53,11 @@ export class RoutingPolicy {
   /** The peers and routes for which the rules were last written. */
   #written: { readonly peers: string; readonly routes: unknown; readonly atMs: number } | undefined;
   /** The networks that have rules, with the time at which each last had a peer. */
-  #protected = new Map<string, ProtectedNetwork & { readonly usedAtMs: number }>();
+  #protected = new Map<string, ProtectedNetwork & { usedAtMs: number }>();
+  /** The addresses whose routes decide which networks are protected, and whether each such network has one of them. */
+  #examined: { readonly peers: readonly IpNumber[]; readonly usesAllNetworks: boolean } | undefined;
+  /** The description of the kernel's routing at the last repair, if that has found nothing to change. */
+  #correct: string | undefined;
   #isBlocking = false;
   #hasFailed = false;
 
@@ -84,8 +88,15 @@ export class RoutingPolicy {
     // The main table does not show the return of a route in another one.
     if (isCurrent && !isRepairDue && !this.#isBlocking) return;
     this.#written = state;
+    const maySkip = isRepairDue && this.#examined?.usesAllNetworks === true && !this.#isBlocking;
+    const description = maySkip ? await this.#ip.describe(this.#examined!.peers) : undefined;
+    if (description !== undefined && description === this.#correct) {
+      for (const network of this.#protected.values()) network.usedAtMs = state.atMs;
+      return;
+    }
+    this.#correct = undefined;
     try {
-      await this.#write(peers);
+      if (!(await this.#write(peers))) this.#correct = description;
       this.#hasFailed = false;
       reportLimit(problems, 'routing', false);
     } catch (error) {
@@ -112,7 +123,8 @@ export class RoutingPolicy {
       .filter(({ family }) => family === 4));
   }
 
-  async #write(peers: readonly IpNumber[]): Promise<void> {
+  /** @returns whether anything had to be changed. */
+  async #write(peers: readonly IpNumber[]): Promise<boolean> {
     const { range, nodeAddress } = this.#options;
     const [present, sink] = await Promise.all([this.#ip.rules(), this.#ip.sink()]);
     const failing = new Set(present.filter(({ action }) => action === actions.fail).map(keyOf));
@@ -128,9 +140,11 @@ export class RoutingPolicy {
       pairOf({ network: range, suppressedLength: defaultSuppressedLength }, actions.sink),
       ...networks.filter((each) => keyOf(each) !== cidrText(range)).map((each) => pairOf(each, actions.fail)),
     ];
-    await this.#ip.apply(changeCommands(present, pairs));
-    if (sink?.alias !== nodeAddress || sink.networks.join() !== cidrText(range))
-      await this.#ip.writeSink(sink, range, nodeAddress);
+    const commands = changeCommands(present, pairs);
+    await this.#ip.apply(commands);
+    const hasSink = sink?.alias === nodeAddress && sink.networks.join() === cidrText(range);
+    if (!hasSink) await this.#ip.writeSink(sink, range, nodeAddress);
+    return commands.length > 0 || !hasSink;
   }
 
   /** A network whose route is missing is known only from the kernel's rules, so deleting them releases it. */
@@ -157,6 +171,7 @@ export class RoutingPolicy {
       .filter(({ usedAtMs }) => nowMs - usedAtMs < unusedMsMax);
     const used = [...blocking, ...dedicated].map((each) => ({ ...each, usedAtMs: nowMs }));
     this.#protected = new Map([...used, ...unused].slice(0, networksMax).map((each) => [keyOf(each), each]));
+    this.#examined = { peers, usesAllNetworks: unused.length === 0 };
     this.#isBlocking = blocking.length > 0;
     this.#report(blocking, used.length);
     return [...this.#protected.values()];

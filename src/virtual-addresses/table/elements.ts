@@ -1,6 +1,6 @@
 /** Translates names, container ports and hosts into elements of the table's sets. */
 import type { ContainerPort, SocketAddress } from '../../interfaces/index.ts';
-import { invariant } from '../../lib/index.ts';
+import { hostNetwork, invariant } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
 import type { Routes, Target } from './routes.ts';
 import type { SetName } from './ruleset.ts';
@@ -52,6 +52,20 @@ export function nameElements(address: string, routes: Routes, numberOf: NumberOf
     ]),
     ...rings.filter((ring) => ring.length > 1).flatMap(ringElements),
     ...owners.map((owner): Element => ({ set: 'name_owners', key: `${address} . ${owner}` })),
+    ...privateRouteElements(address, routes),
+  ];
+}
+
+/** A caller without a tag may still use a route that has an ordinary target. The private ones refuse it, and it retries. */
+function privateRouteElements(address: string, { byPort, anyPort }: Routes): readonly Element[] {
+  const isPrivate = ({ privateTo }: Target): boolean => privateTo !== undefined;
+  const routeElements = (set: SetName, key: string, targets: readonly Target[]): readonly Element[] => [
+    ...(targets.length > 0 && targets.every(isPrivate) ? [{ set, key }] : []),
+    ...targets.filter(isPrivate).map((target): Element => ({ set: 'tagged_targets', key: keyOf(target) })),
+  ];
+  return [
+    ...routeElements('private_names', address, anyPort),
+    ...[...byPort].flatMap(([port, targets]) => routeElements('private_ports', `${address} . ${port}`, targets)),
   ];
 }
 
@@ -59,19 +73,42 @@ export function nameElements(address: string, routes: Routes, numberOf: NumberOf
  * Makes a port's cluster port, if it has one, lead to its container.
  * @param isDirect whether connections pass Docker's filter on their way to the container. Other hosts can reach a
  * published port in any case. Any other port is refused otherwise, so that no call hangs.
+ * @param tagsOf returns the tags that prove a caller's membership of a network.
  */
-export function portElements(port: ContainerPort, isDirect: boolean, numberOf: NumberOf): readonly Element[] {
-  const { clusterPort, publishedOn, hardwareAddress } = port;
+export function portElements(
+  port: ContainerPort,
+  isDirect: boolean,
+  numberOf: NumberOf,
+  tagsOf: (network: string) => readonly number[],
+): readonly Element[] {
+  const { clusterPort, publishedOn, hardwareAddress, privateTo } = port;
   if (!isDirect && (clusterPort === undefined || publishedOn === undefined)) return [];
   const number = String(numberOf(keyOf(port)));
   const elements = [...targetElements(port, numberOf)];
   if (isDirect) elements.push({ set: 'local_targets', key: number });
+  if (privateTo !== undefined) elements.push(...guardElements(port, [hostNetwork, ...privateTo].flatMap(tagsOf)));
   if (clusterPort === undefined) return elements;
   if (publishedOn !== undefined) elements.push({ set: 'open_ports', key: `${publishedOn} . ${clusterPort}` });
   return [
     ...elements,
-    { set: 'cluster_ports', key: String(clusterPort), value: number },
+    {
+      set: privateTo === undefined ? 'cluster_ports' : 'private_cluster_ports',
+      key: String(clusterPort),
+      value: number,
+    },
     { set: 'port_owners', key: `${number} . ${hardwareAddress}` },
+  ];
+}
+
+/** They have the same owner as the translation to the port, so that the kernel never has that without them. */
+function guardElements(port: ContainerPort, tags: readonly number[]): readonly Element[] {
+  return [
+    { set: 'private_targets', key: keyOf(port) },
+    ...(port.isOnInternalNetwork === true ? [{ set: 'internal_targets', key: port.address } as const] : []),
+    ...tags.map(String).flatMap((tag): readonly Element[] => [
+      { set: 'tags', key: tag, value: tag },
+      { set: 'admitted', key: `${keyOf(port)} . ${tag}` },
+    ]),
   ];
 }
 

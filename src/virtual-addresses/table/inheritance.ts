@@ -35,11 +35,14 @@ export const connectionsOf = (names: readonly ListedElement[]): ReadonlyMap<stri
   new Map(names.map(({ key, packets }) => [key[0]!, packets]));
 
 async function readMaps(nft: Nft, names: readonly ListedElement[]): Promise<Inheritance> {
-  const [targets, anyPort, byPort] = await Promise.all([
+  const [targets, anyPort, byPort, tagged] = await Promise.all([
     nft.list('targets'),
     nft.list('any_port'),
     nft.list('by_port'),
+    // The table of version 0.4.0 lacks this set.
+    nft.list('tagged_targets').catch(() => []),
   ]);
+  const privateTargets = new Set(tagged.map(({ key }) => key.join()));
   const endpoints = new Map(targets.map(({ key, value }) => [parsePriority(key[0]!), value]));
   const routes = new Map(
     names.map(({ key }) => [key[0]!, { anyPort: [] as Target[], byPort: new Map<number, Target[]>() }]),
@@ -48,7 +51,9 @@ async function readMaps(nft: Nft, names: readonly ListedElement[]): Promise<Inhe
     const [address, port] = endpoints.get(parsePriority(value[0]!)) ?? [];
     if (address === undefined) return;
     const at = list.findIndex((target) => target.address === address && target.port === Number(port));
-    if (at < 0) list.push({ address, port: Number(port), weight: 1 });
+    // The table does not tell the networks of a private target. The address book has those of its name.
+    const access = privateTargets.has([address, port].join()) ? { privateTo: [] } : {};
+    if (at < 0) list.push({ address, port: Number(port), weight: 1, ...access });
     else list[at] = { ...list[at]!, weight: list[at]!.weight + 1 };
   };
   for (const slot of anyPort) addSlot(routes.get(slot.key[0]!)?.anyPort ?? [], slot);

@@ -3,7 +3,7 @@
  * atomic batches. {@link KernelTable.applied} is the one way to learn that the kernel has something.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, Logger, ProblemReporter, Random } from '../../interfaces/index.ts';
+import type { Clock, Logger, LoopbackProbe, ProblemReporter, Random } from '../../interfaces/index.ts';
 import { waitAtMost } from '../../lib/index.ts';
 import { reportLimit } from '../limits.ts';
 import { changeCommands, replaceCommands } from './commands.ts';
@@ -12,6 +12,7 @@ import type { Element, NumberOf } from './elements.ts';
 import { connectionsOf, type Inheritance, readInheritance } from './inheritance.ts';
 import type { Nft } from './nft.ts';
 import { optionalParts, type Part, rulesetText } from './ruleset.ts';
+import { readSentinel, sentinelAddressOf } from './sentinel.ts';
 import { TableContent } from './table-content.ts';
 
 /** The pause after a batch, in ms. It lets changes accumulate, because each run of nft costs about 10 ms of CPU time. */
@@ -19,6 +20,7 @@ const batchPauseMs = 250;
 
 export interface KernelTableOptions {
   readonly nft: Nft;
+  readonly loopbackProbe: LoopbackProbe;
   readonly kernelRelease: string;
   /** Whether a connection that is not answered is tried on another target. */
   readonly retries: boolean;
@@ -42,6 +44,8 @@ type ExpiringSet = 'dead' | 'restarting';
 export class KernelTable {
   /** Is awaited before each write of the whole table. It must not reject. */
   beforeRewrite = (): Promise<void> => Promise.resolve();
+  /** Whether the last repair has shown that no program has called a name for as long as the kernel remembers. */
+  isQuiet = false;
   readonly #options: KernelTableOptions;
   readonly #content = new TableContent();
   readonly #rewriteListeners: (() => void)[] = [];
@@ -152,8 +156,12 @@ export class KernelTable {
   /** Writes the whole table again if something else has changed it, or if the last batch failed. */
   repair(): Promise<void> {
     return this.#enqueue(async () => {
-      if (this.#marker !== undefined && !(await this.#options.nft.isIntact(this.#marker))) {
-        this.#options.logger.warn('the nftables table was removed or replaced; writing it again');
+      const { loopbackProbe, nft, logger } = this.#options;
+      const marker = this.#marker;
+      const state = marker === undefined ? undefined : await readSentinel(loopbackProbe, marker);
+      this.isQuiet = state === 'quiet';
+      if (state === 'unknown' && !(await nft.isIntact(marker!))) {
+        logger.warn('the nftables table was removed or replaced; writing it again');
         this.#written = this.#marker = undefined;
         this.#appliedRevision = -1;
       }
@@ -226,8 +234,8 @@ export class KernelTable {
     if (removed.length + added.length + flushed.length === 0) return true;
     const marker = this.#newMarker();
     const changes = {
-      removed: [markerElement(this.#marker!), ...removed],
-      added: [markerElement(marker), ...added, ...this.#takeExpiring()],
+      removed: [...markerElements(this.#marker!), ...removed],
+      added: [...markerElements(marker), ...added, ...this.#takeExpiring()],
     };
     try {
       await this.#options.nft.apply(changeCommands(written.ruleset, changes, flushed));
@@ -244,7 +252,7 @@ export class KernelTable {
     const ruleset = this.#ruleset();
     const marker = this.#newMarker();
     const elements = [
-      markerElement(marker),
+      ...markerElements(marker),
       ...layout.realNetworks.map((key): Element => ({ set: 'real_networks', key })),
       ...layout.allowedNetworks.map((key): Element => ({ set: 'allowed_networks', key })),
       ...this.#content.takeAll(),
@@ -309,4 +317,7 @@ export class KernelTable {
   }
 }
 
-const markerElement = (marker: number): Element => ({ set: 'revision', key: String(marker) });
+const markerElements = (marker: number): readonly Element[] => [
+  { set: 'revision', key: String(marker) },
+  { set: 'sentinel', key: sentinelAddressOf(marker) },
+];

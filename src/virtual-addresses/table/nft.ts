@@ -7,7 +7,7 @@ import type { HostPrograms, ProgramError } from '../host-programs.ts';
 import { bridgeTable, type SetName, table } from './ruleset.ts';
 
 const listRevision = `list set ${table} revision`;
-const maps: readonly SetName[] = ['by_port', 'any_port', 'targets', 'cluster_ports'];
+const maps: readonly SetName[] = ['by_port', 'any_port', 'targets', 'cluster_ports', 'private_cluster_ports'];
 
 /** An element of a set or map. A concatenation has several fields. */
 export interface ListedElement {

@@ -3,6 +3,8 @@ import type { SocketAddress } from '../../interfaces/index.ts';
 
 export interface Target extends SocketAddress {
   readonly weight: number;
+  /** The networks whose containers may connect, if the target is a private port. */
+  readonly privateTo?: readonly string[] | undefined;
 }
 
 export interface Routes {
@@ -17,5 +19,14 @@ export interface Routes {
 }
 
 export const noRoutes: Routes = { byPort: new Map(), anyPort: [], rings: [], owners: [] };
+
+/** Returns the networks of the private targets, first those that most of them have, or undefined if there is no such target. */
+export function privateNetworksOf({ byPort, anyPort }: Routes): readonly string[] | undefined {
+  const lists = [anyPort, ...byPort.values()].flat().flatMap(({ privateTo }) => (privateTo ? [privateTo] : []));
+  if (lists.length === 0) return undefined;
+  const counts = new Map<string, number>();
+  for (const network of lists.flat().sort()) counts.set(network, (counts.get(network) ?? 0) + 1);
+  return [...counts.keys()].sort((a, b) => counts.get(b)! - counts.get(a)!);
+}
 
 export const endpointText = ({ address, port }: SocketAddress): string => `${address}:${port}`;

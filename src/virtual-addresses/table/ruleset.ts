@@ -2,6 +2,8 @@
  * The agent's nftables table. Its rules never change: names, targets and hosts are elements of its sets, so one change
  * costs the same with any number of names. docs/architecture.md follows a packet through the chains.
  */
+import { probeSourcePorts } from '../../lib/index.ts';
+import { sentinelBytes } from './sentinel.ts';
 
 export const table = 'ip portolan';
 export const bridgeTable = 'bridge portolan';
@@ -9,7 +11,7 @@ export const bridgeTable = 'bridge portolan';
 /** The bit in the packet mark that Docker's filter accepts where it cannot match the connection label. */
 export const acceptMark = '0x1000000';
 /** The priority with which the bridge table marks a reply from the wrong bridge port. No target has this number. */
-const wrongPortPriority = 'ffff:fffe';
+export const wrongPortPriority = 'ffff:fffe';
 /** A name fills all slots of one of these counts. A draw with a higher count misses or hits every slot equally often. */
 export const slotCounts: readonly number[] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 128, 1024];
 /** How long the kernel remembers an attempt, a reply or a refusal for the agent, in seconds. It exceeds two polls. */
@@ -21,12 +23,14 @@ export const optionalParts = {
   containers: 'cluster ports and direct connections to local containers (NFT_FIB_IPV4, NF_CONNTRACK_LABELS)',
   retries: 'retries on another instance (nft 1.0.6, NF_CONNTRACK_TIMEOUT, NF_CONNTRACK_LABELS)',
   resets: 'resetting connections to a dead host (Linux 5.9)',
+  private: 'private ports (NF_CONNTRACK_LABELS, and the permission to change packets)',
 } as const;
 export type Part = keyof typeof optionalParts;
 
 /** The sets and maps whose elements the agent writes, or reads. */
 export type SetName =
   | 'revision'
+  | 'sentinel'
   | 'containers'
   | 'real_networks'
   | 'names'
@@ -43,6 +47,17 @@ export type SetName =
   | 'port_owners'
   | 'open_ports'
   | 'marked'
+  | 'private_names'
+  | 'private_ports'
+  | 'tagged_targets'
+  | 'network_grants'
+  | 'container_grants'
+  | 'host_tag'
+  | 'private_cluster_ports'
+  | 'private_targets'
+  | 'internal_targets'
+  | 'tags'
+  | 'admitted'
   | 'members'
   | 'allowed_networks'
   | 'dead'
@@ -71,6 +86,7 @@ export function declarationOf(name: SetName, ruleset: string): string {
 
 /** The number of targets that a SYN passes in a ring. nftables has no loops, so each step is a rule. */
 const ringStepsMax = 16;
+const udpHeaderBytes = 8;
 const toSuccessor = 'meta priority set ip daddr . meta priority map @successors';
 const repeat = (count: number, rule: string): string => Array.from({ length: count }, () => rule).join('\n    ');
 
@@ -89,6 +105,8 @@ const tableText = (range: string): string => `table ${table} {
 
   # A random number that changes with each write, so that the agent notices a restored copy of the table.
   set revision { typeof meta mark; }
+  # A loopback address that is derived from that number. The chain "output" drops the agent's test datagrams from it.
+  set sentinel { typeof ip saddr; }
   # The bridges of the container networks that are not internal, and the parts of the range that are real networks.
   set containers { typeof iifname; }
   set real_networks { typeof ip daddr; flags interval; }
@@ -118,11 +136,29 @@ const tableText = (range: string): string => `table ${table} {
   # The protocols whose packets get the mark for Docker's filter. It is empty wherever the label is enough.
   set marked { typeof meta l4proto; }
 
+  # The caller's side of private ports. Its host writes the tag of a shared network into the SYN's acknowledgement number,
+  # which is otherwise unused. The first two sets have the names and dialed ports whose targets are all private.
+  set private_names { typeof ip daddr; }
+  set private_ports { typeof ip daddr . tcp dport; }
+  set tagged_targets { typeof ip daddr . tcp dport; }
+  # A caller is identified by its bridge, or by the number that the bridge table gives to a container with several networks.
+  map network_grants { typeof iifname . ip daddr : tcp ackseq; }
+  map container_grants { typeof meta priority . ip daddr : tcp ackseq; }
+  map host_tag { typeof meta l4proto : tcp ackseq; }
+  # The service's side. Version 0.4.0 restores "cluster_ports" after a rollback, so the private ones have their own map.
+  map private_cluster_ports { typeof tcp dport : meta priority; }
+  set private_targets { typeof ip daddr . tcp dport; }
+  set internal_targets { typeof ip daddr; }
+  # "tags" maps each accepted tag to itself. nft 0.9.8 accepts none in a concatenation, and nft 1.1 cannot copy one.
+  map tags { typeof tcp ackseq : meta priority; }
+  set admitted { typeof ip daddr . tcp dport . meta priority; }
+
   # The hosts that have stopped responding, and the DNS address of an agent that is restarting. The elements expire.
   set dead { typeof ip daddr; flags timeout; }
   set restarting { typeof ip saddr; flags timeout; }
 
-  # The kernel writes the remaining sets. The agent reads these three to report problems.
+  # The kernel writes the remaining sets. While the first has an element, the agent reads the next three to report problems.
+  set called { typeof meta protocol; flags dynamic, timeout; timeout ${observationSeconds}s; size 16; }
   set attempted { typeof meta priority; flags dynamic, timeout; timeout ${observationSeconds}s; size 65535; }
   set replied { typeof meta priority; flags dynamic, timeout; timeout ${observationSeconds}s; size 65535; }
   set refused { typeof ip daddr . meta l4proto . tcp dport; flags dynamic, timeout; timeout ${observationSeconds}s; size 4096; }
@@ -137,7 +173,7 @@ const tableText = (range: string): string => `table ${table} {
   # Sends the connection to the target in the priority. Without a target, the connection reaches the chain "refuse".
   chain translate {
     meta priority 0 accept
-    update @attempted { meta priority }
+    update @attempted { meta priority } update @called { meta protocol }
     meta priority @local_targets ct label set 126 # if containers
     meta l4proto tcp dnat ip addr . port to meta priority map @targets
   }
@@ -202,6 +238,7 @@ const tableText = (range: string): string => `table ${table} {
   # Sends a connection for a cluster port of this host to its container.
   chain cluster_port {
     ip daddr != 127.0.0.0/8 fib daddr type local meta priority set tcp dport map @cluster_ports ct label set 126 dnat ip addr . port to meta priority map @targets # if containers
+    ip daddr != 127.0.0.0/8 fib daddr type local meta priority set tcp dport map @private_cluster_ports ct label set 126 dnat ip addr . port to meta priority map @targets # if containers
   }
   # Only containers may use virtual addresses. Both translation chains run before Docker's. They also see the next packet
   # of a connection whose conntrack entry is gone. Its target is unknown, so it stays untranslated and is refused.
@@ -227,6 +264,7 @@ const tableText = (range: string): string => `table ${table} {
     ct original ip daddr . ether saddr @name_owners return
     ct original ip daddr ${range} drop
     meta l4proto tcp meta priority set ct original proto-dst map @cluster_ports meta priority . ether saddr @port_owners meta priority set 0 return
+    meta l4proto tcp meta priority set ct original proto-dst map @private_cluster_ports meta priority . ether saddr @port_owners meta priority set 0 return
     drop
   }
   # Records that a target has accepted a connection.
@@ -245,10 +283,22 @@ const tableText = (range: string): string => `table ${table} {
     tcp flags & (syn | ack) == syn | ack ct status dnat goto accepted
     ip daddr ${range} meta l4proto tcp ct status assured ct reply ip saddr @dead reject with tcp reset # if resets
   }
+  # Tags a container's SYN, including a repeated one. A lookup that misses ends only its own rule. A call without a tag is
+  # dropped before it can count as a failure of an instance. If the agent has yet to see the caller, the next SYN succeeds.
+  chain write_tag {
+    tcp ackseq != 0 tcp ackseq set 0 # if private
+    ip daddr != ${range} return
+    tcp ackseq set iifname . ip daddr map @network_grants # if private
+    tcp ackseq set meta priority . ip daddr map @container_grants # if private
+    meta priority set 0
+    tcp ackseq 0 ip daddr . tcp dport @private_ports drop
+    tcp ackseq 0 ip daddr @private_names ip daddr . tcp dport != @ports drop
+  }
   # Inspects the packets of containers and of other hosts.
   chain inspect_received {
     type filter hook prerouting priority -150
     tcp flags & (syn | ack) == syn | ack ct label 126 ct direction reply jump verify_container # if containers
+    tcp flags & (syn | ack) == syn iifname @containers jump write_tag
     goto inspect
   }
   # Inspects the packets of the host's programs. While the agent restarts, the error for its closed DNS port is dropped,
@@ -267,8 +317,26 @@ const tableText = (range: string): string => `table ${table} {
   # Tells the agent of new calls without a target, and of datagrams, which never have one.
   chain record_and_refuse {
     tcp flags & (syn | ack) != syn goto refuse
-    ct state new meta l4proto { tcp, udp } update @refused { ip daddr . meta l4proto . th dport }
+    ct state new meta l4proto { tcp, udp } update @refused { ip daddr . meta l4proto . th dport } update @called { meta protocol }
     goto refuse
+  }
+  # The one place that protects a private port, from local and remote callers. The container never sees the tag.
+  chain admit {
+    meta priority set tcp ackseq map @tags ip daddr . tcp dport . meta priority @admitted meta priority set 0 tcp ackseq set 0 return # if private
+    iifname @containers drop
+    goto refuse
+  }
+  # Checks each forwarded SYN, whatever the state of its connection. One to an ordinary instance leaves without a tag.
+  chain check_tag {
+    ct label 126 ip daddr . tcp dport @private_targets goto admit # if private
+    ct status dnat ip daddr . tcp dport @private_targets goto admit # unless private
+    tcp ackseq != 0 iifname @containers ip daddr . tcp dport != @tagged_targets tcp ackseq set 0 # if private
+  }
+  # Tags the SYN of a program of this host that calls another host by name, or from one of the source ports of doctor.
+  chain write_host_tag {
+    ct label 126 return # if private
+    ct original ip daddr ${range} tcp ackseq set meta l4proto map @host_tag # if private
+    tcp sport ${probeSourcePorts.first}-${probeSourcePorts.last} tcp ackseq set meta l4proto map @host_tag # if private
   }
   # Docker drops packets to an unpublished port and between two networks, and another table cannot overrule that. The
   # agent's rule in DOCKER-USER accepts them by their label. Docker's nftables backend can accept them only by a mark.
@@ -278,13 +346,19 @@ const tableText = (range: string): string => `table ${table} {
     ip daddr ${range} ip daddr != @real_networks goto refuse
     # A response would take the default route if the caller's network has been removed.
     ct direction reply oifname != @containers ct original ip daddr @names drop
+    tcp flags & (syn | ack) == syn jump check_tag
     ct label 126 oifname @containers meta l4proto @marked meta mark set meta mark | ${acceptMark} # if containers
+    # A private port may be on an internal network, whose bridge is not in "containers". Docker blocks both directions there.
+    ct label 126 ct reply ip saddr @internal_targets meta l4proto @marked meta mark set meta mark | ${acceptMark} # if private
   }
   # Refuses the untranslated packets of the host's programs. A packet that conntrack rejects has no direction.
   chain output {
     type filter hook output priority -10
     ip daddr ${range} ip daddr != @real_networks ct direction original goto record_and_refuse
     ip daddr ${range} ip daddr != @real_networks ct state invalid goto refuse
+    tcp flags & (syn | ack) == syn ip daddr . tcp dport @tagged_targets goto write_host_tag
+    udp length ${udpHeaderBytes + sentinelBytes.intact} ip saddr @sentinel drop
+    udp length ${udpHeaderBytes + sentinelBytes.quiet} ip saddr @sentinel meta protocol != @called drop
   }
   # Replies must return through this host. A third attempt may go to the first target again, so it gets another source
   # port. The others keep theirs, because random ports would often meet a TIME_WAIT socket of the instance.
@@ -294,26 +368,8 @@ const tableText = (range: string): string => `table ${table} {
     ct original ip daddr ${range} meta priority set ip saddr . tcp sport . tcp sequence map @second_attempts meta priority set 0 masquerade random # if retries
     ct status dnat ct original ip daddr ${range} meta priority set 0 masquerade
     ct label 126 meta priority set 0 iifname @containers masquerade # if containers
+    # A container on an internal network has no default route, so it must see its gateway as the caller.
+    ct label 126 ip daddr @internal_targets masquerade # if private
   }
 }
 `;
-
-/**
- * Returns the table that identifies containers by their bridge port. Docker before version 28 derives the hardware
- * address from the IP address, so the chain "verify_container" cannot tell two containers apart without it.
- * @param ports the bridge port of each container address. It must not be empty.
- */
-export function bridgeRulesetText(ports: ReadonlyMap<string, string>): string {
-  const pairs = [...ports].map(([address, port]) => `${address} . "${port}"`);
-  return `table ${bridgeTable} {
-  set guarded { typeof ip saddr; elements = { ${[...ports.keys()].join(', ')} } }
-  set ports { typeof ip saddr . iifname; elements = { ${pairs.join(', ')} } }
-
-  # Only the other table knows whether it has translated the connection, so this one merely marks the reply.
-  chain mark_wrong_port {
-    type filter hook prerouting priority -300
-    ip saddr @guarded tcp flags & (syn | ack) == syn | ack ip saddr . iifname != @ports meta priority set ${wrongPortPriority}
-  }
-}
-`;
-}

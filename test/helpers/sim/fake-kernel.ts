@@ -2,7 +2,7 @@
  * Stands in for nft, iptables and bridge. It keeps the elements of the table as strictly as the kernel does, and follows a
  * connection through them. test/engine/calls-by-name/table.test.ts compares such predictions with the real kernel.
  */
-import type { ProcessResult, ProcessRunner } from '../../../src/interfaces/index.ts';
+import type { LoopbackProbe, ProcessResult, ProcessRunner } from '../../../src/interfaces/index.ts';
 import { FakeIp } from './fake-ip.ts';
 
 type Sets = Map<string, Map<string, string>>;
@@ -24,12 +24,16 @@ export class FakeKernel implements ProcessRunner {
   rejectIptables: (command: string) => Partial<ProcessResult> | string | undefined = () => undefined;
   /** The bridge port of each hardware address. */
   fdb: Record<string, string> = {};
+  /** The bridge of each port, unless it is docker0. */
+  masters: Record<string, string> = {};
   /** Is called after each change of either table. */
   onWrite: () => void = () => undefined;
   /** Returns how nft fails for a batch, if it does. */
   reject: (batch: string) => Partial<ProcessResult> | string | undefined = () => undefined;
   /** Whether a set is listed without elements if the same run lists a chain, as by nft 1.1. */
   omitsElementsBesideChain = false;
+  /** Whether another firewall drops all datagrams on the loopback interface. */
+  dropsLoopback = false;
   /** Recorded output of nft by its arguments. It is used while there is no table. */
   recorded: Record<string, string> = {};
   /** The packets or remaining seconds of elements, by set and key. */
@@ -58,6 +62,16 @@ export class FakeKernel implements ProcessRunner {
       return { ...result, exitCode: 1, output: Buffer.from((error as Error).message) };
     }
   }
+
+  /** Follows the two rules for the sentinel. */
+  readonly loopbackProbe: LoopbackProbe = {
+    send: async (address, sizes) => {
+      const hasRules = this.ruleset !== '' && this.keys('sentinel').includes(address);
+      const isQuiet = this.keys('attempted').length + this.keys('refused').length === 0;
+      const isDropped = (size: number) => this.dropsLoopback || (hasRules && (size === 1 || (size === 2 && isQuiet)));
+      return sizes.map((size) => (isDropped(size) ? 'dropped' : 'sent'));
+    },
+  };
 
   keys(set: string): string[] {
     return [...(this.sets?.get(set)?.keys() ?? [])].sort();
@@ -195,6 +209,8 @@ export class FakeKernel implements ProcessRunner {
   }
 
   #bridge(): string {
-    return JSON.stringify(Object.entries(this.fdb).map(([mac, ifname]) => ({ mac, ifname, master: 'docker0' })));
+    return JSON.stringify(
+      Object.entries(this.fdb).map(([mac, ifname]) => ({ mac, ifname, master: this.masters[ifname] ?? 'docker0' })),
+    );
   }
 }

@@ -43,7 +43,7 @@ async function setUp(routeCount = 0) {
     interfaces: () => (host.reads.push('interfaces'), []),
     readNetFile: (name) => {
       host.reads.push(name);
-      if (name === 'igmp') return host.indexes.join('\n');
+      if (name === 'igmp') return host.indexes.map((index) => `${index}\tveth${index}:`).join('\n');
       return name === 'route' ? routeTable(host.routes) : addressTrie(['172.17.0.1', '172.18.0.1']);
     },
   });
@@ -78,8 +78,8 @@ test("a snapshot has each container's addresses by network, and does not change 
   await inspect('web');
   expect([...first.containers.keys()]).toEqual(['172.18.0.2']);
   expect(Object.fromEntries(first.containers.get('172.18.0.2')!.networks)).toEqual({
-    front: '172.18.0.2',
-    overlay: '172.17.0.9',
+    front: { address: '172.18.0.2', hardwareAddress: '' },
+    overlay: { address: '172.17.0.9', hardwareAddress: '' },
   });
   expect([model.snapshot.containers.size, model.snapshot.revision > first.revision]).toEqual([0, true]);
 });

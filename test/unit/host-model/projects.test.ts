@@ -41,7 +41,7 @@ function setUp(...engines: readonly object[]) {
     interfaces: () => [
       { name: 'docker0', address: hostAddress, prefixLength: 16, family: 4, up: true, loopback: false },
     ],
-    readNetFile: (name) => (name === 'igmp' ? host.indexes.join('\n') : ''),
+    readNetFile: (name) => (name === 'igmp' ? host.indexes.map((index) => `${index}\tveth${index}:`).join('\n') : ''),
   });
   return { clock, host, projects };
 }

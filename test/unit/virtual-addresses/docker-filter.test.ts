@@ -13,6 +13,8 @@ const dbPort = {
   ...{ clusterPort: 56_002, publishedOn: undefined },
 };
 const restartAdvice = { subject: 'docker-rules', remedy: expect.stringMatching(/^Restart Docker/) };
+/** The interval between two checks of Docker's filter, and the time after which a new agent has only those, in ms. */
+const [checkMs, idleMs] = [8000, 30_000];
 let host: SimulatedHost;
 
 beforeEach(async () => void (host = await SimulatedHost.start()));
@@ -26,9 +28,10 @@ describe('with iptables', () => {
     host.kernel.dockerUser = { 'iptables-legacy': ['-i eth1 -j DROP', '-j RETURN'] };
     await host.setLocal([db], [dbPort]);
     expect(host.kernel.dockerUser['iptables-legacy']).toEqual(['-i eth1 -j DROP', labelRule, '-j RETURN']);
+    await host.clock.advance(idleMs);
     for (const rules of [[labelRule, '-i eth2 -j DROP'], ['-i eth2 -j DROP']]) {
       host.kernel.dockerUser = { 'iptables-legacy': rules };
-      await host.clock.advance(2000);
+      await host.clock.advance(checkMs);
       expect(rules).toEqual(['-i eth2 -j DROP', labelRule]);
     }
   });
@@ -111,10 +114,10 @@ describe("when the user's rules return packets from DOCKER-USER", () => {
     ['-s 10.0.0.0/8 -j ACCEPT', []],
   ])('after the rule "%s" is appended, FORWARD has the copies %j', async (rule, copies) => {
     const rules = (host.kernel.dockerUser['iptables-nft'] = [labelRule]);
-    await host.clock.advance(2000);
+    await host.clock.advance(checkMs);
     expect(forward()).toEqual([userJump, dockerJump]);
     rules.push(rule);
-    await host.clock.advance(2000);
+    await host.clock.advance(checkMs);
     expect([rules, forward()]).toEqual([
       [rule, labelRule],
       [userJump, ...copies, dockerJump],
@@ -128,13 +131,13 @@ describe("when the user's rules return packets from DOCKER-USER", () => {
     ['another program has the first rule', ['-j ts-forward', userJump, dockerJump], ['-j ts-forward']],
   ])('the copy directly follows the jump after the next check if %s', async (_, rules, first) => {
     setForward(...rules);
-    await host.clock.advance(2000);
+    await host.clock.advance(checkMs);
     expect(forward()).toEqual([...first, userJump, labelRule, dockerJump]);
   });
 
   test('the copy is deleted if the jump is gone', async () => {
     setForward(labelRule, dockerJump);
-    await host.clock.advance(2000);
+    await host.clock.advance(checkMs);
     expect(forward()).toEqual([dockerJump]);
   });
 
@@ -144,20 +147,20 @@ describe("when the user's rules return packets from DOCKER-USER", () => {
       if (command.includes('-I FORWARD')) setForward('-j ts-forward', userJump, dockerJump);
       return undefined;
     };
-    await host.clock.advance(2000);
+    while (forward()[0] === userJump) await host.clock.advance(1000);
     expect(forward()).toEqual(['-j ts-forward', userJump, dockerJump]);
   });
 
   test('an idle agent reads FORWARD at each check only while it needs the copy', async () => {
     const startsInTenChecks = async (): Promise<number> => {
-      await host.clock.advance(2000);
+      await host.clock.advance(idleMs);
       const before = commandsOf('iptables').length;
-      await host.clock.advance(20_000);
+      await host.clock.advance(10 * checkMs);
       return commandsOf('iptables').length - before;
     };
     expect(await startsInTenChecks()).toBe(20);
     host.kernel.dockerUser = { 'iptables-nft': ['-i eth1 -j DROP'] };
-    expect(await startsInTenChecks()).toBe(12);
+    expect(await startsInTenChecks()).toBe(11);
   });
 
   test('a change of iptables_match replaces both rules, and every packet passes meanwhile', async () => {
@@ -236,10 +239,15 @@ describe("when Docker's rules are missing", () => {
     expect(host.problems.current).toMatchObject([restartAdvice]);
   });
 
-  test('a flush of FORWARD alone is noticed', async () => {
+  test.each([
+    ['with calls', 12_500],
+    ['without calls', 70_000],
+  ])('a flush of FORWARD alone is noticed on a host %s', async (kind, withinMs) => {
     await host.setLocal([db], [dbPort]);
+    await host.clock.advance(idleMs);
+    if (kind === 'with calls') host.kernel.observe('attempted', '1');
     host.kernel.forward = { 'iptables-nft': [] };
-    await host.clock.advance(12_500);
+    await host.clock.advance(withinMs);
     expect(host.problems.current).toMatchObject([restartAdvice]);
   });
 

@@ -1,4 +1,5 @@
 /** Runs the virtual addresses of the node `here` with an in-memory server, a virtual clock and a stand-in for the kernel. */
+import { GossipKeys } from '../../../src/agent/cluster/gossip-keys.ts';
 import { defaultDnsOptions, type DnsOptions, type VirtualName } from '../../../src/dns/index.ts';
 import type { HostModel } from '../../../src/host-model/index.ts';
 import type { ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
@@ -32,6 +33,7 @@ export class SimulatedHost {
   readonly files = new MemoryFiles();
   readonly problems = new RecordingProblems();
   readonly kernel = new FakeKernel();
+  readonly gossipKeys = new GossipKeys();
   virtual!: VirtualAddresses;
   dns: DnsOptions = { ...defaultDnsOptions, nodeName: 'here', datacenter: 'dc1' };
   /** The direct routes by device. A network that ends in /0 is a default route. */
@@ -107,6 +109,8 @@ export class SimulatedHost {
       readFile: async (path) => this.procFiles[path],
       streams: { connect: this.#connect },
       datagrams: { bind: async (local) => ({ local, send() {}, close() {} }) },
+      loopbackProbe: this.kernel.loopbackProbe,
+      gossipKeys: this.gossipKeys,
       localServices: () => this.#local.map(({ Service }) => Service),
       ownInstances: {
         of: (name, _token, accepted) => {

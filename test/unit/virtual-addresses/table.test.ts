@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { HostPrograms, removeRules } from '../../../src/virtual-addresses/index.ts';
 import { slotCounts } from '../../../src/virtual-addresses/table/ruleset.ts';
 import { slotsOf } from '../../../src/virtual-addresses/table/slots.ts';
+import type { FakeKernel } from '../../helpers/sim/fake-kernel.ts';
 import { containerMeta, ownAddress, SimulatedHost } from './simulated-host.ts';
 
 let host: SimulatedHost;
@@ -137,18 +138,16 @@ describe('writing', () => {
   test.each([
     ['deleted', () => (host.kernel.sets = undefined)],
     ['flushed', () => (host.kernel.ruleset = '')],
+    ['replaced by an older copy', (older: FakeKernel['sets']) => (host.kernel.sets = older)],
     [
-      'replaced by an older copy',
-      () =>
-        host.kernel
-          .sets!.set('revision', new Map([['1', '']]))
-          .get('names')!
-          .clear(),
+      'replaced by a firewall that drops all datagrams',
+      () => Object.assign(host.kernel, { sets: undefined, dropsLoopback: true }),
     ],
   ])('a table that was %s is written again within two seconds', async (_, damage) => {
+    const older = host.kernel.sets;
     await host.register('web', '10.0.0.1');
     const address = await host.lookUp('web');
-    damage();
+    damage(older);
     await host.clock.advance(2000);
     expect([host.kernel.targets(address), host.kernel.ruleset]).toEqual([
       { '10.0.0.1:3000': 1 },

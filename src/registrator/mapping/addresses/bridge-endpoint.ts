@@ -1,5 +1,5 @@
 /** Finds the interface at which the host's kernel can reach a container without Docker's proxy. */
-import type { EndpointSettings } from '../../../interfaces/index.ts';
+import type { EndpointSettings, NetworkInspect } from '../../../interfaces/index.ts';
 import type { ContainerFacts } from '../../engine/container-facts.ts';
 import type { EngineIdentity } from '../../engine/identity.ts';
 import type { Skipped } from '../decisions.ts';
@@ -11,7 +11,12 @@ export interface BridgeEndpoint {
   readonly hardwareAddress: string;
 }
 
-export type BridgeResult = BridgeEndpoint | Pick<Skipped, 'reason' | 'hint'>;
+interface Refusal extends Pick<Skipped, 'reason' | 'hint'> {
+  /** An interface on an internal network. Its private ports admit the same containers as that network does. */
+  readonly forPrivatePorts?: BridgeEndpoint | undefined;
+}
+
+export type BridgeResult = BridgeEndpoint | Refusal;
 
 /**
  * Returns the container's interface on the network that provides its default route, if that is a bridge. Replies to
@@ -25,16 +30,23 @@ export function bridgeEndpointOf(facts: ContainerFacts, engine: EngineIdentity):
     return { reason: 'the host cannot reach the networks of a rootless engine', hint: 'publish the port' };
   }
   const container = facts.owner ?? facts.inspect;
-  if (onlyInternalNetworks({ ...facts, inspect: container })) {
-    return { reason: 'the container has only internal networks', hint: 'also attach it to a non-internal network' };
-  }
   const driverOf = (name: string): string | undefined =>
     name === 'bridge' ? 'bridge' : facts.networks?.get(name)?.Driver;
-  const [first] = Object.entries(container.NetworkSettings?.Networks ?? {})
+  const endpoints = Object.entries(container.NetworkSettings?.Networks ?? {})
     .flatMap(([name, endpoint]) => (endpoint?.IPAddress ? [{ ...endpoint, name }] : []))
     .filter(({ name }) => name !== ingressNetwork && driverOf(name) !== 'overlay')
-    .filter(({ name }) => facts.networks?.get(name)?.Internal !== true)
     .sort(byGatewayOrder);
+  if (onlyInternalNetworks({ ...facts, inspect: container })) {
+    // Podman and Docker's nftables backend block an internal network in a way that the agent cannot overrule.
+    const canPass = !engine.podman && engine.firewall !== 'nftables';
+    const usable = endpoints.find(({ name, MacAddress }) => MacAddress && hasHostAddress(facts.networks?.get(name)));
+    return {
+      reason: 'the container has only internal networks',
+      hint: 'also attach it to a non-internal network',
+      ...(canPass && usable !== undefined && { forPrivatePorts: bridgeEndpointAt(usable) }),
+    };
+  }
+  const first = endpoints.find(({ name }) => facts.networks?.get(name)?.Internal !== true);
   if (first !== undefined && driverOf(first.name) === undefined) {
     return {
       reason: `the agent may not inspect the network ${first.name}`,
@@ -47,7 +59,19 @@ export function bridgeEndpointOf(facts: ContainerFacts, engine: EngineIdentity):
       hint: 'attach it to a bridge network with the highest gateway priority',
     };
   }
-  return { address: first.IPAddress!, hardwareAddress: first.MacAddress.toLowerCase() };
+  return bridgeEndpointAt(first);
+}
+
+const bridgeEndpointAt = ({ IPAddress, MacAddress }: EndpointSettings): BridgeEndpoint => ({
+  address: IPAddress!,
+  hardwareAddress: MacAddress!.toLowerCase(),
+});
+
+/** Returns whether the network is a bridge on which the host has an address. */
+function hasHostAddress(network: NetworkInspect | undefined): boolean {
+  const optionOf = (name: string): string | undefined => network?.Options?.[`com.docker.network.bridge.${name}`];
+  const isIsolated = optionOf('gateway_mode_ipv4') === 'isolated' || optionOf('inhibit_ipv4') === 'true';
+  return network?.Driver === 'bridge' && !isIsolated;
 }
 
 type NamedEndpoint = EndpointSettings & { readonly name: string };

@@ -1,4 +1,5 @@
 /** Builds the metadata that tells other hosts how a service is called by name. */
+import { hostNetwork } from '../../../lib/index.ts';
 import { callMetaKeys } from '../../../model/index.ts';
 import { composeLabels, labelsOf } from '../../engine/container-facts.ts';
 import { volumesDigest } from '../volumes-digest.ts';
@@ -17,6 +18,7 @@ export function callMeta(
   const { baseName, shortName, applied } = draft;
   const pairs = [
     [callMetaKeys.clusterPort, translation?.clusterPort?.toString()],
+    [callMetaKeys.privateTo, translation?.privateTo && (translation.privateTo.join(',') || hostNetwork)],
     [callMetaKeys.access, translation?.isPublished === false ? settings.clusterPortAccess : undefined],
     [callMetaKeys.hostPort, translation?.clusterPort === undefined ? hostPortKind(context, draft) : undefined],
     [callMetaKeys.address, isDynamicAddress(facts, draft.located.address) ? 'dynamic' : undefined],

@@ -3,12 +3,17 @@ import type { Variable, Variables } from '../../labels/parse.ts';
 import { clusterPortsMax } from '../../per-container-limits.ts';
 import type { ContainerNotes } from '../container-notes.ts';
 import { labelSetting, type Skipped } from '../decisions.ts';
-import { type ContainerPort, parsePortList, sortPorts } from './container-port.ts';
+import { type ContainerPort, parsePortList, portMatcher, sortPorts } from './container-port.ts';
 
 export interface ClusterPortLabel extends Pick<Variable, 'source'> {
   /** The valid TCP ports. There is at least one. */
   readonly ports: readonly ContainerPort[];
+  /** Returns whether a port is listed with the suffix `/private`. That entry wins if there is also one without it. */
+  readonly isPrivate: (port: ContainerPort) => boolean;
 }
+
+/** Version 0.4.0 takes the suffix for an unknown protocol, and so opens no port. */
+const privateSuffix = /\/private$/i;
 
 /** Reads the label, and adds a note for each entry that is ignored. */
 export function readClusterPortLabel(variables: Variables, notes: ContainerNotes): ClusterPortLabel | undefined {
@@ -20,32 +25,40 @@ export function readClusterPortLabel(variables: Variables, notes: ContainerNotes
   if (variable === undefined) return undefined;
   const { source } = variable;
   const entries = variable.value.split(/[\s,]+/).filter((entry) => entry !== '');
-  const listed = entries.flatMap((entry) => {
-    const ports = parsePortList([entry], clusterPortsMax + 1);
-    if (ports[0]?.protocol === 'tcp') return ports;
-    notes.add(
-      ports.length === 0
-        ? `${source}: "${entry}" is not a port number, and is ignored; use the container's ports, such as 5432,9187`
-        : `${source}: ${entry} is ignored, because cluster ports carry only TCP; publish the port instead`,
-    );
+  const portsOf = (entry: string): readonly ContainerPort[] => {
+    const ports = parsePortList([entry.replace(privateSuffix, '')], clusterPortsMax + 1);
+    const protocol = ports[0]?.protocol;
+    if (protocol === 'tcp') return ports;
+    notes.add(`${source}: ${whyIgnored(entry, protocol)}`);
     return [];
-  });
-  const ports = sortPorts(listed);
+  };
+  const listed = entries.map((entry) => ({ ports: portsOf(entry), isPrivate: privateSuffix.test(entry) }));
+  const ports = sortPorts(listed.flatMap((entry) => entry.ports));
+  const isPrivate = portMatcher(listed.flatMap((entry) => (entry.isPrivate ? entry.ports : [])));
   if (ports.length > clusterPortsMax) notes.add(`${source}: only the lowest ${clusterPortsMax} ports are used`);
-  return ports.length === 0 ? undefined : { source, ports: ports.slice(0, clusterPortsMax) };
+  return ports.length === 0 ? undefined : { source, isPrivate, ports: ports.slice(0, clusterPortsMax) };
+}
+
+function whyIgnored(entry: string, protocol: string | undefined): string {
+  if (protocol === undefined)
+    return `"${entry}" is not a port number, and is ignored; use the container's ports, such as 5432,9187`;
+  if (protocol === 'udp' || protocol === 'sctp')
+    return `${entry} is ignored, because cluster ports carry only TCP; publish the port instead`;
+  return `"${entry}" has an unknown suffix, and is ignored; write a port such as 5432 or 5432/private`;
 }
 
 /**
  * Suggests the label first for a port that is not published. Calls by name need no fixed host port, so the suggestion to
  * publish it lets Docker choose one.
- * @param listed The ports that the label has already.
+ * @param label The label that the container has already. Its private ports stay private.
  */
 export function withClusterPortAdvice(
   why: Omit<Skipped, 'port'>,
   { port }: ContainerPort,
-  listed: readonly ContainerPort[],
+  label: ClusterPortLabel | undefined,
 ): Omit<Skipped, 'port'> {
-  const value = [...listed.map((each) => each.port), port].join(',');
+  const listed = label?.ports.map((each) => (label.isPrivate(each) ? `${each.port}/private` : each.port)) ?? [];
+  const value = [...listed, port].join(',');
   return {
     ...why,
     hint: `set SERVICE_CLUSTER_PORTS=${value} to open it to the cluster only; or ${why.hint}`,

@@ -21,7 +21,8 @@ export function isReusableHostPort(
   // The ECS agent chooses a dynamic port itself, and requests it from Docker as if it were fixed.
   if (ecsLabels.task in labelsOf(facts.inspect) && hostPort >= dynamicPortMin) return true;
   // Other schedulers do the same, but only the user can tell. No scheduler chooses the container's own port number.
-  return hostPort !== port.port && clusterLabel?.ports.some(({ text }) => text === port.text) === true;
+  const isListed = clusterLabel?.ports.some(({ text }) => text === port.text) === true && !clusterLabel.isPrivate(port);
+  return hostPort !== port.port && isListed;
 }
 
 /**

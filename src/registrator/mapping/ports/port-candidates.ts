@@ -11,6 +11,7 @@ import { pairBindings, routedFamilyOf } from './host-bindings.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './container-port.ts';
 import { publishSetting, type Skipped } from '../decisions.ts';
 import { chooseDeclaredSliced, type PortSelection, type PortSettings } from './declared-port.ts';
+import { isOpenToOthers } from './private-port.ts';
 import { isLoopbackHost } from '../addresses/unusable-ips.ts';
 import { lanNetworksOf, routedNetworksOf } from '../addresses/network-selection.ts';
 import { type Candidate, hostPortsOf, type Reachability } from './service-candidate.ts';
@@ -124,15 +125,19 @@ export function* findCandidatesSliced(
     const networks = family === undefined ? [] : routedNetworksOf(facts, network, family);
     if (family !== undefined && networks.length > 0) return { kind: 'routed', networks, family };
     const bindings = pairBindings(reported);
-    if (isClusterPort(port) && !bindings.some(({ ipv4 }) => ipv4 !== undefined && !isLoopbackHost(ipv4.address))) {
-      if ('address' in bridge) return { kind: 'cluster' };
+    const isPrivate = clusterLabel?.isPrivate(port) === true;
+    const isOpen = isPrivate
+      ? isOpenToOthers(reported)
+      : bindings.some(({ ipv4 }) => ipv4 !== undefined && !isLoopbackHost(ipv4.address));
+    if (isClusterPort(port) && !isOpen) {
+      if ('address' in bridge || (isPrivate && bridge.forPrivatePorts !== undefined)) return { kind: 'cluster' };
       const reason = `it cannot have a cluster port, because ${bridge.reason}`;
       if (bindings.length === 0) return { kind: 'unpublished', reason, hint: bridge.hint, set: [], meant: false };
     }
     if (bindings.length === 0) {
       const why = whyUnpublished(facts, network, port);
       const mayBeListed = portSettings.hasClusterPorts && 'address' in bridge && port.protocol === 'tcp';
-      return { kind: 'unpublished', ...(mayBeListed ? withClusterPortAdvice(why, port, clusterPorts) : why) };
+      return { kind: 'unpublished', ...(mayBeListed ? withClusterPortAdvice(why, port, clusterLabel) : why) };
     }
     const because = ownerRef === undefined ? 'published by Docker' : `published by ${containerName(network)}`;
     return { kind: 'published', bindings, because };
@@ -197,6 +202,12 @@ export function* findCandidatesSliced(
             `${clusterLabel.source} opens no port, because the container is not on a bridge network; attach it to one, or set SERVICE_PORT to register a port that is open to all`,
           ]
         : []),
+      ...clusterPorts
+        .filter((port) => clusterLabel!.isPrivate(port) && ['published', 'routed'].includes(reachOf(port).kind))
+        .map(
+          ({ port }) =>
+            `${clusterLabel!.source}: port ${port} is not private, because it is published to other machines; remove it from the published ports, or publish it on 127.0.0.1`,
+        ),
       ...(known.length > portsMax ? [`at most ${portsMax} ports of a container are read; the others are ignored`] : []),
     ],
     excludedSuffixCount: unbound.length + chosen.excludedSuffixCount,

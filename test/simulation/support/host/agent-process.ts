@@ -109,6 +109,7 @@ export class AgentProcess {
       modifiedAtMs: async () => docker.socketCreatedMs,
       streams: { listen: async (local) => ({ local, close }), connect: () => Promise.reject(new Error('i/o timeout')) },
       datagrams: { bind: async (local) => ({ local, send: nothing, close: nothing }) },
+      loopbackProbe: machine.kernel.loopbackProbe,
       dnsSockets: {
         listenTcp: async (host, port) => ({ host, port, close }),
         openUdpSocket: async (_, port, { onPacket }) => {
@@ -159,6 +160,7 @@ export class AgentProcess {
     };
     const membership = {
       memberCount: 2,
+      lanKeys: { all: [], onChange: nothing },
       members: () => catalog.members,
       start: () => announce({ isStarted: true }),
       setRestoring: (isRestoring: boolean) => announce({ isRestoring }),

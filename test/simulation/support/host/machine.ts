@@ -67,7 +67,12 @@ export class Machine {
   readonly readNetFile = (name: string): string => {
     const { bridges, runs } = this.#docker;
     if (name === 'route') return routeTable(this.#routes());
-    if (name === 'igmp') return [1, 2, ...[...bridges, ...runs.values()].map(({ index }) => index)].join('\tif\n');
+    if (name === 'igmp') {
+      const ports = [...runs.values()].map(({ index }) => ({ index, device: `veth${index}` }));
+      return [{ index: 1, device: 'lo' }, ...bridges, ...ports]
+        .map(({ index, device }) => `${index}\t${device}:\n`)
+        .join('');
+    }
     return addressTrie([hostAddress, ...bridges.map(({ prefix }) => `${prefix}.0.1`)]);
   };
 
