@@ -61,8 +61,9 @@ export class ComposeCluster {
     this.hosts = [this.addMachine('host-a', a), this.addMachine('host-b', b), this.addMachine('host-c', c)];
   }
 
-  static async create(kinds: readonly [HostKind, HostKind, HostKind]): Promise<ComposeCluster> {
-    return new ComposeCluster(await Switch.create(), kinds);
+  /** @param lan must give the hosts the addresses from 10.0.0.11 on, either itself or in its overlay. */
+  static async create(kinds: readonly [HostKind, HostKind, HostKind], lan?: Switch): Promise<ComposeCluster> {
+    return new ComposeCluster(lan ?? (await Switch.create()), kinds);
   }
 
   addMachine(name: string, kind: HostKind): Machine {
