@@ -32,7 +32,10 @@ const skipsChanges = process.argv.includes('--only-connections');
 const churnSeconds = isQuick ? 5 : 20;
 const changesPerSecond = 30;
 const [publishedPort, proxiedPort, proxyPort] = [8000, 8001, 8100];
-const paths = ['Published port', 'By name', 'By name, with retries', 'HAProxy'];
+const columns = ['Published port', 'By name', 'By name, with retries', 'HAProxy'];
+const paths = [...columns, 'Private port'];
+/** How much more CPU time a connection to a private port may take than one to an ordinary cluster port. */
+const privateRatioMax = 1.1;
 /** The share of the published port's performance that a call by name must reach. */
 const targetRatio = 0.9;
 /** How much more a change may cost than with the fewest names. */
@@ -101,16 +104,17 @@ function startAgent({ netns, host }: typeof caller, name: string, ...flags: read
  */
 async function startPaths(haproxy: Client): Promise<readonly string[]> {
   const servers = [
-    { name: 'published', ports: `${publishedPort}:80`, workers: 2 },
-    { name: 'proxied', ports: `${proxiedPort}:80`, workers: 2 },
-    { name: 'single', ports: '80', workers: 2 },
-    { name: 'pair', ports: '80', workers: 1 },
-    { name: 'pair', ports: '80', workers: 1 },
+    { name: 'published', option: `--publish=${publishedPort}:80`, workers: 2 },
+    { name: 'proxied', option: `--publish=${proxiedPort}:80`, workers: 2 },
+    { name: 'single', option: '--publish=80', workers: 2 },
+    { name: 'pair', option: '--publish=80', workers: 1 },
+    { name: 'pair', option: '--publish=80', workers: 1 },
+    { name: 'private', option: '--label=SERVICE_CLUSTER_PORTS=80/private', workers: 2 },
   ];
-  for (const { name, ports, workers } of servers) {
+  for (const { name, option, workers } of servers) {
     const nginx = nginxCommand('root /tmp; sendfile on; location = / { return 200; }', workers);
     const script = `busybox head -c 1048576 /dev/zero >/tmp/large; ${nginx}`;
-    await target.run(`--publish=${ports}`, `--label=SERVICE_NAME=${name}`, ...withPrograms, 'sh', '-c', script);
+    await target.run(option, `--label=SERVICE_NAME=${name}`, ...withPrograms, 'sh', '-c', script);
   }
   const config = join(directory, 'haproxy.cfg');
   writeFileSync(
@@ -133,7 +137,12 @@ async function startPaths(haproxy: Client): Promise<readonly string[]> {
     return `${await lookUp('A', 'virtual')}:80`;
   };
   const byName = [await addressOf('single', 1), await addressOf('pair', 2)];
-  return [`${target.hostAddress}:${publishedPort}`, ...byName, `${caller.hostAddress}:${proxyPort}`];
+  return [
+    `${target.hostAddress}:${publishedPort}`,
+    ...byName,
+    `${caller.hostAddress}:${proxyPort}`,
+    await addressOf('private', 1),
+  ];
 }
 
 /** Formats the median of the rounds, followed by their range. */
@@ -172,11 +181,32 @@ async function sampleConnections(haproxy: Client): Promise<ReadonlyMap<Figure, r
   return samples;
 }
 
-async function measureConnections(haproxy: Client): Promise<{ section: Section; headline: string }> {
-  const samples = await sampleConnections(haproxy);
+type Samples = Awaited<ReturnType<typeof sampleConnections>>;
+
+function describePrivatePort(samples: Samples): Section {
+  const byPath = samples.get(connectionCpu)!;
+  const [ordinary, guarded] = [byPath[paths.indexOf('By name')]!, byPath[paths.indexOf('Private port')]!];
+  const ratios = guarded.map((value, round) => value / ordinary[round]!);
+  return {
+    title: 'Connections to a private port',
+    method:
+      'The private port is a further path of the same run. It is compared with the path "By name" in the same round.',
+    columns: ['Called by name', connectionCpu.name, 'Ratio'],
+    rows: [
+      { cells: ['Ordinary cluster port', showRounds(ordinary), showRatio(1)], withinThreshold: true },
+      {
+        cells: ['Private port', showRounds(guarded), showRounds(ratios, showRatio)],
+        withinThreshold: median(ratios) <= privateRatioMax,
+      },
+    ],
+    data: { ordinary, private: guarded },
+  };
+}
+
+function describeConnections(samples: Samples): { section: Section; headline: string } {
   /** Returns the ratios to the published port, by path and round. */
   const ratiosOf = (figure: Figure): readonly (readonly number[])[] => {
-    const [published, ...others] = samples.get(figure)!;
+    const [published, ...others] = samples.get(figure)!.slice(0, columns.length);
     return others.map((values) => values.map((value, round) => value / published![round]!));
   };
   const rows = [...samples].map(([figure, [published]]) => ({
@@ -191,7 +221,7 @@ async function measureConnections(haproxy: Client): Promise<{ section: Section; 
     section: {
       title: 'Connections by name',
       method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own two nginx workers. A call by name goes to a cluster port. The name with retries has its workers in two containers, and the other paths have them in one. HAProxy runs in TCP mode on the caller's host, and calls a published port. The paths take turns: in ${long!.rounds} rounds of ${long!.seconds} s for new connections, and in ${short!.rounds} rounds of ${short!.seconds} s otherwise. CPU time is that of the whole machine, so it includes the caller, nginx and the kernel of both hosts. The last three columns are ratios to the published port in the same round. A cell has the median of the rounds and their range.`,
-      columns: ['Benchmark', ...paths],
+      columns: ['Benchmark', ...columns],
       rows,
       data: Object.fromEntries([...samples].map(([{ name }, values]) => [name, values])),
     },
@@ -264,14 +294,17 @@ async function measureChanges(pid: number): Promise<Section> {
 }
 
 async function publishConnections(haproxy: Client, loadAtStart: number): Promise<void> {
-  const { section, headline } = await measureConnections(haproxy);
-  printSection(section);
+  const samples = await sampleConnections(haproxy);
+  const { section, headline } = describeConnections(samples);
+  const privateSection = describePrivatePort(samples);
+  for (const each of [section, privateSection]) printSection(each);
   if (isQuick) return;
   const command = 'npm run bench -- virtual --only-connections';
   publishSections({ report: 'virtual-addresses', command, loadAtStart }, [
     { section, page: 'docs/reference/benchmarks.md', marker: 'connections', headline },
+    { section: privateSection, page: 'docs/reference/benchmarks.md', marker: 'private-ports' },
   ]);
-  checkThresholds([section]);
+  checkThresholds([section, privateSection]);
 }
 
 async function publishChanges(pid: number): Promise<void> {

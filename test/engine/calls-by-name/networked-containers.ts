@@ -24,10 +24,10 @@ const callFunction = `
     echo "$1 \${output%% *}"
   }`;
 
-/** Starts a container whose ports 80 and 81 serve its name. A network is internal if its name ends with `inner`. */
+/** Starts a container that serves its name on port 80, and `open` on port 81. A network is internal if its name ends with `inner`. */
 export async function startContainer(container: Container, shared: string, ...options: string[]): Promise<Container> {
   const { host, name, networks } = container;
-  const program = `echo ${name} >/tmp/index.html; trap exit TERM; httpd -p 80 -h /tmp; httpd -p 81 -h /tmp; sleep 1000000 & wait`;
+  const program = `mkdir -p /tmp/81; echo ${name} >/tmp/index.html; echo open >/tmp/81/index.html; trap exit TERM; httpd -p 80 -h /tmp; httpd -p 81 -h /tmp/81; sleep 1000000 & wait`;
   const create = (network: string): string =>
     `docker network inspect ${network} >/dev/null 2>&1 || docker network create ${network.endsWith('inner') ? '--internal' : ''} ${network}`;
   const script = [

@@ -145,7 +145,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
   test('an ordinary port beside a private one admits every container, and a direct connection none', async () => {
     const direct = await clusterEndpointOf('db-80');
     const check = async (caller: Container): Promise<void> => {
-      const expected = { 'db.virtual.consul:81': 'db', [direct]: caller.host === db.host ? 'timeout' : 'refused' };
+      const expected = { 'db.virtual.consul:81': 'open', [direct]: caller.host === db.host ? 'timeout' : 'refused' };
       expect(await callAll(caller, expected), `${caller.name} on ${caller.host.name}`).toEqual(expected);
     };
     await Promise.all(callers.filter(({ name }) => name !== 'admin').map(check));
@@ -164,7 +164,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
 
   test('a service on an internal network still cannot call out', async () => {
     const target = await clusterEndpointOf('db-81');
-    expect((await callAll(services[1]!, { [target]: 'timeout' }))[target]).not.toBe('db');
+    expect((await callAll(services[1]!, { [target]: 'timeout' }))[target]).not.toBe('open');
   });
 
   test("a container gains nothing by sending another one's number and tag", async () => {
@@ -287,7 +287,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
   // what version 0.4.0 can restore.
   if (isSoak) {
     test('a container that starts at a boot before the agent is denied', async () => {
-      const expected = { [await clusterEndpointOf('db-81')]: 'db', [await clusterEndpointOf('db-80')]: 'refused' };
+      const expected = { [await clusterEndpointOf('db-81')]: 'open', [await clusterEndpointOf('db-80')]: 'refused' };
       await restartAgent(b, async () => {
         await b.cutPower();
         await b.boot();
@@ -297,7 +297,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
             () => false,
           ),
         );
-        await untilAnswered(callerOn(b, 'blog'), Object.keys(expected)[0]!, 'db');
+        await untilAnswered(callerOn(b, 'blog'), Object.keys(expected)[0]!, 'open');
         expect(await callAll(callerOn(b, 'blog'), expected)).toEqual(expected);
       });
       await cluster.untilHealthy();
@@ -322,7 +322,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
     test('the containers of a host with 0.4.0 are all denied', async () => {
       await cluster.startAgent(b, await earlierRelease('0.4.0'));
       await untilAnswered(callerOn(b, 'web'), 'db.virtual.consul:80', 'refused');
-      const expected = { 'db.virtual.consul:80': 'refused', 'db.virtual.consul:81': 'db' };
+      const expected = { 'db.virtual.consul:80': 'refused', 'db.virtual.consul:81': 'open' };
       for (const caller of callers.filter(({ host }) => host === b))
         expect(await callAll(caller, expected)).toEqual(expected);
     });

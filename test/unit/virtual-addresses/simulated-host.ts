@@ -2,7 +2,7 @@
 import { GossipKeys } from '../../../src/agent/cluster/gossip-keys.ts';
 import { defaultDnsOptions, type DnsOptions, type VirtualName } from '../../../src/dns/index.ts';
 import type { HostModel } from '../../../src/host-model/index.ts';
-import type { ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
+import type { ContainerInspect, ContainerPort, DockerEngine, NetworkInspect } from '../../../src/interfaces/index.ts';
 import { parseCidr } from '../../../src/lib/index.ts';
 import { CallError, methodNotFound } from '../../../src/model/index.ts';
 import type { CheckServiceNode, HealthCheck, InterfaceAddress, Member, NamedCaller } from '../../../src/model/index.ts';
@@ -40,6 +40,10 @@ export class SimulatedHost {
   routes: [string, string][] = [['docker0', '172.17.0.0/16']];
   /** The engine's networks, or undefined if it does not respond. */
   networks: NetworkInspect[] | undefined = [];
+  /** The engine's running containers. */
+  containers: ContainerInspect[] = [];
+  /** The index of each interface. Without any, the kernel does not tell them. */
+  links: Record<string, number> = {};
   model!: HostModel;
   interfaces: InterfaceAddress[] = [];
   procFiles: Record<string, string> = {};
@@ -82,13 +86,20 @@ export class SimulatedHost {
     const { clock, files, problems } = this;
     const onChange = (listener: (serviceId: string) => void) => void this.#listeners.push(listener);
     const listNetworks = async () => this.networks ?? Promise.reject(new Error('no engine'));
+    const listContainers = () => listNetworks().then(() => this.containers);
+    const inspectContainer = async (id: string) => (await listContainers()).find(({ Id }) => Id === id) ?? { Id: id };
+    const igmp = () =>
+      Object.entries(this.links)
+        .map(([name, index]) => `${index}\t${name}:\n`)
+        .join('');
     // The host has the first address of each network.
     const addresses = () => this.routes.map(([, network]) => network.replace(/0\/.*/, '1'));
     this.model = hostModelOf({
       clock,
-      engines: [{ listNetworks } as unknown as DockerEngine],
+      engines: [{ listNetworks, listContainers, inspectContainer } as unknown as DockerEngine],
       scannedEngines: ['engine'],
-      readNetFile: (name) => ({ route: routeTable(this.routes), fib_trie: addressTrie(addresses()), igmp: '' })[name],
+      readNetFile: (name) =>
+        ({ route: routeTable(this.routes), fib_trie: addressTrie(addresses()), igmp: igmp() })[name],
       interfaces: () => this.interfaces,
     });
     this.virtual = new VirtualAddresses({
