@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154,SC2034
-# The commands `deploy`, `rollout` and `remove` of cluster.sh, which sources this file. docs/guides/deployments.md
-# describes them.
+# The commands `deploy`, `rollout`, `remove` and `config` of cluster.sh, which sources this file.
+# docs/guides/deployments.md describes them.
 #
 # The script reports the resolved Compose file and the state of the hosts to `portolan deployment-plan`, which makes all
 # decisions (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the
@@ -16,6 +16,8 @@ source "$repository/deploy/application/lock.sh"
 source "$repository/deploy/application/planner.sh"
 # shellcheck source=deploy/application/preparation.sh
 source "$repository/deploy/application/preparation.sh"
+# shellcheck source=deploy/application/files.sh
+source "$repository/deploy/application/files.sh"
 # shellcheck source=deploy/application/steps.sh
 source "$repository/deploy/application/steps.sh"
 # shellcheck source=deploy/application/connections.sh
@@ -77,30 +79,48 @@ clean_up() {
   rm -rf "$scratch"
 }
 
-# Examines the hosts, and sets the variable steps to the plan. Usage: examine_and_plan [-verify]
-examine_and_plan() {
-  local parts=("${reachable[@]}")
-  [ $# = 1 ] || parts+=(-members)
-  report=$(set -e && in_parallel report_part "${parts[@]}")
-  steps=$(plan -prepare "$@")
-  report+=$'\n'$(set -e && run_steps_by_host "$steps")
+# Adds the output of a plan's steps to the report. Usage: complete_report PLANNER_OPTION...
+complete_report() {
+  local steps
   steps=$(plan "$@")
+  report+=$'\n'$(set -e && run_steps "$steps" - && run_steps_by_host "$steps")
 }
+
+examine() {
+  report=$(set -e && in_parallel report_part "${reachable[@]}" -members)
+  complete_report -prepare
+  needs_derivation || return 0
+  [ -z "$has_old_planner" ] || die "the agents are too old for private ports, so $outcome. Run 'cluster.sh upgrade' first."
+  complete_report -derive
+}
+
+# The copies that existed before the steps are the only ones that can be unused now.
+examine_again() {
+  local copies
+  copies=$(printf '%s\n' "$report" | awk '/^### / { inside = $2 == "copies" } inside')
+  report=$(set -e && in_parallel report_part "${reachable[@]}")$'\n'$copies
+  complete_report -prepare -verify
+}
+
+# Print the steps that change containers or wait for them, and those that need no protection from an interruption.
+final_step='^(connect|check_ports|remove_copies) '
+protected_steps() { sed -E "/$final_step/d" <<<"$1"; }
+final_steps() { sed -nE "/$final_step/p" <<<"$1"; }
 
 # The steps of a verification wait for services, and then test the connections.
 verify() {
   local waits
   outcome="the $command has made its changes, but their result is not confirmed"
   say 'checking the result'
-  examine_and_plan -verify
-  waits=$(sed '/^connect /d' <<<"$steps")
+  examine_again
+  steps=$(plan -verify)
+  waits=$(protected_steps "$steps")
   [ -z "$waits" ] || run_protected "$waits"
-  run_steps_by_host "$(sed -n '/^connect /p' <<<"$steps")"
+  run_steps_by_host "$(final_steps "$steps")"
 }
 
-# Usage: deploy_project [SERVICE [HOST...]]
-deploy_project() {
-  local steps result="The $command is complete."
+# Usage: lock_and_examine [SERVICE [HOST...]]
+lock_and_examine() {
   share_connections
   find_hosts
   find_planner_hosts "$@"
@@ -108,10 +128,17 @@ deploy_project() {
   # A dry run needs the lock too, because its pulls and builds would change the images of a running deployment.
   acquire_lock
   choose_planner "${1:-}"
-  examine_and_plan
+  examine
+}
+
+# Usage: deploy_project [SERVICE [HOST...]]
+deploy_project() {
+  local steps result="The $command is complete."
+  lock_and_examine "$@"
+  steps=$(plan)
   if [ -n "$is_dry_run" ]; then
     result='This is a dry run, so no container was changed.'
-  elif [[ -z $steps || $steps == 'connect '* ]]; then
+  elif [ -z "$(protected_steps "$steps")" ]; then
     run_steps_by_host "$steps"
     result='Everything is up to date.'
   else
@@ -131,6 +158,25 @@ cmd_deploy() {
   create_scratch_directory
   resolve_input
   deploy_project
+}
+
+# Prints one YAML document for each host. The additions depend on the images, so this pulls and builds them.
+cmd_config() {
+  local name services
+  command=deployment
+  parse_arguments "$@"
+  [ ${#operands[@]} -le 1 ] || die 'config takes one file. Use -f for several.'
+  [ ${#operands[@]} = 0 ] || select_file "${operands[0]}"
+  create_scratch_directory
+  resolve_input
+  has_block || { printf '%s\n' "$resolved" && return; }
+  lock_and_examine
+  for name in "${reachable[@]}"; do
+    [ -e "$scratch/$name.services" ] || continue
+    read -ra services <"$scratch/$name.services"
+    printf -- '---\n# %s runs: %s\n' "$name" "${services[*]}"
+    compose_on "$name" config "${services[@]}"
+  done
 }
 
 cmd_rollout() {

@@ -15,9 +15,10 @@ Usage: cluster.sh COMMAND [ARGUMENT...]
   retire [--confirm-data] HOST    Take a host out of the cluster, and uninstall its agent. A host that still holds an
                                   application's data needs the option
   uninstall HOST                  Remove a host's agent, data, secret and rules without leaving the cluster
-  deploy [FILE]                   Deploy a Compose application to the hosts that its services list in x-hosts
+  deploy [FILE]                   Deploy a Compose application to the hosts that its block x-portolan and x-hosts name
   rollout FILE SERVICE [HOST...]  Deploy one service to the named hosts, or to those on which it runs
-  remove [FILE]                   Remove a Compose application's containers and networks from all hosts, and keep its volumes
+  remove [FILE]                   Remove an application's containers, networks and copied files, and keep its volumes
+  config [FILE]                   Print the file that each host gets, with the derived resolver, ports and files
   backup FILE                     Save a snapshot of the cluster's data. A failure leaves the file as it was
   rotate deploy|viewer            Replace a token, and revoke the previous one
   cli [-host=HOST] ARGUMENT...    Run a portolan command, by default on the first server that responds
@@ -496,7 +497,7 @@ cmd_rotate() {
 
 case ${1:-}:$# in
   setup:* | uninstall:2) require_valid_inventory ;;
-  add:[23] | upgrade:* | retire:[23] | deploy:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
+  add:[23] | upgrade:* | retire:[23] | deploy:* | config:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
     require_valid_inventory
     has_hosts || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
     ;;

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# The step that tests whether a service reaches those on other hosts. A container of the agent's image connects from the
+# The steps that test whether a service reaches those on other hosts. A container of the agent's image connects from the
 # service's network, so the service's own image needs no program for it.
 
 # The time for one probe, in seconds. A failure that is only a warning gets no second one.
@@ -15,9 +15,9 @@ calling_container() {
   fi | sed -n 1p
 }
 
-# Usage: step_connect HOST SERVICE AGENT_IMAGE error|warning TARGET...
+# Usage: step_connect HOST SERVICE AGENT_IMAGE error|unless-refused|warning TARGET...
 step_connect() {
-  local container output target reason deadline=$((SECONDS + timeout_s))
+  local container output target reason failure=$4 deadline=$((SECONDS + timeout_s))
   while stop_if_interrupted; do
     container=$(calling_container "$1" "$2") || die "$1 does not respond, so the connections of $2 were not tested"
     # A task may have completed.
@@ -31,13 +31,16 @@ step_connect() {
       say "Warning: the connections of $2 on $1 were not tested, because its agent is too old. Run 'cluster.sh upgrade'."
       return
     fi
-    [[ $4 == error && $SECONDS -lt $deadline ]] || break
+    if [ "$4" = unless-refused ]; then
+      if all_match 'the connection was refused$' "$output"; then failure=warning; else failure=error; fi
+    fi
+    [[ $failure == error && $SECONDS -lt $deadline ]] || break
     sleep 1
   done
 
   if [[ $'\n'$output != *$'\n''failed '* ]]; then
     # A probe also cannot start in the network of a container that keeps crashing.
-    [[ $4 == warning || $output != *'cannot join network'* ]] || die "$2 does not keep running on $1"
+    [[ $failure == warning || $output != *'cannot join network'* ]] || die "$2 does not keep running on $1"
     say "Warning: the connections of $2 on $1 were not tested, because the probe did not run: ${output%%$'\n'*}"
     return
   fi
@@ -46,9 +49,35 @@ step_connect() {
       reason="$2 on $1 accepts no connection on its cluster port ${target#:}: $reason. It must listen on 0.0.0.0."
     else
       reason="$2 on $1 cannot connect to $target: $reason."
+      [ "$4 $failure" != 'unless-refused warning' ] || reason+=' That is harmless if depends_on only orders their start.'
       [ -n "$kept" ] || reason+=" Find the cause with:"$'\n'"  cluster.sh cli -host=$1 doctor -from=$container ${target%%,*}"
     fi
-    if [ "$4" = error ]; then say "$reason"; else say "Warning: $reason"; fi
+    if [ "$failure" = error ]; then say "$reason"; else say "Warning: $reason"; fi
   done < <(grep '^failed ' <<<"$output")
-  [ "$4" = warning ] || die "$2 does not work on $1"
+  [ "$failure" = warning ] || die "$2 does not work on $1"
+}
+
+# Usage: step_check_ports HOST SERVICE AGENT_IMAGE error|warning DECLARED_PORTS
+step_check_ports() {
+  local container output undeclared text deadline=$((SECONDS + timeout_s))
+  while stop_if_interrupted; do
+    container=$(calling_container "$1" "$2") || die "$1 does not respond, so the ports of $2 were not checked"
+    [ -n "$container" ] || return 0
+    output=$(run_helper "$1" --network "container:$container" "$3" -- portolan deployment-probe "-declared=$5" 2>&1) || true
+    if [[ $output != *'undeclared '*'listening'* ]]; then
+      say "Warning: the ports of $2 on $1 were not checked, because the probe did not run: ${output%%$'\n'*}"
+      return
+    fi
+    undeclared=$(sed -n 's/^undeclared //p' <<<"$output")
+    [ -n "$undeclared" ] || return 0
+    text="$2 on $1 listens on port $undeclared, which neither its image nor the file declares, so other hosts cannot reach it."
+    if [[ $4 == warning || $output == *'listening '[0-9]* ]]; then
+      say "Warning: $text If they call it, add this line to $2:"$'\n'"  expose: [$undeclared]"
+      return
+    fi
+    # A program may open its main port last.
+    [[ -n $5 && $SECONDS -lt $deadline ]] || break
+    sleep 1
+  done
+  die "$text Add this line to $2:"$'\n'"  expose: [$undeclared]"
 }

@@ -28,8 +28,16 @@ with_variables() (
   COMPOSE_IGNORE_ORPHANS=true "$@"
 )
 
-# Usage: compose_on HOST COMPOSE_ARGUMENT...
+has_block() { [[ $'\n'$resolved == *$'\n'x-portolan:* ]]; }
+
+# Gives Compose the planner's additions for the host, if it has any. Usage: compose_on HOST COMPOSE_ARGUMENT...
 compose_on() {
+  [ -e "$scratch/$1.json" ] || { compose_with_definition "$@"; return; }
+  # Compose looks for the file of a secret on the workstation, although only the host needs it.
+  { compose_with_definition "$1" -f "$scratch/$1.json" "${@:2}" 2>&1 >&5 | sed '/secret file .* does not exist/d' >&2; } 5>&1
+}
+
+compose_with_definition() {
   with_variables on "$1" compose -f - --project-directory "$project_directory" --env-file /dev/null \
     ${profile_options[@]+"${profile_options[@]}"} "${@:2}" < <(printf '%s\n' "$definition")
 }
@@ -149,13 +157,13 @@ has_name() {
   ! compose --project-directory "$scratch/portolan-unnamed" config 2>/dev/null | grep -x 'name: portolan-unnamed' >/dev/null
 }
 
-# Prints the first file's section if a later one has x-hosts as a list, which Compose appends. Usage: report_first_file FILES
+# Prints the first file's section if a later one has hosts as a list, which Compose appends. Usage: report_first_file FILES
 report_first_file() {
   local path first='' text
   while read -r path; do
     if [ -z "$first" ]; then
       first=$path
-    elif grep -qsE 'x-hosts"?: *([[*#]|.?$)' "$path"; then
+    elif grep -qsE '(x-|[ {"])hosts"?: *([[*#]|.?$)' "$path"; then
       local compose_options=(-f "$first" --project-directory "$project_directory" ${env_file_options[@]+"${env_file_options[@]}"})
       if text=$(compose --profile '*' config --no-consistency 2>/dev/null); then section project-without-overrides "$text"; fi
       return
@@ -203,12 +211,14 @@ report_input() {
   echo "$input_sections"
 }
 
-# Succeeds if the x-hosts of every service name a host.
+# Succeeds if every service runs on a host, by its x-hosts or by the default.
 runs_all_services() {
   printf '%s\n' "$resolved" | awk -v host="${1#*@}" -F '[ ,@"'"'"']+' '
-    /^[^ ]/ { inside = $0 == "services:" }
+    /^[^ ]/ { inside = $0 == "services:"; in_block = /^x-portolan:/ }
+    in_block { for (field = 1; field <= NF; field++) if (tolower($field) == tolower(host)) is_default = 1 }
+    inside && /^    x-hosts:/ { placed++ }
     inside && /^  [^ ]/ { services++ }
     /^ ? ? ? ?[^ ]/ { in_hosts = inside && /^    x-hosts:/ }
     in_hosts { for (field = 1; field <= NF; field++) if (tolower($field) == tolower(host) && !is_counted[services]++) own++ }
-    END { exit own != services }'
+    END { exit own + (is_default ? services - placed : 0) != services }'
 }

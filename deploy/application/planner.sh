@@ -43,19 +43,28 @@ use_workstation() {
   say 'no agent can plan this deployment, so the image of this clone does'
   [ -n "${PORTOLAN_IMAGE:-}" ] || docker build --quiet -t "$image" "$repository" >/dev/null || return
   planner=(docker run --rm -i --network none --log-driver none "$image")
-  planner_has -verify
+  planner_has -derive
+}
+
+# Succeeds if the file has the block x-portolan, or if the file or an image may have a private port.
+needs_derivation() {
+  [ "$command" != removal ] || return 1
+  has_block || printf '%s\n' "$resolved" "$report" | grep -iE 'cluster.ports.{1,4}[[:alnum:]/, -]*/private' >/dev/null
 }
 
 # An agent that has responded about the lock also has the current planner. Usage: choose_planner [SERVICE]
 choose_planner() {
   local name
   for name in ${planner_hosts[@]+"${planner_hosts[@]}"}; do
-    [ "$name" != "$lock_host" ] || { use_host "$name" "$@" && return; }
+    [ "$name" = "$lock_host" ] || continue
+    use_host "$name" "$@"
+    if ! needs_derivation || planner_has -derive; then return; fi
   done
+  excerpt=()
   if use_workstation; then return; fi
   [ ${#planner_hosts[@]} != 0 ] ||
     die "this $command needs a server to plan it, because no listed host will run all that it deploys. List a server in $inventory, run Docker here, or roll out one service."
-  if [ "$command" != removal ] && [ -z "$removes_orphans$skipped_hosts" ]; then
+  if [ "$command" != removal ] && [ -z "$removes_orphans$skipped_hosts" ] && ! needs_derivation; then
     for name in "${planner_hosts[@]}"; do
       use_host "$name" "$@"
       if planner_has -prepare; then has_old_planner=1 && return; fi
@@ -65,7 +74,7 @@ choose_planner() {
 }
 
 print_report() {
-  section version 2
+  section version 3
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'
 }

@@ -58,6 +58,23 @@ step_read_resolver() {
   section "resolver $1" "$files"
 }
 
+# An agent that lacks the option has none of the features.
+step_read_capabilities() {
+  local features
+  if ! features=$(on "$1" exec portolan portolan deployment-plan -capabilities 2>&1); then
+    [[ $features == *-capabilities* || $features == *'Available commands are'* ]] ||
+      die "the agent on $1 does not respond, so $outcome: $features"
+    features=''
+  fi
+  section "capabilities $1" "$features"
+}
+
+# The additions have no secrets. Usage: step_set_additions HOST TEXT SERVICE...
+step_set_additions() {
+  printf '%s\n' "$2" >"$scratch/$1.json"
+  echo "${*:3}" >"$scratch/$1.services"
+}
+
 step_measure_volumes() {
   local sizes
   sizes=$(on "$1" system df --verbose --format '{{range .Volumes}}{{println .Name .Size}}{{end}}')

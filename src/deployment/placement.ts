@@ -1,6 +1,7 @@
 /** Decides on which hosts each service runs after the deployment. */
 import { isTrue, variablesOf } from '../registrator/index.ts';
 import { formatList } from '../views/index.ts';
+import { blockKey, namesIn } from './input/block.ts';
 import type { Container, Host } from './input/hosts.ts';
 import type { Project, Service } from './input/project.ts';
 import { isSameHost, type UnknownHost } from './input/unknown-hosts.ts';
@@ -59,6 +60,14 @@ export function sitesOf({ project, hosts }: Situation, service: Service): readon
   }));
 }
 
+/** Returns the sites of each service after the deployment. A service that it does not include stays where it runs. */
+export function instancesOf(situation: Situation, placements: readonly Placement[]): readonly (readonly Site[])[] {
+  const placed = new Map(placements.map(({ service, targets }) => [service, targets]));
+  return [...situation.project.services.values()].map(
+    (service) => placed.get(service) ?? sitesOf(situation, service).filter(isActive),
+  );
+}
+
 /** Whether the service runs there, or an interrupted deployment was about to start it. */
 export function isActive({ containers }: Site): boolean {
   return containers.some(({ status }) => status !== 'exited' && status !== 'dead');
@@ -86,14 +95,17 @@ export const hostsLine = (sites: readonly Site[]): string =>
 
 export const hostNames = (sites: readonly Site[]): string => formatList(sites.map(({ host }) => host.name));
 
-/** Returns the `SERVICE_` variables of the new version as the registrator reads them. */
-export function variablesAt({ service: { definition, image }, host }: Site): ReturnType<typeof variablesOf> {
+/** Returns the `SERVICE_` variables that the user has given the new version, as the registrator reads them. */
+export function allVariablesAt({ service: { definition, image }, host }: Site): ReturnType<typeof variablesOf> {
   const entries = (values: object = {}): [string, string][] =>
     Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
   const labels = { ...host.images.get(image)?.labels, ...Object.fromEntries(entries(definition.labels)) };
   const environment = entries(definition.environment).map((entry) => entry.join('='));
-  return variablesOf(labels, environment).filter(({ value }) => value !== '');
+  return variablesOf(labels, [...(host.images.get(image)?.environment ?? []), ...environment]);
 }
+
+export const variablesAt = (site: Site): ReturnType<typeof variablesOf> =>
+  allVariablesAt(site).filter(({ value }) => value !== '');
 
 /** Returns the checks and the variables for all ports, by keys such as `cluster_ports`. */
 export function settingsOf(site: Site): ReadonlyMap<string, string> {
@@ -132,24 +144,21 @@ function placeByFile(situation: Situation, service: Service): Placement {
     );
     return unplaced;
   }
-  const names = namesIn(service.definition['x-hosts']);
+  const names = namesIn(service.hosts);
   if (names.length === 0) {
-    const line = hostsLine(occupied.length > 0 ? occupied : sites.slice(0, 1));
-    situation.refusals.push(`${service.name} has no list of hosts. Add this line to the service:\n  ${line}`);
+    const suggested = occupied.length > 0 ? occupied : sites.slice(0, 1);
+    const defaults = `${blockKey}: { hosts: ${JSON.stringify(suggested.map(({ host }) => host.name).join(', '))} }`;
+    situation.refusals.push(
+      `${service.name} has no list of hosts. Add this line to the service:\n  ${hostsLine(suggested)}\nOr give all services a default at the top of the file:\n  ${defaults}`,
+    );
     return unplaced;
   }
   const refusalCount = situation.refusals.length;
-  const targets = select(situation, sites, names, `The x-hosts of ${service.name}`);
+  const origin = service.definition['x-hosts'] ? `The x-hosts of ${service.name}` : `The hosts of ${blockKey}`;
+  const targets = select(situation, sites, names, origin);
   // A service whose hosts are all skipped keeps the containers that it has elsewhere.
   if (situation.refusals.length > refusalCount || targets.length === 0) return { ...unplaced, targets };
   return { service, sites, targets, leaving: occupied.filter((site) => !targets.includes(site)) };
-}
-
-/** Reads `x-hosts`, which is a string with commas or a list. Anchors nest lists. Any other value has no names. */
-export function namesIn(value: unknown): readonly string[] {
-  const entries: unknown[] = [value ?? []].flat(Infinity);
-  if (!entries.every((entry) => typeof entry === 'string')) return [];
-  return entries.flatMap((entry) => entry.split(/[\s,]+/)).filter((name) => name !== '');
 }
 
 /** A job runs on its first host. It runs on another one only if it fills a volume that a service there waits for. */

@@ -1,9 +1,12 @@
 /** Turns the report of deploy/application.sh into its next steps. */
+import { groupBy } from '../views/index.ts';
 import { type Call, findCalls } from './calls/calls.ts';
 import { withSharedVariables } from './calls/shared-variables.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
+import { checkBlock, checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
+import { checkCapabilities, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
   checkAgents,
   checkAppendedHosts,
@@ -14,19 +17,23 @@ import {
   warnOfEmptyRemoval,
 } from './checks/project-checks.ts';
 import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
+import { additionsOf } from './derivation/additions.ts';
+import { cleaningSteps, copyingOf, readCopies } from './derivation/copies.ts';
 import { type Host, readHosts } from './input/hosts.ts';
 import { formerService, type Project, readProject } from './input/project.ts';
-import { linesOf, Report } from './input/report.ts';
+import { linesOf, Report, ReportError } from './input/report.ts';
 import { readUnknownHosts } from './input/unknown-hosts.ts';
 import { place, type Placement, type Request, type Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
-import { finalConnections } from './steps/connections.ts';
-import { preparationSteps, servesVerification } from './steps/preparation.ts';
+import { finalConnections, portChecks } from './steps/connections.ts';
+import { capabilitySteps, comparisonSteps, preparationSteps, servesVerification } from './steps/preparation.ts';
 import { schedule } from './steps/schedule.ts';
 import { newerStepKinds, type PreparationStep, type Step } from './steps/step.ts';
 
 /** The length of an image ID as Docker prints it. */
 const shortIdLength = 12;
+/** The first version of the report whose script can apply the derivation. */
+const derivingVersion = 3;
 
 export interface Plan {
   /** If there is a refusal, there are no steps. */
@@ -34,6 +41,8 @@ export interface Plan {
   readonly warnings: readonly string[];
   /** The service, the host, the action and the images, in the order of the steps. */
   readonly rows: readonly (readonly string[])[];
+  /** The path, the host and the number of bytes of each file or directory that is copied. */
+  readonly copies: readonly (readonly string[])[];
   readonly steps: readonly (Step | PreparationStep)[];
 }
 
@@ -53,6 +62,24 @@ export function planPreparation(report: string, request: Request): Plan {
 }
 
 /**
+ * Plans the rest of the preparation, which needs the images. It gives each host its additions, and compares the containers
+ * with the result.
+ */
+export function planDerivation(report: string, request: Request): Plan {
+  const examination = examine(report, request, 'deployment');
+  const { situation, placements } = examination;
+  const { project, refusals } = situation;
+  checkDerivable(situation, placements);
+  const copies = readCopies(examination.report, placements);
+  const targets = project.block === undefined || refusals.length > 0 ? [] : placements.flatMap((each) => each.targets);
+  const steps = [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]): PreparationStep[] => [
+    ['set_additions', host, additionsOf(sites[0]!.host, sites, copies), ...sites.map(({ service }) => service.name)],
+    ...comparisonSteps(project, host, sites),
+  ]);
+  return { ...planOf(examination, [...steps, ...capabilitySteps(situation, placements)]), warnings: [] };
+}
+
+/**
  * The checks are repeated, because an image can declare volumes and labels. A plan that changes nothing has the final
  * connections as its steps, because it needs no verification.
  */
@@ -61,13 +88,19 @@ export function planDeployment(report: string, request: Request): Plan {
   const { situation, placements, calls } = examination;
   check(examination);
   checkAgents(situation, placements);
+  checkCapabilities(situation, placements);
+  checkSeparations(situation, placements);
   checkChangedNetworks(situation);
   warnOfChangedVolumes(situation);
   for (const placement of placements) checkImages(situation, placement);
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
-  const changes = [...actions.flatMap(({ steps }) => steps), ...networkRemovals(situation)];
-  const steps = changes.length > 0 ? changes : finalConnections(situation, calls);
-  return { ...planOf(examination, steps), rows: actions.map(rowOf) };
+  const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
+  const changes = [...copying.steps, ...actions.flatMap(({ steps }) => steps), ...networkRemovals(situation)];
+  // A caller may be about to leave the host of an unchanged service. The other services are checked when they start.
+  const unchanged = actions.filter(({ effect }) => effect === 'none').map(({ site }) => site);
+  const ports = unchanged.flatMap((site) => portChecks(situation, placements, calls, site));
+  const steps = [...ports, ...(changes.length > 0 ? changes : finalSteps(examination))];
+  return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows };
 }
 
 /** Plans the steps that complete a new report for {@link planVerification}. */
@@ -94,7 +127,11 @@ export function planVerification(report: string, request: Request): Plan {
     );
   }
   const waits = actions.filter(({ effect }) => effect === 'wait').flatMap(({ steps }) => steps);
-  return { ...planOf(examination, [...waits, ...finalConnections(situation, calls)]), warnings: [] };
+  return { ...planOf(examination, [...waits, ...finalSteps(examination)]), warnings: [] };
+}
+
+function finalSteps({ situation, calls }: Examination): readonly Step[] {
+  return [...finalConnections(situation, calls), ...cleaningSteps(situation)];
 }
 
 function examine(text: string, request: Request, phase: Situation['phase']): Examination {
@@ -109,7 +146,10 @@ function examine(text: string, request: Request, phase: Situation['phase']): Exa
     refusals: [],
     warnings: [],
   };
-  const placements = place(situation);
+  if (situation.project.block !== undefined && !(Number(linesOf(report.find('version'))[0]) >= derivingVersion))
+    throw new ReportError('The file has the block x-portolan, which needs a newer cluster.sh. Update the clone.');
+  checkBlock(situation);
+  const placements = situation.refusals.length > 0 ? [] : place(situation);
   const calls = withSharedVariables(situation, placements, findCalls(situation, placements));
   return { report, situation, placements, calls };
 }
@@ -140,6 +180,7 @@ function check({ situation, placements, calls }: Examination): void {
     checkVolumes(situation, placement, placements);
   }
   checkDependencies(situation, calls);
+  checkPrivatePorts(situation, placements);
   checkOrphans(situation, placements);
   warnOfEmptyRemoval(situation, placements);
 }
@@ -155,6 +196,7 @@ function planOf({ report, situation: { refusals, warnings } }: Examination, step
     refusals: [...new Set(refusals)],
     warnings: [...new Set(warnings)],
     rows: [],
+    copies: [],
     steps: refusals.length > 0 ? [] : steps.filter(isKnown),
   };
 }

@@ -24,17 +24,22 @@ export interface ListeningSockets {
 
 export const unreadSockets = (error: string): ListeningSockets => ({ listeners: [], error });
 
-/** Returns the listeners on `port` first, and then the other TCP listeners. */
-export function parseSocketTables(tables: string, port: number): ListeningSockets {
-  if (!tables.includes('local_address')) return unreadSockets('the socket tables are not available');
+export function listenersIn(tables: string): readonly Listener[] {
   const found = new Map<string, Listener>();
   for (const [, hexAddress, hexPort, state] of tables.matchAll(listening)) {
     // The kernel prints each group of four bytes in little-endian order.
     const address = unmappedAddress(formatIpBytes(Buffer.from(hexAddress!, 'hex').swap32()));
     const listener = { address, port: Number.parseInt(hexPort!, 16), protocol: state === 'A' ? 'tcp' : 'udp' } as const;
-    if (address !== dockerResolver && (listener.protocol === 'tcp' || listener.port === port))
-      found.set(JSON.stringify(listener), listener);
+    if (address !== dockerResolver) found.set(JSON.stringify(listener), listener);
   }
-  const listeners = [...found.values()].sort((a, b) => Number(b.port === port) - Number(a.port === port));
+  return [...found.values()];
+}
+
+/** Returns the listeners on `port` first, and then the other TCP listeners. */
+export function parseSocketTables(tables: string, port: number): ListeningSockets {
+  if (!tables.includes('local_address')) return unreadSockets('the socket tables are not available');
+  const listeners = listenersIn(tables)
+    .filter((each) => each.protocol === 'tcp' || each.port === port)
+    .sort((a, b) => Number(b.port === port) - Number(a.port === port));
   return { listeners: listeners.slice(0, listenersMax), error: '' };
 }

@@ -8,6 +8,7 @@ export type { OpenConnections } from './engine/open-connections.ts';
 export { type ContainerFacts, shortId } from './engine/container-facts.ts';
 export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';
+export { clusterPortsMax, shortValueLengthMax } from './per-container-limits.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';
 export { hasReusableHostPort, looksReusable } from './mapping/ports/host-port-reuse.ts';

@@ -42,6 +42,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     return Promise.all(deployment.hosts.map((host) => host.sh(list)));
   };
   const shop = 'compose/shop/compose.yaml';
+  /** Copies the application to ~/copy, and edits one of its files. */
+  const edited = (expression: string, file = 'compose.yaml'): string =>
+    `rm -rf ~/copy; cp -r compose/shop ~/copy; sed -i '${expression}' ~/copy/${file}`;
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
@@ -74,8 +77,14 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await type('shellcheck -x deploy/*.sh deploy/application/*.sh')).toBe('');
   });
 
-  test('the worker writes to the migrated database on another host, and only the proxy publishes a port', async () => {
-    expect(await deployment.workstation.follow(4, 1)).toBe('t');
+  test("the database admits the worker on another host but not another project's container, and only the proxy publishes a port", async () => {
+    const probe = `docker network create blog_default >/dev/null
+      for network in shop_default blog_default; do
+        docker run --rm --network $network --dns 172.17.0.1 -l com.docker.compose.project=blog busybox \\
+          sh -c 'nslookup -type=a $0 >/dev/null && { nc -w 2 $0 5432 -e true && echo open || echo closed; }' shop-db.virtual.consul
+      done 2>/dev/null`;
+    const results = [deployment.hosts[0].sh(probe), deployment.hosts[2].sh(probe), deployment.workstation.follow(4, 1)];
+    expect(await Promise.all(results)).toEqual(['open\nclosed', 'open\nclosed', 't']);
     expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.28');
     expect((await onEachHost('ps', '--format={{.Ports}}')).join().match(/\d+->\d+/g)).toSatisfy((ports: string[]) =>
       ports.every((each) => each === '8080->80'),
@@ -140,7 +149,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
   test('a failed migration stops the deployment before the web servers', async () => {
     const before = await containers('shop-web');
-    const deploy = `sed 's/CREATE TABLE/NONSENSE/' ${shop} >~/broken.yaml; deploy/cluster.sh deploy ~/broken.yaml`;
+    const deploy = `${edited('s/CREATE TABLE/NONSENSE/')}; deploy/cluster.sh deploy ~/copy/compose.yaml`;
     await expect(type(deploy)).rejects.toThrow(/syntax error[^]*the deployment stopped at 10.0.0.11/);
     expect(await containers('shop-web')).toEqual(before);
   });
@@ -153,8 +162,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await containers()).toEqual(before);
   });
 
-  test('a broken inline config of the proxy ends with the previous proxy on its fixed port', async () => {
-    const rollout = `sed 's/listen 80/nonsense/' ${shop} >~/broken.yaml; deploy/cluster.sh rollout ~/broken.yaml proxy`;
+  test('a broken file of the proxy ends with the previous proxy and file on its fixed port', async () => {
+    const rollout = `${edited('s/listen 80/nonsense/', 'proxy.conf')}; deploy/cluster.sh rollout ~/copy/compose.yaml proxy`;
     await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);
     await deployment.portolan(deployment.hosts[0], 'viewer', 'wait', 'shop-proxy');
     expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.29');
@@ -162,7 +171,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
   test('doctor warns of the second database that "compose run" starts, and a deployment refuses to choose one', async () => {
     const [host, other] = deployment.hosts;
-    await type(`docker -H ssh://${host.address} compose -f ${shop} run --rm migrate`);
+    await type(`echo 'services: { db: { labels: { SERVICE_CLUSTER_PORTS: 5432/private } } }' >~/label.yaml
+      docker -H ssh://${host.address} compose -f ${shop} -f ~/label.yaml run --rm migrate`);
     await deployment.untilDoctorSays(host, /shop-db on host-a and host-c have\s+separate\s/, 0);
     expect(await deployment.portolan(other, 'viewer', 'doctor', '-cluster')).toContain('SERVICE_SEPARATE_VOLUMES');
     await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow('db has a writable volume on 10.0.0.11');
@@ -206,8 +216,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
     const calls = await deployment.callsDuring(async () => {
       const startMs = Date.now();
-      await type(`sed 's/10.0.0.12, /${spare.address}, /' ${shop} >~/moved.yaml
-        WEB_VERSION=1.29 deploy/cluster.sh deploy ~/moved.yaml`);
+      await type(`${edited(`s/10.0.0.12, /${spare.address}, /`)}
+        WEB_VERSION=1.29 deploy/cluster.sh deploy ~/copy/compose.yaml`);
       expect((await containers('shop-web'))[1]).toBe('');
       const isCalled = async (): Promise<boolean> =>
         (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
@@ -286,9 +296,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();
   });
 
-  test('removing the application leaves its volumes, and no container or network', async () => {
+  test('removing the application leaves its volumes, and no container, network or copied file', async () => {
+    const copies = (): Promise<string> =>
+      deployment.hosts[0].sh('ls "$(docker info -f {{.DockerRootDir}})/portolan-files"');
+    expect(await copies()).toBe('shop');
+    await onEachHost('rm', '--force', 'caller');
     await fromManual('guides/application-lifecycle.md', 'Remove the application');
-    expect(await containers()).toEqual(['', '', '']);
+    expect([await containers(), await copies()]).toEqual([['', '', ''], '']);
     expect((await onEachHost('network', 'ls')).join()).not.toContain('shop');
     expect(await deployment.hosts[2].docker('volume', 'ls')).toContain('shop_data');
   });

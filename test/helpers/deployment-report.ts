@@ -20,6 +20,10 @@ export interface SampleContainer {
   /** Its fixed TCP port on the host. */
   port?: number;
   dns?: string;
+  /** Whether only derived ports register it. */
+  mayBeWorker?: boolean;
+  /** The sources of its read-only bind mounts. */
+  files?: readonly string[];
   imageId?: string;
   /** The state of its service. Without it, the container is not registered. */
   check?: 'passing' | 'critical' | 'drained' | 'maintenance' | undefined;
@@ -38,16 +42,20 @@ export function inspectedLine(container: SampleContainer): string {
     project,
     service: container.service ?? name.split('-')[1],
     oneOff: container.isOneOff ? 'True' : 'False',
+    worker: container.mayBeWorker ? 'true' : '',
     created: time,
     restartCount: container.restartCount ?? 0,
     state: { Status: status, ExitCode: container.exitCode ?? 0, StartedAt: time },
     ports: container.port === undefined ? {} : { '80/tcp': [{ HostPort: String(container.port) }] },
     dns: container.dns === undefined ? null : [container.dns],
-    mounts: Object.entries(mounts).map(([Destination, source]) => ({
-      Destination,
-      RW: true,
-      ...(source.startsWith('/') ? { Type: 'bind', Source: source } : { Type: 'volume', Name: source, Source: '/v' }),
-    })),
+    mounts: [
+      ...Object.entries(mounts).map(([Destination, source]) => ({
+        Destination,
+        RW: true,
+        ...(source.startsWith('/') ? { Type: 'bind', Source: source } : { Type: 'volume', Name: source, Source: '/v' }),
+      })),
+      ...(container.files ?? []).map((Source) => ({ Destination: '/file', RW: false, Type: 'bind', Source })),
+    ],
   });
 }
 

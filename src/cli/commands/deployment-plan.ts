@@ -11,6 +11,10 @@ export const deploymentPlan = command({
   ],
   flags: {
     prepare: { kind: 'bool', help: 'Print the steps that pull and build the images, and that find what has changed.' },
+    derive: {
+      kind: 'bool',
+      help: 'Print the steps that add resolvers, cluster ports and copied files to the Compose file.',
+    },
     service: { kind: 'string', value: 'NAME', help: 'Plan the rollout of this service. Default: all services.' },
     host: { kind: 'list', value: 'HOST', help: 'A host of the rollout. Can be repeated.' },
     'confirm-volumes': {
@@ -21,10 +25,18 @@ export const deploymentPlan = command({
     'force-recreate': { kind: 'bool', help: 'Replace containers that have not changed.' },
     'remove-orphans': { kind: 'bool', help: 'Remove the services that are no longer in the file.' },
     remove: { kind: 'bool', help: "Remove all of the application's containers and networks." },
+    capabilities: {
+      kind: 'bool',
+      help: 'Print the features of this version that a deployment may need, and read no input.',
+    },
     verify: { kind: 'bool', help: 'Fail if the deployment is incomplete, and print the steps that test its result.' },
   },
   async run({ io, values, args, out, warn }) {
     if (args.length > 0) throw new CliError(`Too many arguments (expected 0, got ${args.length})`, { usage: true });
+    if (values.capabilities === true) {
+      out('private-ports');
+      return 0;
+    }
     const { formatStep, ReportError, ...planners } = await import('../../deployment/index.ts');
     const [prepare, plan] =
       values.verify === true
@@ -32,7 +44,8 @@ export const deploymentPlan = command({
         : [planners.planPreparation, planners.planDeployment];
     const report = await loadText('Error reading the report', '-', io);
     try {
-      const { refusals, warnings, rows, steps } = (values.prepare === true ? prepare : plan)(report, {
+      const planner = values.derive === true ? planners.planDerivation : values.prepare === true ? prepare : plan;
+      const { refusals, warnings, rows, copies, steps } = planner(report, {
         service: values.service,
         hosts: values.host ?? [],
         confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
@@ -41,6 +54,7 @@ export const deploymentPlan = command({
       });
       if (refusals.length > 0) throw new CliError(refusals.map((text) => `${text}\n`).join('\n'));
       if (rows.length > 0) warn(formatTable([['SERVICE', 'HOST', 'ACTION', 'IMAGE'], ...rows]));
+      if (copies.length > 0) warn(`\n${formatTable([['COPY', 'TO', 'BYTES'], ...copies])}`);
       for (const text of warnings) warn(`Warning: ${text}`);
       for (const step of steps) out(formatStep(step));
       out('end');

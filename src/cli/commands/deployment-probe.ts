@@ -1,4 +1,6 @@
+import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { isLoopback, listenersIn, socketTablePaths } from '../../lib/index.ts';
 import { callName, type Connection, nodeSystem } from '../diagnosis/index.ts';
 import { CliError, command } from '../command.ts';
 import { pollUntilClear } from '../shared/service-health.ts';
@@ -18,11 +20,24 @@ export const deploymentProbe = command({
     "Connects to each TARGET, and sends no data. The script runs this command for you, in the network of an application's container.",
     'A TARGET is NAME:PORT. With several ports, as in db:80,443, one of them must accept the connection. Without a port, the name must resolve. Without a name, the command connects to its own address.',
     'It prints "connected", or one line that begins with "failed" for each target that still fails after the timeout. The exit code is then 1.',
+    'With -declared, it connects to nothing. It prints "undeclared" with the other TCP ports on which its network listens beyond loopback, and then "listening" with the declared ones.',
   ],
   flags: {
+    declared: {
+      kind: 'string',
+      value: 'PORTS',
+      help: 'Compare the listening ports with this list, which may be empty.',
+    },
     timeout: { kind: 'duration', value: 'DURATION', help: 'How long a failed connection is repeated. Default: 0s.' },
   },
   async run({ values, args, out }) {
+    if (values.declared !== undefined) {
+      const declared = new Set(values.declared.split(',').map(Number));
+      const ports = await listeningPorts();
+      out(`undeclared ${ports.filter((port) => !declared.has(port)).join(', ')}`);
+      out(`listening ${ports.filter((port) => declared.has(port)).join(', ')}`);
+      return 0;
+    }
     const isValid = (target: string): boolean => /^[\w.-]*(?::\d+(?:,\d+)*)?$/.test(target) && target !== '';
     if (args.length === 0 || !args.every(isValid))
       throw new CliError('Specify each target as NAME:PORT', { usage: true });
@@ -34,6 +49,15 @@ export const deploymentProbe = command({
     return lines.length > 0 ? 1 : 0;
   },
 });
+
+async function listeningPorts(): Promise<readonly number[]> {
+  // A kernel without IPv6 lacks two of the tables.
+  const tables = await Promise.all(socketTablePaths.map((path) => readFile(path, 'latin1').catch(() => '')));
+  const reachable = listenersIn(tables.join('')).filter(
+    ({ protocol, address }) => protocol === 'tcp' && !isLoopback(address),
+  );
+  return [...new Set(reachable.map(({ port }) => port))].sort((a, b) => a - b);
+}
 
 async function failureOf(target: string): Promise<string | undefined> {
   const [name = '', ports] = target.split(':');

@@ -1,8 +1,10 @@
 /** Lists the calls between hosts that a Compose file says its services need. */
 import { inRange } from '../../lib/index.ts';
-import { parsePortList } from '../../registrator/index.ts';
+import { derivesResolver } from '../derivation/additions.ts';
+import { declaredPortsOf } from '../derivation/declared-ports.ts';
 import type { Service } from '../input/project.ts';
-import { isActive, type Placement, settingsOf, type Site, sitesOf, type Situation } from '../placement.ts';
+import { instancesOf, type Placement, type Site, type Situation } from '../placement.ts';
+import { needsPrivatePort, sharesNetwork } from './cluster-ports.ts';
 import { inlineConfigsOf, type Mention, mentionsOf, settingsTextOf } from './mentions.ts';
 
 export interface Call {
@@ -25,10 +27,7 @@ export interface Call {
 export function findCalls(situation: Situation, placements: readonly Placement[]): readonly Call[] {
   const { project } = situation;
   if (project.isExcerpt) return [];
-  const placed = new Map(placements.map(({ service, targets }) => [service, targets]));
-  const instances = [...project.services.values()].map(
-    (service) => placed.get(service) ?? sitesOf(situation, service).filter(isActive),
-  );
+  const instances = instancesOf(situation, placements);
   return placements.flatMap(({ service: caller, targets }) => {
     const [settings, configs] = [settingsTextOf(caller), inlineConfigsOf(caller)];
     return instances.flatMap((to): Call[] => {
@@ -37,39 +36,46 @@ export function findCalls(situation: Situation, placements: readonly Placement[]
       if (callee === undefined || remote.length === 0) return [];
       const dependency = caller.dependencies.find(({ name }) => name === callee.name);
       const isAttached = dependency?.isAttached ?? false;
-      const mentions = mentionsOf(settings, callee.name).filter((each) => !isUdp(callee, each));
+      const mentions = mentionsOf(settings, callee.name).filter((each) => !isUdp(to[0]!, each));
       const usesShortName = mentions.length > 0 || mentionsOf(configs, callee.name).length > 0;
       if ((dependency === undefined && !usesShortName) || (callee.isJob && !isAttached)) return [];
       const isNamed = dependency === undefined && mentions.length > 0;
       const need = dependency?.isRequired === true ? 'declared' : isNamed ? 'named' : 'possible';
       const ports = [...new Set(mentions.flatMap(({ port }) => port ?? []))];
+      // A call without a shared network fails on one host too. checkPrivatePorts reports it if the port is private.
+      const isIsolated =
+        !isAttached &&
+        caller.definition.network_mode !== 'host' &&
+        !sharesNetwork(caller, callee, project.services) &&
+        (needsPrivatePort(to[0]!, ports) || (project.block !== undefined && !usesShortName));
+      if (isIsolated) return [];
       return remote.map((from) => ({ from, to, need, isAttached, usesShortName, ports }));
     });
   });
 }
 
 /** Calls by name carry only TCP, so no connection can show whether such a port works. */
-function isUdp({ definition: { ports = [], expose = [] } }: Service, { port }: Mention): boolean {
-  const declared = [...ports.map(({ target, protocol = 'tcp' }) => `${target}/${protocol}`), ...expose.map(String)];
-  return declared.includes(`${port}/udp`) && !declared.includes(`${port}/tcp`);
-}
-
-export function clusterPortsOf(site: Site): readonly number[] {
-  const entries = (settingsOf(site).get('cluster_ports') ?? '').split(/[\s,]+/);
-  return parsePortList(entries).flatMap(({ port, protocol }) => (protocol === 'tcp' ? port : []));
+function isUdp(site: Site, { port }: Mention): boolean {
+  return (
+    port !== undefined && declaredPortsOf(site, 'udp').includes(port) && !declaredPortsOf(site, 'tcp').includes(port)
+  );
 }
 
 /** A container in another one's network uses that container's resolver. */
-const sharesNetwork = ({ definition }: Service): boolean =>
+const usesOtherNetwork = ({ definition }: Service): boolean =>
   /^(?:service|container):/.test(definition.network_mode ?? '');
 
 /** Whether the service leaves the choice of its resolver to the Docker daemon. */
 export function needsDefaultResolver(service: Service): boolean {
-  return !sharesNetwork(service) && [service.definition.dns ?? []].flat().length === 0;
+  return !usesOtherNetwork(service) && [service.definition.dns ?? []].flat().length === 0;
 }
 
 /** The agent listens on a bridge or on a private address of its host, so a public resolver is not the agent. */
 export function mayUseAgent({ phase }: Situation, { service, host }: Site): boolean {
+  if (derivesResolver(service)) return true;
   if (needsDefaultResolver(service)) return host.hasAgentAsResolver ?? phase === 'preparation';
-  return sharesNetwork(service) || inRange([service.definition.dns].flat()[0]!, 'private');
+  if (usesOtherNetwork(service)) return true;
+  const first = [service.definition.dns].flat()[0]!;
+  const agent = service.block && host.resolverAddress;
+  return agent === undefined ? inRange(first, 'private') : first === agent;
 }

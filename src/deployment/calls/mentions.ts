@@ -23,7 +23,12 @@ export function inlineConfigsOf({ copiedFiles }: Service): string {
 }
 
 /** Finds a name in a URL, before a port, as the value of a variable such as `DB_HOST`, or after `-h` or `--host`. */
-export function mentionsOf(text: string, name: string): readonly Mention[] {
+export const mentionsOf = (text: string, name: string): readonly Mention[] => find(text, name, false);
+
+/** Finds a name in a URL with the scheme `udp`, which {@link mentionsOf} omits. */
+export const udpMentionsOf = (text: string, name: string): readonly Mention[] => find(text, name, true);
+
+function find(text: string, name: string, isUdp: boolean): readonly Mention[] {
   const word = name.replaceAll(/\W/g, String.raw`\$&`);
   const port = String.raw`:(\d{1,5})(?![\w.@])`;
   const introduction = String.raw`(?:\/\/|@|(?:HOST|HOSTNAME|SERVER|ADDR|ADDRESS|[Hh]ost|Server)=|\s(?:-h|--host) )`;
@@ -32,7 +37,7 @@ export function mentionsOf(text: string, name: string): readonly Mention[] {
     'g',
   );
   return [...text.matchAll(pattern)].flatMap(([, udp, afterIntroduction, bare]): Mention[] => {
-    if (udp !== undefined || Number(bare) < portMin) return [];
+    if ((udp !== undefined) !== isUdp || Number(bare) < portMin) return [];
     const digits = afterIntroduction ?? bare;
     return [{ port: digits === undefined ? undefined : Number(digits) }];
   });

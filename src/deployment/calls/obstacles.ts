@@ -1,7 +1,9 @@
 /** Finds the reasons in a Compose file why a call between hosts cannot work. */
-import type { Service } from '../input/project.ts';
-import { hostsLine, settingsOf, type Situation } from '../placement.ts';
-import { type Call, clusterPortsOf, mayUseAgent } from './calls.ts';
+import { derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
+import { hasOnlyInternalNetworks, type Service } from '../input/project.ts';
+import { hostsLine, settingsOf, type Site, type Situation } from '../placement.ts';
+import { type Call, mayUseAgent } from './calls.ts';
+import { calledPortsOf, clusterPortsOf } from './cluster-ports.ts';
 import { inlineConfigsOf, mentionsOf, settingsTextOf } from './mentions.ts';
 
 /** Each result completes a sentence that ends with "because". */
@@ -15,11 +17,22 @@ export function obstaclesOf(situation: Situation, call: Call): readonly string[]
   const usesOnlyFullNames = addresses.includes('.consul') && !call.usesShortName;
 
   if (!mayUseAgent(situation, call.from)) {
-    obstacles.push(`it does not use the agent as its resolver. Add this line to ${caller.name}:\n  dns: 172.17.0.1`);
+    obstacles.push(
+      `it does not use the agent as its resolver. Add this line to ${caller.name}:\n  ${resolverLine(call.from)}`,
+    );
   }
   if (caller.definition.network_mode === 'host' && !usesOnlyFullNames)
     obstacles.push(`short names do not work in the host's network. ${sameHosts}`);
-  if (!settings.has('cluster_ports') && !(usesOnlyFullNames && callee.definition.ports !== undefined)) {
+  const isDerived = derivesPorts(call.to[0]!);
+  if (callee.block !== undefined && settings.has('ignore')) {
+    obstacles.push(
+      `SERVICE_IGNORE hides ${callee.name} from other hosts. Remove that label, or give both the same hosts:\n  ${hostsLine(call.to)}`,
+    );
+  } else if (
+    !isDerived &&
+    !settings.has('cluster_ports') &&
+    !(usesOnlyFullNames && callee.definition.ports !== undefined)
+  ) {
     const alternative = {
       declared: ', or write "required: false" in depends_on if nothing calls it',
       named: ', or list it in depends_on with "required: false" if nothing calls it',
@@ -29,13 +42,15 @@ export function obstaclesOf(situation: Situation, call: Call): readonly string[]
       `${callee.name} has no cluster port. Add this label with its ports to ${callee.name}${alternative}:\n  SERVICE_CLUSTER_PORTS: "${call.ports.join(',') || 'PORT'}"`,
     );
   }
-  obstacles.push(...unlistedPorts(call));
-  for (const { name } of [caller, callee].filter(hasOnlyInternalNetworks)) {
+  obstacles.push(...(isDerived ? undeclaredPorts(call) : unlistedPorts(call)));
+  const confined = [...(hasOnlyInternalNetworks(caller) ? [caller] : []), ...(needsOtherNetwork(call) ? [callee] : [])];
+  for (const { name } of confined) {
     obstacles.push(`all networks of ${name} are internal. Add this entry to its networks:\n  - default`);
   }
 
   const alias = aliasesOf(callee).find((name) => name !== callee.name && mentionsOf(addresses, name).length > 0);
-  if (alias !== undefined)
+  // With the derivation, checkSeparations reports an alias, also without a dependency.
+  if (alias !== undefined && callee.block === undefined)
     obstacles.push(`the name ${alias} resolves only on its own host. Call it by this name:\n  ${callee.name}`);
   const ownName = settings.get('name');
   if (ownName !== undefined && call.usesShortName) {
@@ -46,21 +61,56 @@ export function obstaclesOf(situation: Situation, call: Call): readonly string[]
   return obstacles;
 }
 
+/** Returns the setting that puts the agent before the service's own resolvers. */
+export function resolverLine({ service, host }: Site): string {
+  const agent = host.resolverAddress ?? '172.17.0.1';
+  const own = service.block === undefined ? [] : [service.definition.dns ?? []].flat().filter((each) => each !== agent);
+  return own.length > 0 ? `dns: [${[agent, ...own].join(', ')}]` : `dns: ${agent}`;
+}
+
 /** A service with one port receives the calls to any port. One with several refuses the others. */
 function unlistedPorts({ to, ports }: Call): string[] {
   const { name, definition } = to[0]!.service;
   const listed = clusterPortsOf(to[0]!);
   const missing = ports.filter(
-    (port) => !listed.includes(port) && !definition.ports?.some(({ target }) => target === port),
+    (port) => !listed.some((each) => each.port === port) && !definition.ports?.some(({ target }) => target === port),
   );
   if (listed.length < 2 || missing.length === 0) return [];
+  const isPrivate = listed.every((each) => each.isPrivate);
+  const value = [
+    settingsOf(to[0]!).get('cluster_ports'),
+    ...missing.map((port) => formatClusterPorts([{ port, isPrivate }])),
+  ];
   return [
-    `it calls port ${missing[0]}, which is not a cluster port of ${name}. Give ${name} this label:\n  SERVICE_CLUSTER_PORTS: "${[...listed, ...missing].join(',')}"`,
+    `it calls port ${missing[0]}, which is not a cluster port of ${name}. Give ${name} this label:\n  SERVICE_CLUSTER_PORTS: "${value.join(',')}"`,
   ];
 }
 
-const hasOnlyInternalNetworks = ({ networks }: Service): boolean =>
-  networks.length > 0 && networks.every(({ internal }) => internal);
+/** The ports of an image are known only after its pull, and only on the hosts of the deployed services. */
+function undeclaredPorts({ to, ports, usesShortName }: Call): string[] {
+  const { service, host } = to[0]!;
+  if (!host.images.has(service.image)) return [];
+  const declared = calledPortsOf(to[0]!);
+  const missing = ports.filter((port) => !declared.includes(port));
+  if (missing.length === 0 && (declared.length > 0 || !usesShortName)) return [];
+  const cause =
+    missing.length > 0
+      ? `it calls port ${missing[0]}, which ${service.name} does not declare`
+      : `${service.name} declares no port`;
+  return [`${cause}. Add this line to ${service.name}:\n  expose: [${missing.join(', ') || 'PORT'}]`];
+}
+
+/** A service on internal networks can have private ports, but no ordinary ones. */
+function needsOtherNetwork({ to, ports }: Call): boolean {
+  const { service } = to[0]!;
+  if (!hasOnlyInternalNetworks(service)) return false;
+  if (derivesPorts(to[0]!)) return !service.block!.hasPrivatePorts;
+  const listed = clusterPortsOf(to[0]!);
+  return (
+    !listed.some(({ isPrivate }) => isPrivate) ||
+    listed.some(({ port, isPrivate }) => !isPrivate && ports.includes(port))
+  );
+}
 
 /** Returns the names that Docker resolves to a service's containers on their own host. */
 export function aliasesOf({

@@ -1,7 +1,8 @@
 /** Checks that the deployment finds all existing containers of the application, and can wait for the new ones. */
 import { formatList } from '../../views/index.ts';
+import { namesIn } from '../input/block.ts';
 import { isSameHost, type UnknownHost } from '../input/unknown-hosts.ts';
-import { hostNames, namesIn, objectionsOf, type Placement, settingsOf, type Situation } from '../placement.ts';
+import { hostNames, objectionsOf, type Placement, settingsOf, type Situation } from '../placement.ts';
 
 /**
  * Without a name, the project is named after the directory, so another checkout would start a second copy. A service with
@@ -34,13 +35,13 @@ export function checkProjectName(situation: Situation, placements: readonly Plac
 /** Compose appends the list of an override file to that of the first file, so a staging file would include production. */
 export function checkAppendedHosts({ refusals }: Situation, { service, targets }: Placement): void {
   if (!Array.isArray(service.hostsWithoutOverrides)) return;
-  const [base, merged] = [namesIn(service.hostsWithoutOverrides), namesIn(service.definition['x-hosts'])];
+  const [base, merged] = [namesIn(service.hostsWithoutOverrides), namesIn(service.hosts)];
   const added = merged.slice(base.length).filter((name) => !base.some((other) => isSameHost(name, other)));
-  const isAppended =
-    Array.isArray(service.definition['x-hosts']) && base.every((name, index) => merged[index] === name);
+  const isAppended = Array.isArray(service.hosts) && base.every((name, index) => merged[index] === name);
   if (!isAppended || added.length === 0 || targets.every(({ containers }) => containers.length > 0)) return;
+  const key = service.definition['x-hosts'] ? 'x-hosts' : 'hosts';
   refusals.push(
-    `${service.name} would run on ${hostNames(targets)}, because Compose appends the x-hosts of an override file to the first list. In the override file, write all hosts of the service as one string:\n  x-hosts: ${merged.slice(base.length).join(', ')}`,
+    `${service.name} would run on ${hostNames(targets)}, because Compose appends the ${key} of an override file to the first list. In the override file, write all hosts of the service as one string:\n  ${key}: ${merged.slice(base.length).join(', ')}`,
   );
 }
 

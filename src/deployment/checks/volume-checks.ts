@@ -27,7 +27,7 @@ const disposablePath = /^\/var\/(?:cache|log)(?:\/|$)/;
 export function checkRelativePaths(situation: Situation, { service, targets }: Placement): void {
   const { project, refusals } = situation;
   for (const mount of service.mounts) {
-    if (mount.relativePath === undefined) continue;
+    if (mount.relativePath === undefined || mount.isCopied) continue;
     const mountsOf = ({ containers }: Site): ContainerMount[] => containers.flatMap(({ mounts }) => mounts);
     const lacking = targets.filter((site) => !mountsOf(site).some(({ source }) => source === mount.source));
     if (lacking.length === 0) continue;
@@ -42,6 +42,18 @@ export function checkRelativePaths(situation: Situation, { service, targets }: P
       volumes: `Give the volume its path on the host:\n  device: ${path}`,
       service: `Write its path on the host, or use a named volume or a config:\n  - ${path}:${mount.target}${mount.holdsData ? '' : ':ro'}`,
     }[mount.section ?? 'service'];
+    if (project.block !== undefined && mount.section === undefined) {
+      const volume = `${service.name}-${
+        mount.target
+          .split('/')
+          .at(-1)!
+          .replaceAll(/[^\w.-]/g, '') || 'data'
+      }`;
+      refusals.push(
+        `${service.name} mounts ${mount.relativePath} for writing, and a writable path is never copied to a host. If the service only reads it, add ":ro":\n  - ${mount.relativePath}:${mount.target}:ro\nIf it writes there, use a volume that the top-level "volumes" lists, or a path on the host such as ${path}:\n  - ${volume}:${mount.target}`,
+      );
+      continue;
+    }
     const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
     (leavesData ? refusals : objectionsOf(situation)).push(
       `${service.name} mounts ${mount.relativePath}, which is a path on this workstation and is not copied to ${hostNames(lacking)}. ${remedy}`,
@@ -111,9 +123,11 @@ function changedSource({ service, targets }: Placement): string | undefined {
       const imageVolumes = mayBeBorrowed(old, service, host) ? undefined : host.images.get(service.image)?.volumes;
       const next = service.mounts.find(({ target }) => target === old.target);
       // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
-      if (next?.relativePath !== undefined || keepsData(old, next, service.mounts, imageVolumes)) continue;
-      const change =
-        next === undefined ? 'would no longer mount it' : `would get ${next.source || 'an empty volume'} instead`;
+      const isCopied = next?.isCopied === true;
+      if (!isCopied && (next?.relativePath !== undefined || keepsData(old, next, service.mounts, imageVolumes)))
+        continue;
+      const source = isCopied ? `a copy of ${next.relativePath}` : next?.source || 'an empty volume';
+      const change = next === undefined ? 'would no longer mount it' : `would get ${source} instead`;
       return `${service.name} on ${host.name} keeps ${old.target} in ${old.isAnonymous ? 'the anonymous volume ' : ''}${old.source}, and ${change}. Copy the data first, or keep that source.`;
     }
   }

@@ -6,6 +6,9 @@ import { linesOf, parseJson, type Report } from './report.ts';
 /** The name of the agent's container and of its image in compose/host. */
 const agentName = 'portolan';
 
+/** Marks a container that is registered only because its ports were derived. deploy/application/hosts.sh reports it. */
+export const workerLabel = 'portolan-may-be-worker';
+
 /** One line of the template in deploy/application/hosts.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
   readonly id: string;
@@ -13,6 +16,8 @@ interface InspectedContainer {
   readonly project: string;
   readonly service: string;
   readonly oneOff: string;
+  /** The value of {@link workerLabel}. */
+  readonly worker?: string;
   readonly image: string;
   readonly imageId: string;
   readonly created: string;
@@ -67,6 +72,8 @@ export interface Container {
   /** The first address of its own setting `dns`. */
   readonly resolver: string | undefined;
   readonly isRegistered: boolean;
+  /** Whether it has {@link workerLabel}, so that its registration does not show that it is a server. */
+  readonly mayBeWorker: boolean;
   readonly isDrained: boolean;
   /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
   readonly isInMaintenance: boolean;
@@ -85,7 +92,10 @@ interface Image {
   readonly content: string;
   readonly platform: string;
   readonly volumes: readonly string[];
+  /** The entries of `EXPOSE`, such as `80/tcp`. */
+  readonly ports: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
+  readonly environment: readonly string[];
 }
 
 export interface Host {
@@ -109,6 +119,12 @@ export interface Host {
   readonly dryRun: DryRun;
   /** Whether the Docker daemon gives its containers the agent as their resolver. It is undefined without a report. */
   readonly hasAgentAsResolver: boolean | undefined;
+  /** The address of the agent's container DNS. */
+  readonly resolverAddress: string | undefined;
+  /** It is undefined if the agent was not asked. */
+  readonly supportsPrivatePorts: boolean | undefined;
+  /** The directory of Docker's data, and the names of the project's copied files in it. */
+  readonly copies: { readonly root: string; readonly names: readonly string[] } | undefined;
 }
 
 export function readHosts(report: Report): readonly Host[] {
@@ -119,6 +135,9 @@ export function readHosts(report: Report): readonly Host[] {
     const dryRun = readDryRun(report.of('dry-run', name).flatMap(linesOf));
     const changed = report.of('changed-file', name).map(({ words }) => words[1]!);
     const resolver = report.find('resolver', name);
+    const resolverAddress = resolver && gatewayOf(resolver.text);
+    const capabilities = report.find('capabilities', name);
+    const [root, ...copies] = linesOf(report.find('copies', name));
     const containers = linesOf(section)
       .map((line) => containerOf(parseJson(line, `the containers of ${name}`), rows, dryRun, changed))
       .sort((a, b) => a.createdMs - b.createdMs);
@@ -136,7 +155,10 @@ export function readHosts(report: Report): readonly Host[] {
       images: imagesOf(report, name),
       failedPulls: new Set(report.of('failed-pull', name).map(({ words }) => words[1]!)),
       dryRun,
-      hasAgentAsResolver: resolver && usesGatewayAsResolver(resolver.text),
+      hasAgentAsResolver: resolver && /^nameserver\s+(\S+)/m.exec(resolver.text)?.[1] === (resolverAddress ?? ''),
+      resolverAddress,
+      supportsPrivatePorts: capabilities && linesOf(capabilities).includes('private-ports'),
+      copies: root === undefined ? undefined : { root, names: copies },
     };
   });
   return withoutDuplicates(hosts);
@@ -164,9 +186,9 @@ function withoutDuplicates(hosts: readonly Host[]): readonly Host[] {
  * The agent listens on the gateway of the default bridge.
  * @param text The files /etc/resolv.conf and /proc/net/route of a container on that bridge.
  */
-function usesGatewayAsResolver(text: string): boolean {
-  const gateway = /^\S+\t00000000\t([0-9A-F]{8})\t/m.exec(text)?.[1] ?? '';
-  return /^nameserver\s+(\S+)/m.exec(text)?.[1] === Buffer.from(gateway, 'hex').toReversed().join('.');
+function gatewayOf(text: string): string | undefined {
+  const gateway = /^\S+\t00000000\t([0-9A-F]{8})\t/m.exec(text)?.[1];
+  return gateway && Buffer.from(gateway, 'hex').toReversed().join('.');
 }
 
 function containerOf(
@@ -207,6 +229,7 @@ function containerOf(
     ),
     resolver: inspected.dns?.[0],
     isRegistered: rows.length > 0,
+    mayBeWorker: inspected.worker === 'true',
     isDrained: drains.length > 0,
     isInMaintenance: maintenance.length > drains.length,
     isServing:
@@ -229,7 +252,12 @@ export const isFixedPort = (published: string | number = ''): boolean => !['', '
 
 /** The heading lists the references in the order of the lines. */
 function imagesOf(report: Report, host: string): ReadonlyMap<string, Image> {
-  type Config = { Volumes?: object | null; Labels?: Record<string, string> | null };
+  type Config = {
+    Volumes?: object | null;
+    ExposedPorts?: object | null;
+    Env?: string[] | null;
+    Labels?: Record<string, string> | null;
+  };
   type Inspected = [id: string, config: Config | null, platform?: string, ...content: unknown[]];
   const section = report.find('images', host);
   return new Map(
@@ -242,7 +270,9 @@ function imagesOf(report: Report, host: string): ReadonlyMap<string, Image> {
           content: content.length > 0 ? JSON.stringify(content) : id,
           platform,
           volumes: Object.keys(config?.Volumes ?? {}),
+          ports: Object.keys(config?.ExposedPorts ?? {}),
           labels: config?.Labels ?? {},
+          environment: config?.Env ?? [],
         },
       ];
     }),

@@ -1,6 +1,7 @@
 /** Reads the output of `docker compose config`, in which Compose has merged, interpolated and normalized the files. */
 import { parse } from 'yaml';
 import { isDataMount } from '../../lib/index.ts';
+import { type Block, blockKey, readBlock } from './block.ts';
 import { linesOf, type Report, ReportError } from './report.ts';
 
 type Dictionary<T> = Readonly<Record<string, T>>;
@@ -71,6 +72,7 @@ type FileDefinitions = Dictionary<{ readonly file?: string; readonly content?: s
 interface Network {
   /** The name in Docker. */
   readonly name: string;
+  readonly driver?: string;
   readonly internal?: boolean;
   readonly external?: boolean;
 }
@@ -98,6 +100,10 @@ export interface Mount {
   readonly relativePath?: string;
   /** The top-level section that has the path, if it is not in the service's `volumes`. */
   readonly section?: 'configs' | 'secrets' | 'volumes';
+  /** The name of the config or the secret. */
+  readonly key?: string;
+  /** Whether the derivation copies the source to the service's hosts. A writable path is never copied. */
+  readonly isCopied?: boolean;
 }
 
 /** A config or secret that Compose copies into a container when it starts it. */
@@ -117,6 +123,10 @@ export interface Service {
   readonly name: string;
   readonly project: string;
   readonly definition: ServiceDefinition;
+  /** The block of its project, which switches the derivation on. */
+  readonly block?: Block | undefined;
+  /** The value of its `x-hosts`, or else the project's default. */
+  readonly hosts?: unknown;
   readonly image: string;
   readonly replicas: number;
   readonly mounts: readonly Mount[];
@@ -127,12 +137,13 @@ export interface Service {
   readonly isAwaited: boolean;
   /** Whether it is awaited, and Docker lets it complete. */
   readonly isJob: boolean;
-  /** The value of `x-hosts` in the first of several files, if a later one may have appended to it. */
+  /** The value of {@link hosts} in the first of several files, if a later one may have appended to it. */
   readonly hostsWithoutOverrides?: unknown;
 }
 
 export interface Project {
   readonly name: string;
+  readonly block: Block | undefined;
   /** If false, Compose has taken the name from the directory. */
   readonly isNamed: boolean;
   /** Whether the report has the settings of only one service, because it was sent to a host that is not a server. */
@@ -149,7 +160,8 @@ export function readProject(report: Report): Project {
   const resolved = parseDefinition(report.find('project')?.text);
   const unresolved = parseDefinition(report.find('project-with-relative-paths')?.text);
   const base = report.find('project-without-overrides');
-  const baseServices = base === undefined ? {} : parseDefinition(base.text).services;
+  const baseFile = base && parseDefinition(base.text);
+  const block = readBlock(resolved);
   const definitions = new Map(Object.entries(resolved.services));
   const awaited = new Set(
     [...definitions.values()].flatMap(({ depends_on = {} }) =>
@@ -168,6 +180,8 @@ export function readProject(report: Report): Project {
       name,
       project: resolved.name,
       definition,
+      block,
+      hosts: definition['x-hosts'] ?? block?.hosts,
       image: definition.image ?? `${resolved.name}-${name}`,
       replicas: definition.scale ?? definition.deploy?.replicas ?? 1,
       mounts: [...volumesOf(name, resolved, unresolved), ...mountedFilesOf(definition, resolved, unresolved)],
@@ -179,13 +193,15 @@ export function readProject(report: Report): Project {
       })),
       isAwaited: awaited.has(name),
       isJob: awaited.has(name) && !['always', 'unless-stopped'].includes(restartPolicyOf({ definition })),
-      hostsWithoutOverrides: baseServices[name]?.['x-hosts'],
+      hostsWithoutOverrides:
+        baseFile && (definition['x-hosts'] ? baseFile.services[name]?.['x-hosts'] : readBlock(baseFile)?.hosts),
     });
   };
   for (const name of definitions.keys()) add(name);
   const resources = [...Object.values(resolved.networks ?? {}), ...Object.values(resolved.volumes ?? {})];
   return {
     name: resolved.name,
+    block,
     isNamed: report.find('named') !== undefined,
     isExcerpt: report.find('excerpt') !== undefined,
     homeDirectory: linesOf(report.find('home'))[0],
@@ -237,12 +253,18 @@ function dependenciesOf({
 const relative = (path: string | undefined): Pick<Mount, 'relativePath'> =>
   path === undefined || path.startsWith('/') ? {} : { relativePath: path };
 
+const copied = (mount: Mount, file: ProjectDefinition): Mount =>
+  mount.relativePath !== undefined && blockKey in file ? { ...mount, isCopied: true } : mount;
+
 function volumesOf(name: string, resolved: ProjectDefinition, unresolved: ProjectDefinition): Mount[] {
   const { volumes = [], tmpfs = [] } = resolved.services[name]!;
   const mounts = volumes.map(({ type, source = '', target, read_only }, index): Mount => {
     const holdsData = isDataMount({ Type: type, Source: source, RW: read_only !== true });
     const mount = { type, source, target: target.replace(/(?<=.)\/$/, ''), holdsData };
-    if (type === 'bind') return { ...mount, ...relative(unresolved.services[name]?.volumes?.[index]?.source) };
+    if (type === 'bind') {
+      const bind = { ...mount, ...relative(unresolved.services[name]?.volumes?.[index]?.source) };
+      return read_only === true ? copied(bind, resolved) : bind;
+    }
     const { device, o = '' } = unresolved.volumes?.[source]?.driver_opts ?? {};
     return {
       ...mount,
@@ -276,7 +298,8 @@ function mountedFilesOf(
   return filesOf(definition).flatMap(({ section, name, target }) => {
     const source = resolved[section]?.[name]?.file;
     if (source === undefined) return [];
-    return { type: 'bind', source, target, holdsData: false, section, ...relative(unresolved[section]?.[name]?.file) };
+    const path = relative(unresolved[section]?.[name]?.file);
+    return copied({ type: 'bind', source, target, holdsData: false, section, key: name, ...path }, resolved);
   });
 }
 
@@ -287,6 +310,9 @@ function copiedFilesOf(definition: ServiceDefinition, project: ProjectDefinition
     return content === undefined ? [] : [{ target, content }];
   });
 }
+
+export const hasOnlyInternalNetworks = ({ networks }: Service): boolean =>
+  networks.length > 0 && networks.every(({ internal }) => internal);
 
 /** Returns the restart policy in the terms of `restart:`. */
 export function restartPolicyOf({ definition: { restart = 'no', deploy } }: Pick<Service, 'definition'>): string {

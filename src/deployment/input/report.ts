@@ -28,6 +28,9 @@ const kinds = [
   'resolver',
   'dry-run',
   'changed-file',
+  'capabilities',
+  'file',
+  'copies',
 ] as const;
 type Kind = (typeof kinds)[number];
 

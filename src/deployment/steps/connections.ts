@@ -1,10 +1,12 @@
 /** Plans the real connections that show whether the services reach each other. */
 import { groupBy } from '../../views/index.ts';
-import { type Call, clusterPortsOf } from '../calls/calls.ts';
+import type { Call } from '../calls/calls.ts';
+import { calledPortsOf, sharesNetwork } from '../calls/cluster-ports.ts';
 import { settingsTextOf } from '../calls/mentions.ts';
 import { obstaclesOf } from '../calls/obstacles.ts';
+import { derivesPorts, isServer } from '../derivation/port-labels.ts';
 import { agentImageOf } from '../input/hosts.ts';
-import { isActive, type Site, type Situation, variablesAt } from '../placement.ts';
+import { instancesOf, isActive, type Placement, type Site, type Situation, variablesAt } from '../placement.ts';
 import type { ConnectStep, Step } from './step.ts';
 
 /** The number of a service's cluster ports that a probe tries. It bounds the connections to a service with a range of ports. */
@@ -16,7 +18,33 @@ export function finalConnections(situation: Situation, calls: readonly Call[]): 
   // A rollout has already warned of an obstacle.
   const tested = calls.filter((call) => isTestable(call) && (!isRollout || obstaclesOf(situation, call).length === 0));
   const running = tested.filter(({ from }) => isActive(from));
-  return connectSteps(running, isRollout ? 'warning' : 'error');
+  if (isRollout) return connectSteps(running, 'warning');
+  const optional = running.filter((call) => !mustConnect(call));
+  return [...connectSteps(running.filter(mustConnect), 'error'), ...connectSteps(optional, 'unless-refused')];
+}
+
+/** `depends_on` may only order the start, and a service need not listen on a derived port. */
+const mustConnect = ({ to, usesShortName }: Call): boolean =>
+  usesShortName || !derivesPorts(to[0]!) || isServer(to[0]!);
+
+/**
+ * Returns the step that compares the ports on which a service listens with its derived ones, if another host may call
+ * it. It fails if a service that is needed listens only on other ports.
+ */
+export function portChecks(
+  situation: Situation,
+  placements: readonly Placement[],
+  calls: readonly Call[],
+  site: Site,
+): readonly Step[] {
+  const { service, host } = site;
+  const own = placements.find((each) => each.service === service)!.targets;
+  const isRemote = (other: Site): boolean =>
+    !own.some((each) => each.host === other.host) && sharesNetwork(other.service, service, situation.project.services);
+  if (!derivesPorts(site) || !instancesOf(situation, placements).flat().some(isRemote)) return [];
+  const isNeeded = calls.some(({ to, need }) => to[0]!.service === service && need !== 'possible');
+  const failure = isNeeded && situation.request.service === undefined ? 'error' : 'warning';
+  return [['check_ports', host.name, service.name, agentImageOf(host), failure, calledPortsOf(site).join(',')]];
 }
 
 /**
@@ -30,12 +58,12 @@ export function replacementProbes(
   isReady: (sites: readonly Site[]) => boolean,
 ): readonly Step[] {
   if (situation.request.service !== undefined) return [];
-  const tested = calls.filter(isTestable);
+  const tested = calls.filter((call) => isTestable(call) && mustConnect(call));
   const outgoing = tested.filter(({ from, to }) => from.service === service && from.host === host && isReady(to));
   const incoming = tested.find(({ to }) => to[0]!.service === service);
   // A caller's connection could reach an old container, so the new one connects to its own address.
   const hasOwnAddress = incoming !== undefined && service.definition.network_mode === undefined;
-  const ownPorts = hasOwnAddress ? clusterPortsOf(incoming.to[0]!).slice(0, portsMax) : [];
+  const ownPorts = hasOwnAddress ? calledPortsOf(incoming.to[0]!).slice(0, portsMax) : [];
   const targets = [...outgoing.flatMap(targetsOf), ...(ownPorts.length > 0 ? [`:${ownPorts.join(',')}`] : [])];
   return targets.length > 0 ? [['connect', host.name, service.name, agentImageOf(host), 'error', ...targets]] : [];
 }
@@ -69,7 +97,7 @@ function isTestable(call: Call): boolean {
   );
 }
 
-function connectSteps(calls: readonly Call[], failure: 'error' | 'warning'): ConnectStep[] {
+function connectSteps(calls: readonly Call[], failure: ConnectStep[4]): ConnectStep[] {
   return [...groupBy(calls, ({ from }) => `${from.host.name} ${from.service.name}`).values()].map((all) => {
     const { host, service } = all[0]!.from;
     return ['connect', host.name, service.name, agentImageOf(host), failure, ...all.flatMap(targetsOf)];
@@ -81,7 +109,7 @@ function targetsOf(call: Call): readonly string[] {
   const name = dialedName(call);
   if (name === undefined) return [];
   if (call.ports.length > 0) return call.ports.map((port) => `${name}:${port}`);
-  const ports = clusterPortsOf(call.to[0]!).slice(0, portsMax);
+  const ports = calledPortsOf(call.to[0]!).slice(0, portsMax);
   if (ports.length > 0) return [`${name}:${ports.join(',')}`];
   return call.usesShortName ? [name] : [];
 }

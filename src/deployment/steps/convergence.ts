@@ -29,7 +29,7 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
     // A broken version is removed again, unless it may have written data.
     const isRemovable = !service.isJob && !isStateful(site);
     const steps: Step[] = isRemovable ? [['keep', site.host.name], ...start, ['commit']] : start;
-    return result(service.isJob ? 'run' : 'create', 'update', ...steps);
+    return result(service.isJob ? 'run' : 'create', 'update', ...steps, ...probes.afterStart);
   }
 
   const isForced = containers.some((each) => each.hasChangedFile) || isReplacedAnyway(situation, site, earlier);
@@ -80,7 +80,8 @@ function isReplacedAnyway(situation: Situation, site: Site, earlier: readonly Ac
   const { request, phase } = situation;
   if (phase === 'verification') return false;
   // A user who names a service may have changed the files that it mounts.
-  const mayHaveNewFiles = request.service !== undefined && site.service.mounts.some(({ type }) => type === 'bind');
+  const mayHaveNewFiles =
+    request.service !== undefined && site.service.mounts.some(({ type, isCopied }) => type === 'bind' && !isCopied);
   return request.forcesRecreation || mayHaveNewFiles || hasNewerDependency(situation, site, earlier);
 }
 

@@ -1,6 +1,8 @@
 /** Plans the steps that give each host its images, and that ask Compose what has changed. They change no container. */
 import { groupBy } from '../../views/index.ts';
 import { type Call, needsDefaultResolver } from '../calls/calls.ts';
+import { hostsWithPrivateCalls } from '../checks/private-port-checks.ts';
+import { describingSteps, listingSteps } from '../derivation/copies.ts';
 import { agentImageOf } from '../input/hosts.ts';
 import type { Project, Service } from '../input/project.ts';
 import type { Placement, Site, Situation } from '../placement.ts';
@@ -8,7 +10,8 @@ import type { ImageStepKind, PreparationStep } from './step.ts';
 
 /**
  * The verification must judge the images that were deployed, so it gets no newer ones. It also compares no copied files,
- * because a program may rewrite its configuration or delete its secret when it starts.
+ * because a program may rewrite its configuration or delete its secret when it starts. It gets the list of
+ * copies from the first report.
  */
 const omittedFromVerification: ReadonlySet<string> = new Set<PreparationStep[0]>([
   'pull',
@@ -17,27 +20,47 @@ const omittedFromVerification: ReadonlySet<string> = new Set<PreparationStep[0]>
   'build',
   'compare_content',
   'compare_variable',
+  'describe_file',
+  'list_copies',
 ]);
 
 export const servesVerification = ([kind]: PreparationStep): boolean => !omittedFromVerification.has(kind);
 
 export function preparationSteps(
-  { request, project }: Situation,
+  situation: Situation,
   placements: readonly Placement[],
   calls: readonly Call[],
 ): readonly PreparationStep[] {
+  const { request, project, phase } = situation;
+  const targets = placements.flatMap((each) => each.targets);
+  // The additions need the images and the resolvers, so a dry run must wait for them. The verification reuses them.
+  const awaitsAdditions = project.block !== undefined && phase === 'preparation';
   const measured = [...new Set(placements.flatMap((each) => hostsToMeasure(each, request.service !== undefined)))];
-  const withoutResolver = new Set(calls.flatMap(({ from }) => (needsDefaultResolver(from.service) ? from.host : [])));
+  const callers =
+    project.block === undefined
+      ? calls.map(({ from }) => from).filter(({ service }) => needsDefaultResolver(service))
+      : [];
+  const withoutResolver = new Set((awaitsAdditions ? targets : callers).map(({ host }) => host));
   // Only the hosts that take part receive the token with which their agents are asked.
   const involved = new Set(
     placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host.name)),
   );
   return [
+    ...describingSteps(placements),
     ...measured.map((host) => ['measure_volumes', host] as const),
-    ...targetSteps(project, placements),
+    ...[...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]) => [
+      ...imageSteps(project, host, sites),
+      ...(awaitsAdditions ? [] : comparisonSteps(project, host, sites)),
+    ]),
+    ...listingSteps(situation),
     ...[...withoutResolver].map((host) => ['read_resolver', host.name, agentImageOf(host)] as const),
     ...[...involved].map((host) => ['list_services', host] as const),
   ];
+}
+
+/** An image can have a private port, so these steps follow the pulls. */
+export function capabilitySteps(situation: Situation, placements: readonly Placement[]): readonly PreparationStep[] {
+  return hostsWithPrivateCalls(situation, placements).map(({ name }) => ['read_capabilities', name]);
 }
 
 /**
@@ -52,37 +75,40 @@ function hostsToMeasure({ service, sites, targets }: Placement, isRollout: boole
     .map(({ host }) => host.name);
 }
 
-function targetSteps(project: Project, placements: readonly Placement[]): readonly PreparationStep[] {
-  const targets = placements.flatMap((each) => each.targets);
-  return [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]): PreparationStep[] => {
-    const candidates = sites.map(({ service }) => sourceOf(project, service));
-    const byImage = new Map(
-      [...groupBy(candidates, ({ image }) => image)].map(([image, all]) => [image, decidingOf(all)]),
-    );
-    const sources = groupBy([...byImage.values()], imageStepOf);
-    const imageStep = (kind: ImageStepKind, services: readonly Service[]): PreparationStep => [
-      kind,
-      host,
-      services.map(({ image }) => image).join(', '),
-      ...services.map(({ name }) => name),
-    ];
-    const existing = sites.filter(({ containers }) => containers.length > 0);
-    const added = sites.filter((site) => !existing.includes(site)).map(({ service }) => service.name);
-    // A new service can also make Compose recreate a network that the host's other services use.
-    const hasProject = sites[0]!.host.containers.some((each) => each.project === project.name);
-    return [
-      ...(['pull', 'try_pull', 'build'] as const).flatMap((kind) =>
-        sources.has(kind) ? [imageStep(kind, sources.get(kind)!)] : [],
-      ),
-      ...(sources.get('pull_or_build') ?? []).map((service) => imageStep('pull_or_build', [service])),
-      ['inspect_images', host, ...byImage.keys()],
-      ...(added.length > 0 && (project.hasExternalResources || hasProject)
-        ? [['check_external', host, ...added] as const]
-        : []),
-      ...independentGroups(existing.map(({ service }) => service)).map((names) => ['dry_run', host, ...names] as const),
-      ...existing.flatMap(fileComparisons),
-    ];
-  });
+function imageSteps(project: Project, host: string, sites: readonly Site[]): readonly PreparationStep[] {
+  const candidates = sites.map(({ service }) => sourceOf(project, service));
+  const byImage = new Map(
+    [...groupBy(candidates, ({ image }) => image)].map(([image, all]) => [image, decidingOf(all)]),
+  );
+  const sources = groupBy([...byImage.values()], imageStepOf);
+  const imageStep = (kind: ImageStepKind, services: readonly Service[]): PreparationStep => [
+    kind,
+    host,
+    services.map(({ image }) => image).join(', '),
+    ...services.map(({ name }) => name),
+  ];
+  return [
+    ...(['pull', 'try_pull', 'build'] as const).flatMap((kind) =>
+      sources.has(kind) ? [imageStep(kind, sources.get(kind)!)] : [],
+    ),
+    ...(sources.get('pull_or_build') ?? []).map((service) => imageStep('pull_or_build', [service])),
+    ['inspect_images', host, ...byImage.keys()],
+  ];
+}
+
+/** Returns the steps that compare a host's containers with the file that is deployed to it. */
+export function comparisonSteps(project: Project, host: string, sites: readonly Site[]): readonly PreparationStep[] {
+  const existing = sites.filter(({ containers }) => containers.length > 0);
+  const added = sites.filter((site) => !existing.includes(site)).map(({ service }) => service.name);
+  // A new service can also make Compose recreate a network that the host's other services use.
+  const hasProject = sites[0]!.host.containers.some((each) => each.project === project.name);
+  return [
+    ...(added.length > 0 && (project.hasExternalResources || hasProject)
+      ? [['check_external', host, ...added] as const]
+      : []),
+    ...independentGroups(existing.map(({ service }) => service)).map((names) => ['dry_run', host, ...names] as const),
+    ...existing.flatMap(fileComparisons),
+  ];
 }
 
 /**

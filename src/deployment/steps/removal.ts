@@ -20,7 +20,7 @@ function sharesData({ service }: Site, { mounts }: Container): boolean {
 }
 
 export const isWorker = ({ containers }: Site): boolean =>
-  containers.every((each) => each.status === 'running' && !each.isRegistered);
+  containers.every((each) => each.status === 'running' && (!each.isRegistered || each.mayBeWorker));
 
 /**
  * Returns the leaving sites on the same host that must stop before a service starts. A new service may be one of them

@@ -1,4 +1,5 @@
 /** Plans how the containers of one service on one host are replaced. */
+import { derivedPortsOf, isServer } from '../derivation/port-labels.ts';
 import { type Container, isFixedPort } from '../input/hosts.ts';
 import { type Project, restartPolicyOf } from '../input/project.ts';
 import { isStateful, settingsOf, type Site } from '../placement.ts';
@@ -14,6 +15,8 @@ export type Method = 'overlap' | 'swap' | 'trial' | 'recreate';
 export interface Probes {
   readonly beforeCommit: readonly Step[];
   readonly afterReturn: readonly Step[];
+  /** These test containers that have no predecessor to return to, before their callers start. */
+  readonly afterStart: readonly Step[];
 }
 
 /** The description of each method in the plan. */
@@ -52,7 +55,9 @@ export function methodOf(project: Project, site: Site): Method {
     Object.values(networks).some((each) => each?.ipv4_address ?? each?.ipv6_address);
   const isRegistered =
     containers.some((each) => each.isRegistered && each.status === 'running') && !settingsOf(site).has('ignore');
-  if (isRegistered && !isExclusive) return 'overlap';
+  // A scheduler must not run twice, and a derived port registers it like a server.
+  const mayBeWorker = !isServer(site) && (service.block !== undefined || containers.some((each) => each.mayBeWorker));
+  if (isRegistered && !isExclusive && !mayBeWorker) return 'overlap';
   // `docker compose run` does not run hooks reliably.
   if (hooks !== undefined) return 'recreate';
   return containerName === undefined && service.copiedFiles.length === 0 ? 'swap' : 'trial';
@@ -86,13 +91,16 @@ export function awaitStep(site: Site): Step {
   const settings = settingsOf(site);
   const hasCheck = [...settings.keys()].some((key) => key.startsWith('check_'));
   const staysRegistered = site.containers.some((each) => each.isRegistered) && (hasCheck || settings.has('name'));
-  const mustRegister = !settings.has('ignore') && (settings.has('cluster_ports') || staysRegistered);
+  const { test = ['NONE'], disable = false } = site.service.definition.healthcheck ?? {};
+  const hasHealthcheck = test[0] !== 'NONE' && !disable;
+  // A task may have a derived port, and end before it is registered.
+  const hasDerivedPort = derivedPortsOf(site).listed.length > 0 && (hasCheck || hasHealthcheck || !mayComplete(site));
+  const mustRegister = !settings.has('ignore') && (settings.has('cluster_ports') || hasDerivedPort || staysRegistered);
   // The successor of a running container must keep running too.
   const isTask = mayComplete(site) && !site.containers.some(({ status }) => status === 'running');
   const condition: Condition = mustRegister ? 'registered' : isTask ? 'running-or-completed' : 'running';
-  const { test = ['NONE'], disable = false } = site.service.definition.healthcheck ?? {};
   // The time also lets the agent register a container whose labels do not show that it has a service.
-  const isChecked = mustRegister && (hasCheck || (test[0] !== 'NONE' && !disable));
+  const isChecked = mustRegister && (hasCheck || hasHealthcheck);
   return ['await', condition, isChecked ? 0 : uncheckedSeconds];
 }
 
@@ -125,7 +133,7 @@ export function replacementSteps(site: Site, method: Method, isForced: boolean, 
   const recreate: Step[] = [['advise', returnAdvice(site)], up, ...reload, awaitStep(site)];
   // A container that Compose leaves running would stay drained.
   const replaced = containers.filter(({ isOutdated, isSurplus }) => isForced || isOutdated || isSurplus);
-  if (method === 'recreate') return [...drainSteps(site, replaced, 1), ...recreate];
+  if (method === 'recreate') return [...drainSteps(site, replaced, 1), ...recreate, ...probes.afterStart];
 
   const previous = previousOf(site);
   const names = namesOf(previous);

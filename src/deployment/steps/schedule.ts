@@ -4,7 +4,7 @@ import type { Call } from '../calls/calls.ts';
 import type { Service } from '../input/project.ts';
 import { isStateful, type Placement, type Site, type Situation } from '../placement.ts';
 import { type Action, removal, succession } from './action.ts';
-import { replacementProbes, returnProbes } from './connections.ts';
+import { portChecks, replacementProbes, returnProbes } from './connections.ts';
 import { converge, verification } from './convergence.ts';
 import { canReturnTo, inRemovalOrder, isWorker, predecessorsOf } from './removal.ts';
 
@@ -26,7 +26,8 @@ export function schedule(
 
   function deployTo(site: Site, leaving: readonly Site[]): Action {
     const { service, containers } = site;
-    const probes = replacementProbes(situation, calls, site, isReady);
+    const ports = portChecks(situation, placements, calls, site);
+    const probes = [...ports, ...replacementProbes(situation, calls, site, isReady)];
     const predecessors = take(predecessorsOf(site, [...pending]));
     const isRenamed = containers.length === 0 && predecessors.every((each) => canReturnTo(each, site));
     if (predecessors.length > 0 && isRenamed) {
@@ -40,6 +41,7 @@ export function schedule(
     if (from !== undefined) return succession(take([from]), site, `move from ${from.host.name}`, probes);
     return converge(situation, site, actions, {
       beforeCommit: probes,
+      afterStart: ports,
       afterReturn: returnProbes(situation, calls, site),
     });
   }

@@ -11,22 +11,26 @@ export type PreparationStep =
   /** Each image has one of the services that use it. `images` lists the images for the output. */
   | readonly [ImageStepKind, host: string, images: string, ...services: Names]
   | readonly ['inspect_images', host: string, ...images: Names]
-  | readonly ['measure_volumes' | 'list_services', host: string]
-  | readonly ['read_resolver', host: string, agentImage: string]
+  | readonly ['measure_volumes' | 'list_services' | 'read_capabilities', host: string]
+  | readonly ['read_resolver' | 'list_copies', host: string, agentImage: string]
+  /** Computes the digest of a file or a directory on the workstation. */
+  | readonly ['describe_file', host: '-', index: number, path: string, mebibytesMax: number, entriesMax: number]
+  /** Sets the override file that Compose gets for a host in all later steps. */
+  | readonly ['set_additions', host: string, text: string, ...services: Names]
   | readonly ['check_external' | 'dry_run', host: string, ...services: Names]
   | readonly ['compare_content', host: string, container: string, path: string, content: string]
   | readonly ['compare_variable', host: string, container: string, path: string, variable: string];
 
 /**
  * Connects from a service's container to each target. `portolan deployment-probe` describes their form. A failure ends the
- * command, or is only a warning.
+ * command, or is only a warning. With `unless-refused`, it is a warning if the port refuses the connection.
  */
 export type ConnectStep = readonly [
   'connect',
   host: string,
   service: string,
   agentImage: string,
-  failure: 'error' | 'warning',
+  failure: 'error' | 'unless-refused' | 'warning',
   ...targets: Names,
 ];
 
@@ -39,6 +43,18 @@ export type Step =
   | readonly ['set_networks', agentImage: string, ...networks: Names]
   | readonly ['reload_proxies']
   | readonly ['remove_networks', host: string]
+  /** Warns of the ports on which a service listens although other hosts cannot reach them. */
+  | readonly [
+      'check_ports',
+      host: string,
+      service: string,
+      agentImage: string,
+      failure: 'error' | 'warning',
+      declared: string,
+    ]
+  | readonly ['copy_file', host: string, agentImage: string, directory: string, digest: string, path: string]
+  /** Removes the copies, except those that a container mounts. */
+  | readonly ['remove_copies', host: string, agentImage: string, directory: string, ...names: Names]
   /** Selects the host and the service of the next steps. An interrupted deployment ends here. */
   | readonly ['begin', host: string, project: string, service: string, message: string]
   /** Until `commit`, a failure removes the service's other containers and puts these into service again. */
@@ -60,6 +76,8 @@ export type Step =
 /** The script of version 0.4.0 lacks these steps. They only add checks, so it gets a plan without them. */
 export const newerStepKinds: ReadonlySet<string> = new Set([
   'read_resolver',
+  'read_capabilities',
+  'list_copies',
   'connect',
   'on_return',
   'set_networks',

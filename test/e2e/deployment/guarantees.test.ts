@@ -260,6 +260,20 @@ test(
   },
 );
 
+test.each<[object, object]>([
+  [{ labels }, { 'x-portolan': { hosts: 'a' } }],
+  [{ labels: { SERVICE_CLUSTER_PORTS: '80/private' } }, {}],
+])('a planner of 0.4.0 never gets %j with %j', { timeout }, async (definition, topLevel) => {
+  const host = hostWith((call) => {
+    if (call === 'version' || call.includes('deployment-lock')) throw new Error('Available commands are:');
+    return call.endsWith('-help') ? '-prepare' : undefined;
+  }, definition);
+  host.topLevel = topLevel;
+  const { code, output } = await workstation.run('deploy');
+  expect([code, host.state]).toEqual([1, unchanged]);
+  expect(output).toContain('the agents are too old');
+});
+
 // These are the forms that the manuals of 0.3.0 and 0.4.0 document.
 test.each([
   ['rollout compose/shop/compose.yaml web a', deployed],

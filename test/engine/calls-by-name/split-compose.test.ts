@@ -65,7 +65,8 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
   /** The project `blog` is a second copy of `shop`. */
   const up = (host: Machine, project: string, ...args: readonly string[]): Promise<string> => {
     const file = join(cluster.directory, project === 'blog' ? 'shop' : project);
-    const files = ['-f', `${file}.yaml`, '-f', `${file}.override.yaml`];
+    const settings = file.endsWith('shop') ? ['-f', `${file}.settings.yaml`] : [];
+    const files = ['-f', `${file}.yaml`, ...settings, '-f', `${file}.override.yaml`];
     return host.docker('compose', '--progress=quiet', '-p', project, ...files, 'up', '-d', '--no-deps', ...args);
   };
   const run = (host: Machine, command: string): Promise<string> =>
@@ -107,7 +108,7 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     cluster = await ComposeCluster.create([hostKinds.ufw, hostKinds.oldDockerWithLegacyIptables, hostKinds.plain]);
     [a, b, c] = cluster.hosts;
     for (const [, text = '', project = ''] of guide.matchAll(/^```yaml\n(name: (\w+)\n[^]*?)^```$/gm)) {
-      const common = { image: 'busybox', volumes, stop_signal: 'SIGKILL' };
+      const common = { image: 'busybox', volumes, stop_signal: 'SIGKILL', restart: 'unless-stopped' };
       const services = Object.entries(overrides[project]!).map(([name, own]) => [name, { ...common, ...own }]);
       writeFileSync(join(cluster.directory, `${project}.yaml`), text);
       writeFileSync(
@@ -115,6 +116,8 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
         JSON.stringify({ services: Object.fromEntries(services) }),
       );
     }
+    // These are the resolver and the labels that cluster.sh would derive.
+    writeFileSync(join(cluster.directory, 'shop.settings.yaml'), /^```yaml\n(services:\n[^]*?)^```$/m.exec(guide)![1]!);
     await cluster.start(release);
     await Promise.all([
       up(a, 'shop', 'web').then(() => up(a, 'blog', 'web')),

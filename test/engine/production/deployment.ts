@@ -39,6 +39,8 @@ export class Deployment {
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-production-'));
   readonly #lan: Switch;
   #rollouts = 0;
+  /** The network of the callers. The tutorial's web service admits only its own. */
+  #network = 'bridge';
 
   /** @param dockerHost the workstation's engine, which has the image `portolan`. */
   constructor(lan: Switch, repository: string, dockerHost: string) {
@@ -89,6 +91,7 @@ export class Deployment {
     await Promise.all([this.boot(), buildArchives(this.#busybox, this.#directory)]);
     await Promise.all([this.importImages(this.hosts), this.workstation.follow(2)]);
     await this.workstation.follow(3);
+    this.#network = 'shop_default';
     return this.workstation.follow(4);
   }
 
@@ -113,7 +116,9 @@ export class Deployment {
     const script = readFileSync(join(this.#repository, 'test/engine/production/caller.mjs'), 'utf8');
     const options = ['--name=caller', '--restart=unless-stopped', '--dns=172.17.0.1', '--no-healthcheck'];
     const command = ['--entrypoint=node', 'portolan', '--input-type=module', '-e', script];
-    await Promise.all(this.hosts.map((host) => host.docker('run', '-d', ...options, ...command)));
+    await Promise.all(
+      this.hosts.map((host) => host.docker('run', '-d', `--network=${this.#network}`, ...options, ...command)),
+    );
     await this.untilServed();
   }
 

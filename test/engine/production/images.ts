@@ -60,7 +60,7 @@ export function importArguments(busybox: string, directory: string, host: string
   // The last line of the page names the service, the version and the host. Without a page, the check fails with 404.
   const web = (version: string, page: string): string[] => {
     const script = `trap exit TERM; ${page} httpd -p 80 -h /tmp; sleep 1000000 & wait`;
-    return image(`nginx:${version}-alpine`, busybox, `CMD ${JSON.stringify(['sh', '-c', script])}`);
+    return image(`nginx:${version}-alpine`, busybox, 'EXPOSE 80', `CMD ${JSON.stringify(['sh', '-c', script])}`);
   };
   const pageOf = (version: string): string =>
     `printf '<title>Welcome to nginx!</title>\\nshop-web ${version} on ${host}\\n' >/tmp/index.html;`;
@@ -70,10 +70,11 @@ export function importArguments(busybox: string, directory: string, host: string
     `ENV PATH=/bin:${postgresDirectory()}/bin PGDATA=${dataDirectory}`,
     `USER ${postgresUser}`,
     `VOLUME ${dataDirectory}`,
+    'EXPOSE 5432',
     'STOPSIGNAL SIGINT',
     'CMD ["sh", "-e", "/start-postgres"]',
   );
-  const proxy = image('nginx:stable-alpine', join(directory, 'nginx.tar'), 'CMD ["/usr/sbin/nginx"]');
+  const proxy = image('nginx:stable-alpine', join(directory, 'nginx.tar'), 'EXPOSE 80', 'CMD ["/usr/sbin/nginx"]');
   if (host === 'host-a') return [proxy, postgres];
   const servers = [...webVersions.map((version) => web(version, pageOf(version))), web('broken', '')];
   return host === 'host-c' ? [...servers, postgres] : servers;

@@ -37,7 +37,11 @@ export async function applyRandomEvents(
   for (const host of deployment.hosts) {
     for (const [name, options] of Object.entries(neighbours)) await serve(host, name, ...options);
   }
-  for (const host of deployment.hosts) await startCaller(host, caller);
+  for (const host of deployment.hosts) {
+    await startCaller(host, caller);
+    // The port of shop-web is private.
+    await host.docker('network', 'connect', 'shop_default', caller.name);
+  }
   await deployment.untilHealthy();
 
   const random = new SeededRandom(seed);

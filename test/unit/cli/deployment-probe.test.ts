@@ -21,6 +21,20 @@ test('one port of each target must accept a connection', async () => {
   });
 });
 
+test.runIf(process.platform === 'linux')('-declared lists the other ports that listen beyond loopback', async () => {
+  const [declared, undeclared, local] = await Promise.all(
+    ['0.0.0.0', '0.0.0.0', '127.0.0.1'].map(async (address) => {
+      const server = createServer();
+      onTestFinished(() => void server.close());
+      await once(server.listen(0, address), 'listening');
+      return String((server.address() as AddressInfo).port);
+    }),
+  );
+  const [others, listening] = (await run(['deployment-probe', `-declared=${declared}`])).stdout.split('\n');
+  expect(listening).toBe(`listening ${declared}`);
+  expect([declared, undeclared, local].filter((port) => others!.split(/[ ,]+/).includes(port!))).toEqual([undeclared]);
+});
+
 test.each([[[]], [['db:']], [['db:http']]])('the targets %j are rejected', async (targets) => {
   expect(await run(['deployment-probe', ...targets])).toMatchObject({
     exit: 1,

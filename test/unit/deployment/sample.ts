@@ -14,6 +14,8 @@ export interface Sample {
   removal?: 'orphans' | 'application';
   isNamed?: boolean;
   imageVolumes?: string[];
+  /** Further keys of the image's `Config`. */
+  imageConfig?: object;
   /** Further sections, by their headings. They take precedence. */
   sections?: Record<string, string>;
 }
@@ -24,6 +26,7 @@ export function reportOf({
   running = {},
   isNamed = true,
   imageVolumes = [],
+  imageConfig,
   sections = {},
 }: Sample): string {
   const withImages = Object.entries(services).map(([name, service]) => [name, { image: 'app:2', ...service }]);
@@ -31,11 +34,11 @@ export function reportOf({
   const project = JSON.stringify({ name: 'shop', services: Object.fromEntries(withImages), volumes, ...topLevel });
   const image = JSON.stringify([
     'sha256:222222222222bbbb',
-    { Volumes: Object.fromEntries(imageVolumes.map((each) => [each, {}])) },
+    { Volumes: Object.fromEntries(imageVolumes.map((each) => [each, {}])), ...imageConfig },
   ]);
   const all = [
     ...Object.entries(sections),
-    ['version', '2'],
+    ['version', '3'],
     ['project', project.replaceAll(/"[.~]\//g, '"/home/me/shop/')],
     ['project-with-relative-paths', project],
     ...(isNamed ? [['named', '']] : []),
@@ -58,11 +61,12 @@ export function requestOf({ rollout, confirm = [], force = false, removal }: Sam
 }
 
 export function plan(sample: Sample, planner = planDeployment) {
-  const { refusals, warnings, rows, steps } = planner(reportOf(sample), requestOf(sample));
+  const { refusals, warnings, rows, copies, steps } = planner(reportOf(sample), requestOf(sample));
   return {
     refusal: refusals.join('\n'),
     warning: warnings.join('\n'),
     rows,
+    copies,
     actions: rows.map((row) => row.slice(0, 3).join(' ')),
     steps: steps
       .filter(([name]) => !['begin', 'advise', 'on_return', 'connect'].includes(name))

@@ -131,7 +131,7 @@ describe('a replacement', () => {
 
   test('has only steps that the script of version 0.4.0 knows, if that script has sent the report', () => {
     const sample = { ...changed('web'), services: split({ networks: { default: null } }).services };
-    const { steps } = planDeployment(reportOf(sample).replace('### version\n2\n', ''), requestOf(sample));
+    const { steps } = planDeployment(reportOf(sample).replace('### version\n3\n', ''), requestOf(sample));
     expect(steps.map(([kind]) => kind)).toEqual(['begin', 'keep', 'up', 'await', 'commit', 'drain', 'stop', 'remove']);
   });
 });

@@ -1,0 +1,118 @@
+# shellcheck shell=bash disable=SC2154,SC2016
+# The steps that copy a project's read-only files to the hosts. Each copy is named by its digest, and is in the directory
+# portolan-files/PROJECT of Docker's data. A container of the agent's image writes it, so the SSH user need not be root.
+
+# The workstation has the programs of GNU or of BSD.
+choose_file_programs() {
+  if command -v sha256sum >/dev/null; then sha256=(sha256sum); else sha256=(shasum -a 256); fi
+  if stat -c %a / >/dev/null 2>&1; then
+    print_modes=(stat -L -c '%a %u %g %n') print_sizes=(stat -L -c %s)
+  else
+    print_modes=(stat -L -f '%Lp %u %g %N') print_sizes=(stat -L -f %z)
+  fi
+}
+
+# Reduces the lines of print_modes to what matters in a read-only mount. Write permissions of others depend on the umask,
+# and the user's own IDs on the workstation. An owner matters only if others cannot read the file.
+normalize_modes() {
+  awk -v user="$(id -u)" -v group="$(id -g)" '
+    function read_only(digit) { return digit % 4 >= 2 ? digit - 2 : digit }
+    {
+      by_user = int($1 / 100) % 10; by_group = read_only(int($1 / 10) % 10); by_others = read_only($1 % 10)
+      owner = (by_others < 4 && $2 != user ? $2 : "") ":" (by_others < by_group && $3 != group ? $3 : "")
+      print by_user by_group by_others, owner, substr($0, length($1 $2 $3) + 4)
+    }'
+}
+
+# Prints the names, modes and contents of a file or a directory. A symbolic link within a directory stays a link.
+print_manifest() (
+  export LC_ALL=C
+  if [ -d "$1" ]; then
+    cd -- "$1" &&
+      find . ! -type l -exec "${print_modes[@]}" {} + | normalize_modes | sort &&
+      find . -type f -exec "${sha256[@]}" {} + | sort &&
+      find . -type l -exec sh -c 'for link; do printf "%s -> %s\n" "$link" "$(readlink "$link")"; done' sh {} + | sort
+  else
+    "${print_modes[@]}" "$1" | normalize_modes | cut -d ' ' -f 1,2 && "${sha256[@]}" <"$1"
+  fi
+)
+
+digest_of() { print_manifest "$1" | "${sha256[@]}" | cut -c 1-32; }
+
+# Usage: step_describe_file - INDEX PATH MEBIBYTES_MAX ENTRIES_MAX
+step_describe_file() {
+  local path=$3 sha256 print_modes print_sizes entries special bytes digest
+  local remedy='Put it into the image, or onto the hosts and mount it by its absolute path.'
+  choose_file_programs
+  [ -e "$path" ] || die "the Compose file mounts $path, which does not exist. Create it, or correct the path."
+  # `head` ends the search early, so that a huge directory is refused at once.
+  entries=$({ find -H "$path" 2>/dev/null || true; } | head -n "$(($5 + 1))" | wc -l)
+  [ "$entries" -le "$5" ] || die "$path has more than $5 files, which is the limit for a copy. $remedy"
+  special=$(find -H "$path" \( ! -type f ! -type d ! -type l -o -name $'*\n*' \) -print) || die "cannot read $path"
+  [ -z "$special" ] ||
+    die "cannot copy ${special%%$'\n'*}, because it is a socket, a pipe or a device, or has a line break in its name. $remedy"
+  bytes=$(find -H "$path" -type f -exec "${print_sizes[@]}" {} + | awk '{ sum += $1 } END { printf "%.0f", sum }')
+  [ "$bytes" -le $(($4 * 1024 * 1024)) ] || die "$path is larger than $4 MiB, which is the limit for a copy. $remedy"
+  digest=$(digest_of "$path") || die "cannot read $path"
+  section "file $2 $digest $bytes"
+}
+
+# Usage: run_file_helper HOST AGENT_IMAGE MOUNT_OPTION ARGUMENT...
+run_file_helper() {
+  run_helper "$1" --interactive --network none --security-opt label=disable \
+    --cap-add CHOWN --cap-add FOWNER --cap-add DAC_OVERRIDE "$3" "$2" -- "${@:4}"
+}
+
+# Prints no section if the host cannot list the copies. Usage: step_list_copies HOST AGENT_IMAGE
+step_list_copies() {
+  local root names
+  root=$(on "$1" info --format '{{.DockerRootDir}}' 2>/dev/null) || return 0
+  if names=$(run_file_helper "$1" "$2" "--mount=type=bind,source=$root/portolan-files/$project,target=/files" ls /files 2>&1); then
+    section "copies $1" "$root"$'\n'"$(grep -E '^[0-9a-f]{32}(\.[[:alnum:]]+)?$' <<<"$names" || true)"
+  elif [[ $names == *'does not exist'* || $names == *'no such file or directory'* ]]; then
+    section "copies $1" "$root"
+  fi
+}
+
+# The last word confirms that the archive is complete, and has the content that was planned. Usage: print_archive PATH DIGEST
+print_archive() {
+  local sha256 print_modes print_sizes kind=file
+  choose_file_programs
+  # Without this variable, the tar of macOS adds a file for the attributes of each file.
+  if [ -d "$1" ]; then
+    kind=tree
+    COPYFILE_DISABLE=1 tar -cf - -C "$1" . || return
+  else
+    COPYFILE_DISABLE=1 tar -chf - -C "${1%/*}/" "./${1##*/}" || return
+  fi
+  [ "$(digest_of "$1")" = "$2" ] || die "$1 has changed since the plan was made. Run the command again."
+  printf 'complete %s' "$kind"
+}
+
+# Usage: step_copy_file HOST AGENT_IMAGE DIRECTORY DIGEST PATH
+step_copy_file() {
+  stop_if_interrupted
+  require_lock
+  say "$1: copying $5"
+  print_archive "$5" "$4" | run_file_helper "$1" "$2" "--volume=${3%/*}:/files" \
+    sh -c "$(cat "$repository/deploy/application/receive-file.sh")" sh "${3##*/}" "$4" || die "cannot copy $5 to $1"
+}
+
+# The plan knows only the containers of Compose. A failure leaves the copies to the next deployment.
+# Usage: step_remove_copies HOST AGENT_IMAGE DIRECTORY NAME...
+# shellcheck disable=SC2086
+step_remove_copies() {
+  local ids sources='' name unused=() failure="Warning: $1 keeps the unused copies in $3."
+  if ! ids=$(on "$1" ps --all --quiet) ||
+    ! sources=$(on "$1" inspect --format '{{range .Mounts}}{{println .Source}}{{end}}' $ids); then
+    say "$failure"
+    return
+  fi
+  for name in "${@:4}"; do [[ $sources == *"/portolan-files/${3##*/}/$name"* ]] || unused+=("$name"); done
+  [ ${#unused[@]} != 0 ] || return 0
+  require_lock
+  # The rename comes first, so that an interruption leaves no part of a copy under its digest.
+  run_file_helper "$1" "$2" "--volume=${3%/*}:/files" sh -ec 'cd "/files/$0"
+    for name; do unused=$(mktemp -d "${name%.*}.XXXXXX"); mv "$name" "$unused"; rm -rf "$unused"; done
+    rmdir --ignore-fail-on-non-empty "$PWD"' "${3##*/}" "${unused[@]}" || say "$failure"
+}

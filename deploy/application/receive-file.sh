@@ -1,0 +1,28 @@
+#!/bin/sh
+# Runs in a container of the agent's image, and unpacks the output of print_archive (files.sh) as /files/PROJECT/DIGEST.
+# The copy appears by a rename, so it is complete or absent. Usage: receive-file.sh PROJECT DIGEST
+set -eu
+umask 077
+chmod 700 /files
+mkdir -p "/files/$1"
+cd "/files/$1"
+work=$(mktemp -d "$2.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+cat >"$work/archive"
+mkdir "$work/content"
+case $(tail -c 13 "$work/archive" | tr -d '\000') in
+  'complete tree') is_file='' ;;
+  'complete file') is_file=1 ;;
+  *) exit 1 ;;
+esac
+tar -xpf "$work/archive" -C "$work/content" --numeric-owner --warning=no-unknown-keyword --warning=no-timestamp
+# The digest does not cover these permissions.
+chmod -R go-w,ug-s "$work/content"
+sync -f "$work"
+if [ -n "$is_file" ]; then
+  find "$work/content" -mindepth 1 -exec mv -T {} "$2" \;
+elif [ ! -e "$2" ]; then
+  mv -T "$work/content" "$2"
+fi
+sync -f .
+[ -e "$2" ]

@@ -1,0 +1,48 @@
+/** Lists the ports at which other hosts reach a service, whether the user has written its label or it is derived. */
+import { parsePortList } from '../../registrator/index.ts';
+import { publishedPortsOf } from '../derivation/declared-ports.ts';
+import { type ClusterPort, derivedPortsOf, derivesPorts } from '../derivation/port-labels.ts';
+import type { Service } from '../input/project.ts';
+import { settingsOf, type Site } from '../placement.ts';
+
+const privateSuffix = /\/private$/i;
+
+export function clusterPortsOf(site: Site): readonly ClusterPort[] {
+  if (derivesPorts(site)) return derivedPortsOf(site).listed;
+  return (settingsOf(site).get('cluster_ports') ?? '').split(/[\s,]+/).flatMap((entry) =>
+    parsePortList([entry.replace(privateSuffix, '')])
+      .filter(({ protocol }) => protocol === 'tcp')
+      .map(({ port }) => ({ port, isPrivate: privateSuffix.test(entry) })),
+  );
+}
+
+/** A derived label omits some published ports, which calls by name reach anyway. */
+export function calledPortsOf(site: Site): readonly number[] {
+  const published = derivesPorts(site) ? publishedPortsOf(site.service) : [];
+  return [...new Set([...published, ...clusterPortsOf(site)].map(({ port }) => port))];
+}
+
+/**
+ * Whether the calls need a private port. If the caller names no port, any of them may do.
+ * @param ports The ports that the caller names.
+ */
+export function needsPrivatePort(site: Site, ports: readonly number[]): boolean {
+  const privatePorts = new Set(clusterPortsOf(site).flatMap(({ port, isPrivate }) => (isPrivate ? port : [])));
+  const all = [...clusterPortsOf(site), ...publishedPortsOf(site.service)];
+  return (
+    ports.some((port) => privatePorts.has(port)) || (all.length > 0 && all.every(({ port }) => privatePorts.has(port)))
+  );
+}
+
+/** Returns the names of a service's Docker networks. A container in another one's network has those of that container. */
+function networkNamesOf(service: Service, services: ReadonlyMap<string, Service>): readonly string[] {
+  const { network_mode: mode } = service.definition;
+  if (mode === undefined) return service.networks.map(({ name }) => name);
+  const owner = services.get(/^service:(.+)/.exec(mode)?.[1] ?? '');
+  return owner === undefined ? [mode] : networkNamesOf(owner, services);
+}
+
+export function sharesNetwork(a: Service, b: Service, services: ReadonlyMap<string, Service>): boolean {
+  const names = networkNamesOf(a, services);
+  return networkNamesOf(b, services).some((name) => names.includes(name));
+}

@@ -1,0 +1,81 @@
+/** Checks that each private port is closed to other machines, and open to the services that need it. */
+import { formatList } from '../../views/index.ts';
+import { clusterPortsOf, needsPrivatePort, sharesNetwork } from '../calls/cluster-ports.ts';
+import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
+import { publishedPortsOf } from '../derivation/declared-ports.ts';
+import { derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
+import type { Host } from '../input/hosts.ts';
+import type { Service } from '../input/project.ts';
+import { instancesOf, objectionsOf, type Placement, type Site, type Situation } from '../placement.ts';
+
+const hasPrivatePort = (site: Site): boolean => clusterPortsOf(site).some(({ isPrivate }) => isPrivate);
+
+export function checkPrivatePorts(situation: Situation, placements: readonly Placement[]): void {
+  const instances = instancesOf(situation, placements);
+  for (const site of placements.flatMap(({ targets }) => targets)) checkPublished(situation, site);
+  if (situation.project.isExcerpt || situation.phase === 'preparation') return;
+  for (const { service, targets } of placements) {
+    for (const [callee] of targets.length > 0 ? instances : [])
+      if (callee !== undefined && callee.service !== service) checkSharedNetwork(situation, service, callee);
+  }
+}
+
+function checkPublished({ refusals }: Situation, site: Site): void {
+  const published = new Set(publishedPortsOf(site.service).map(({ port }) => port));
+  const ports = clusterPortsOf(site);
+  const open = ports.find(({ port, isPrivate }) => isPrivate && published.has(port));
+  if (open === undefined) return;
+  const value = formatClusterPorts(
+    ports.map(({ port, isPrivate }) => ({ port, isPrivate: isPrivate && !published.has(port) })),
+  );
+  refusals.push(
+    `Port ${open.port} of ${site.service.name} is private, but "ports" opens it to other machines. Remove that entry, publish it only on 127.0.0.1, or make it an ordinary port:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
+  );
+}
+
+function checkSharedNetwork(situation: Situation, caller: Service, site: Site): void {
+  const { service: callee } = site;
+  const dependency = caller.dependencies.find(({ name }) => name === callee.name);
+  const mentions = mentionsOf(settingsTextOf(caller), callee.name);
+  const isPermitted =
+    /^(?:host|none|container:.*)$/.test(caller.definition.network_mode ?? '') ||
+    sharesNetwork(caller, callee, situation.project.services);
+  const ports = mentions.flatMap(({ port }) => port ?? []);
+  if (isPermitted || (dependency === undefined && mentions.length === 0) || !needsPrivatePort(site, ports)) return;
+  // A shared `env_file` gives a variable to services that never use it. In a file that was written for one host,
+  // `depends_on` without a shared network only orders the start.
+  const isNeeded = dependency?.isRequired === true && (mentions.length > 0 || !derivesPorts(site));
+  const network = Object.keys(callee.definition.networks ?? {})[0] ?? 'default';
+  const alternative = isNeeded ? ', or write "required: false" in depends_on if nothing calls it' : ' if it calls it';
+  (isNeeded ? objectionsOf(situation) : situation.warnings).push(
+    `${caller.name} cannot reach the private port of ${callee.name}, because they share no network. Add this entry to the networks of ${caller.name}${alternative}:\n  - ${network}`,
+  );
+}
+
+/** Returns the hosts that have a private port, or a service that may call one. */
+export function hostsWithPrivateCalls(situation: Situation, placements: readonly Placement[]): readonly Host[] {
+  const { services } = situation.project;
+  const sites = instancesOf(situation, placements).flat();
+  const isDeployed = (site: Site): boolean => placements.some(({ targets }) => targets.includes(site));
+  const mayCall = ({ service: caller }: Site, { service: callee }: Site): boolean =>
+    sharesNetwork(caller, callee, services) || caller.dependencies.some(({ name }) => name === callee.name);
+  const involved = sites
+    .filter(hasPrivatePort)
+    .flatMap((callee) => [
+      ...(isDeployed(callee) ? [callee] : []),
+      ...sites.filter((caller) => (isDeployed(caller) || isDeployed(callee)) && mayCall(caller, callee)),
+    ]);
+  return [...new Set(involved.map(({ host }) => host))];
+}
+
+/** An older agent opens no private port, and its containers cannot call one. */
+export function checkCapabilities(situation: Situation, placements: readonly Placement[]): void {
+  const old = hostsWithPrivateCalls(situation, placements).filter((host) => host.supportsPrivatePorts !== true);
+  if (old.length === 0) return;
+  const alternative = situation.project.block?.hasPrivatePorts
+    ? 'write "ports: ordinary" in x-portolan'
+    : 'remove "/private"';
+  situation.refusals.push(
+    `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${alternative} to open the ports to the whole cluster:\n  cluster.sh upgrade ${old.map(({ name }) => name).join(' ')}`,
+  );
+}

@@ -1,0 +1,39 @@
+/** Reads the block `x-portolan`, which gives the default hosts and switches the derivation on. */
+
+export const blockKey = 'x-portolan';
+
+export interface Block {
+  /** The value that a service without `x-hosts` gets. */
+  readonly hosts: unknown;
+  /** Whether a derived port that is not published is private. */
+  readonly hasPrivatePorts: boolean;
+  /** Each describes a mistake in the block, and its correction. */
+  readonly errors: readonly string[];
+}
+
+const keys = ['hosts', 'ports'];
+const example = `${blockKey}: { hosts: 10.0.0.11 }`;
+
+/** Returns undefined if the file has no such block. */
+export function readBlock(file: object): Block | undefined {
+  if (!(blockKey in file)) return undefined;
+  const block = file[blockKey] ?? {};
+  if (typeof block !== 'object' || Array.isArray(block))
+    return { hosts: undefined, hasPrivatePorts: true, errors: [`${blockKey} must be a mapping, as in:\n  ${example}`] };
+  const { hosts, ports = 'private' } = block as Readonly<Record<string, unknown>>;
+  const errors = Object.keys(block)
+    .filter((key) => !keys.includes(key) && !key.startsWith('x-'))
+    .map((key) => `${blockKey} has the unknown key ${JSON.stringify(key)}. Its keys are "hosts" and "ports".`);
+  if (hosts !== undefined && namesIn(hosts).length === 0)
+    errors.push(`${blockKey}.hosts is ${JSON.stringify(hosts)}, but must name at least one host, as in:\n  ${example}`);
+  if (ports !== 'private' && ports !== 'ordinary')
+    errors.push(`${blockKey}.ports is ${JSON.stringify(ports)}, but must be "private" or "ordinary".`);
+  return { hosts, hasPrivatePorts: ports !== 'ordinary', errors };
+}
+
+/** Reads a value of `x-hosts`, which is a string with commas or a list. Anchors nest lists. Any other value has no names. */
+export function namesIn(value: unknown): readonly string[] {
+  const entries: unknown[] = [value ?? []].flat(Infinity);
+  if (!entries.every((entry) => typeof entry === 'string')) return [];
+  return entries.flatMap((entry) => entry.split(/[\s,]+/)).filter((name) => name !== '');
+}

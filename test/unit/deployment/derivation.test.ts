@@ -1,0 +1,254 @@
+import { describe, expect, test } from 'vitest';
+import { planDeployment, planDerivation } from '../../../src/deployment/index.ts';
+import { additions, at, derived, digests, directory, exposing, planDerived } from './derived-sample.ts';
+import { plan, prepare, reportOf, requestOf, type Sample, verify, web } from './sample.ts';
+
+const labelsOf = (service: object, imageConfig: object = {}, block?: object) =>
+  additions({ services: { web: service }, imageConfig }, block)['a']!.services['web']!.labels ?? {};
+const publish = (published: string, target: number, more = {}) => ({ published, target, protocol: 'tcp', ...more });
+const readOnly = (source: string) => ({ volumes: [{ type: 'bind', source, target: '/file', read_only: true }] });
+
+describe('the block', () => {
+  test('gives its hosts to the services without x-hosts', () => {
+    expect(planDerived({ services: { web: {}, db: at('c') } }, { hosts: 'a, b' }).actions).toEqual([
+      'web a create',
+      'web b create',
+      'db c create',
+    ]);
+  });
+
+  test.each([
+    [{ host: 'a' }, 'the unknown key "host"'],
+    [{ hosts: 7 }, 'x-portolan.hosts is 7'],
+    [{ hosts: '' }, 'must name at least one host'],
+    [{ hosts: 'a', ports: 'open' }, 'must be "private" or "ordinary"'],
+    ['a', 'must be a mapping'],
+    [{ hosts: 'z' }, 'The hosts of x-portolan name z'],
+    [{}, 'x-portolan: { hosts: "a" }'],
+  ])('%j is refused', (block, text) => {
+    expect(planDerived({ services: { web: {} } }, block).refusal).toContain(text);
+  });
+
+  test('is needed for any addition', () => {
+    const sample = { services: { web: { ...at('a'), expose: ['80'] } } };
+    expect(planDerivation(reportOf(sample), requestOf(sample)).steps).toEqual([]);
+    expect(prepare(sample).join()).not.toMatch(/copies|resolver/);
+  });
+
+  test('is refused with a script that would ignore the additions', () => {
+    const sample = derived({ services: { web: {} } });
+    const report = reportOf(sample).replace('### version\n3\n', '');
+    expect(() => planDeployment(report, requestOf(sample))).toThrow('needs a newer cluster.sh');
+  });
+
+  test('makes the dry run wait for the additions', () => {
+    const sample = derived({ services: { web: {} }, running: { a: [web] } });
+    expect(prepare(sample).join()).not.toContain('dry_run');
+    expect(plan(sample, planDerivation).steps.map((step) => step.split(' ')[0])).toEqual(['set_additions', 'dry_run']);
+  });
+});
+
+describe('the resolver', () => {
+  test("is the address of each host's bridge", () => {
+    const { a, b } = additions({ services: { web: at('a,b') } });
+    expect([a!.services['web'], b!.services['web']]).toEqual([{ dns: ['172.17.0.1'] }, { dns: ['172.30.0.1'] }]);
+  });
+
+  test.each([{ dns: ['1.1.1.1'] }, { network_mode: 'host' }, { network_mode: 'none' }, { network_mode: 'service:db' }])(
+    'is not added to %j',
+    (service) => {
+      expect(additions({ services: { web: service, db: {} } })['a']!.services['web']).toEqual({});
+    },
+  );
+
+  test('must be known', () => {
+    const sample = derived({ services: { web: {} }, sections: { 'resolver a': '' } });
+    expect(plan(sample, planDerivation).refusal).toContain(
+      "could not read the address of Docker's default bridge on a",
+    );
+  });
+});
+
+describe('the cluster ports', () => {
+  test.each<[object, object, string | undefined]>([
+    [{}, exposing('3306/tcp', '33060/tcp', '53/udp'), '3306/private,33060/private'],
+    [{ expose: ['7000-7002', '8125/udp', 80] }, {}, '80/private,7000-7002/private'],
+    [{ ports: [publish('5432', 5432, { host_ip: '127.0.0.1' })] }, {}, '5432/private'],
+    [{ ports: [publish('80', 80)] }, exposing('80/tcp', '443/tcp'), '80,443/private'],
+    [{ ports: [publish('8080', 80)] }, exposing('80/tcp', '443/tcp'), '443/private'],
+    [{ ports: [publish('8080', 80), publish('8443', 443)] }, {}, '80'],
+    [{ labels: { SERVICE_443_IGNORE: '1' } }, exposing('80/tcp', '443/tcp'), '80/private'],
+    [{ labels: { SERVICE_NAME: 'x' }, ports: [publish('80', 80)] }, exposing('443/tcp'), undefined],
+    [{ labels: { SERVICE_CLUSTER_PORTS: '' } }, exposing('80/tcp'), undefined],
+    [{ labels: { 'portolan.cluster_ports': '81' } }, exposing('80/tcp'), undefined],
+    [{ environment: { SERVICE_CLUSTER_PORTS: '81' } }, exposing('80/tcp'), undefined],
+    [{ labels: { SERVICE_IGNORE: 'true' } }, exposing('80/tcp'), undefined],
+    [{ network_mode: 'host' }, exposing('80/tcp'), undefined],
+    [{ expose: ['80'] }, { Labels: { SERVICE_CLUSTER_PORTS: '81' } }, undefined],
+    [{ expose: ['80'] }, { Env: ['SERVICE_CLUSTER_PORTS=81'] }, undefined],
+    [{ expose: ['10000-20000'] }, exposing('30000/tcp'), '10000-10126/private,30000/private'],
+  ])('of %j with the image %j are %s', (service, image, value) => {
+    expect(labelsOf(service, image)['SERVICE_CLUSTER_PORTS']).toBe(value);
+  });
+
+  test('can be ordinary ones', () => {
+    expect(labelsOf({ expose: ['80'] }, {}, { hosts: 'a', ports: 'ordinary' })['SERVICE_CLUSTER_PORTS']).toBe('80');
+  });
+
+  test('fit into a label', () => {
+    const expose = Array.from({ length: 120 }, (_, index) => String(10_000 + 2 * index));
+    expect(labelsOf({ expose })['SERVICE_CLUSTER_PORTS']!.length).toBeLessThanOrEqual(1024);
+    expect(planDerived({ services: { web: {}, db: { ...at('b'), expose } } }).warning).toContain(
+      'cannot reach port 10146',
+    );
+  });
+
+  test("are exempt from the default check, and from the user's check of another port", () => {
+    const labels = { SERVICE_CHECK_HTTP: '/' };
+    expect(labelsOf({ labels, expose: ['8080'] }, exposing('443/tcp'))).toEqual({
+      SERVICE_CLUSTER_PORTS: '443/private,8080/private',
+      SERVICE_443_CHECK_HTTP: '',
+      SERVICE_443_CHECK_TCP: 'false',
+      SERVICE_8080_CHECK_TCP: 'false',
+    });
+    expect(labelsOf({ labels: { SERVICE_CHECK_TCP: 'true' } }, exposing('3306/tcp', '33060/tcp'))).toEqual({
+      SERVICE_CLUSTER_PORTS: '3306/private,33060/private',
+      SERVICE_33060_CHECK_TCP: 'false',
+    });
+  });
+
+  test('do not depend on where the other services run', () => {
+    const of = (hosts: string) =>
+      additions({ services: { web: { ...at(hosts), depends_on: { db: {} } }, db: { expose: ['5432'] } } })['a']!;
+    expect(of('b').services['db']).toEqual(of('a').services['db']);
+  });
+});
+
+describe('a scheduler whose image exposes a port', () => {
+  const running = { a: [{ ...web, isOutdated: true, mayBeWorker: true }] };
+  const imageConfig = exposing('8000/tcp');
+
+  test('is marked, and stops before its successor starts', () => {
+    expect(labelsOf({}, imageConfig)['portolan-may-be-worker']).toBe('true');
+    const healthcheck = { test: ['CMD', 'true'] };
+    expect(planDerived({ services: { web: { healthcheck } }, running, imageConfig }).actions).toEqual([
+      'web a stop, then replace',
+    ]);
+    expect(planDerived({ services: { web: at('b') }, running, imageConfig }).actions).toEqual(['web b move from a']);
+  });
+
+  test('also stops first when the block is removed', () => {
+    expect(plan({ services: { web: at('a') }, running, imageConfig }).actions).toEqual(['web a stop, then replace']);
+  });
+
+  test('differs from a server, which has a check of its port', () => {
+    const services = { web: { labels: { SERVICE_CHECK_HTTP: '/' } } };
+    expect(planDerived({ services, running, imageConfig }).actions).toEqual(['web a replace without downtime']);
+  });
+
+  test('may refuse the connection of a service that only depends on it', () => {
+    const services = { web: {}, api: { ...at('b'), depends_on: { web: {} } } };
+    const { connections } = planDerived({
+      services,
+      running: { a: [web], b: [{ name: 'shop-api-1', check: 'passing' }] },
+      imageConfig,
+    });
+    expect(connections).toEqual(['b api portolan unless-refused web:8000']);
+  });
+});
+
+describe('files', () => {
+  const secret = {
+    services: { web: { secrets: [{ source: 'key' }] }, db: {} },
+    topLevel: { secrets: { key: { file: './key' } } },
+  };
+  const [current, previous] = digests;
+
+  test('are mounted from their copies, and a dollar sign stays one', () => {
+    const volumes = [{ type: 'bind', source: './a', target: '/$$a', read_only: true, bind: { selinux: 'z' } }];
+    expect(additions({ services: { web: { volumes } } })['a']!.services['web']!.volumes).toEqual([
+      { ...volumes[0], source: `${directory}/${current}` },
+    ]);
+  });
+
+  test('of a secret change the labels of exactly the services that use it', () => {
+    const { services, secrets } = additions(secret)['a']!;
+    expect(secrets).toEqual({ key: { file: `${directory}/${current}` } });
+    expect([services['web']!.labels, services['db']!.labels]).toEqual([{ 'portolan-files': current }, undefined]);
+  });
+
+  test('are listed in the plan, and copied first to the hosts that lack them', () => {
+    const sections = { 'copies b': `/docker\n${current}` };
+    const { copies, steps } = planDerived({ services: { web: { ...at('a,b'), ...readOnly('./conf') } }, sections });
+    expect(copies).toEqual([['./conf', 'a', '12']]);
+    expect(steps[0]).toBe(`copy_file a portolan ${directory} ${current} /home/me/shop/conf`);
+  });
+
+  test('with an absolute path are not copied', () => {
+    expect(planDerived({ services: { web: readOnly('/etc/ssl') } })).toMatchObject({ refusal: '', copies: [] });
+  });
+
+  test.each([undefined, 'web a'])('are never copied if they are writable (rollout: %s)', (rollout) => {
+    const services = { web: { volumes: [{ type: 'bind', source: './acme.json', target: '/acme.json' }] } };
+    expect(planDerived({ services, ...(rollout && { rollout }) }).refusal).toMatch(
+      /- \.\/acme\.json:\/acme\.json:ro\n.*use a volume.*\n {2}- web-acme\.json:\/acme\.json$/,
+    );
+  });
+
+  test('do not make a rollout replace an unchanged service', () => {
+    const sections = { 'copies a': `/docker\n${current}` };
+    const sample = { services: { web: readOnly('./conf') }, running: { a: [web] }, rollout: 'web', sections };
+    expect(planDerived(sample).actions).toEqual(['web a unchanged']);
+  });
+
+  test('are removed after the deployment, unless any container mounts them', () => {
+    const stopped = { name: 'other-x-1', project: 'other', status: 'exited', files: [`${directory}/${previous}`] };
+    const sample: Sample = {
+      services: { web: readOnly('./conf') },
+      running: { a: [{ ...web, files: [`${directory}/${current}`] }], c: [stopped] },
+      sections: {
+        'copies a': `/docker\n${current}\n${previous}`,
+        'copies c': `/docker\n${previous}\n${current}.aB3xYz`,
+      },
+    };
+    expect(verify(derived(sample)).steps).toEqual([
+      `remove_copies a portolan ${directory} ${previous}`,
+      `remove_copies c portolan ${directory} ${current}.aB3xYz`,
+    ]);
+  });
+});
+
+describe('what works only on one host is named', () => {
+  const split = (caller: object, callee: object = {}) =>
+    planDerived({ services: { web: caller, db: { ...at('b'), expose: ['5432'], ...callee } } });
+
+  test.each<[object, object, RegExp]>([
+    [{ environment: { URL: 'db:9091' } }, {}, /calls port 9091, which db does not declare.*\n {2}expose: \[9091\]/],
+    [{ environment: { DB_HOST: 'db' } }, { expose: [] }, /db declares no port.*\n {2}expose: \[PORT\]/],
+    [{ environment: { STATS: 'db:8125' } }, { expose: ['8125/udp'] }, /sends UDP to db.*\n {2}x-hosts: b/],
+    [{ environment: { LOG: 'udp://db:514' } }, {}, /sends UDP to db/],
+    [{ environment: { DB_HOST: 'pg' } }, { container_name: 'pg' }, /calls pg.*Use the name db/],
+    [{ environment: { DB_HOST: 'pg' } }, { networks: { default: { aliases: ['pg'] } } }, /calls pg/],
+    [{ environment: { DB_HOST: 'pg' }, links: ['db:pg'] }, {}, /calls pg/],
+    [{ environment: { DB_HOST: 'db' }, dns: ['10.0.0.2'] }, {}, /dns: \[172\.17\.0\.1, 10\.0\.0\.2\]/],
+    [{ environment: { DB_HOST: 'db' } }, { labels: { SERVICE_IGNORE: '1' } }, /SERVICE_IGNORE hides db/],
+  ])('%j with %j is refused', (caller, callee, text) => {
+    expect(split(caller, callee).refusal).toMatch(text);
+  });
+
+  test.each<[object, object, string]>([
+    [{}, { container_name: 'pg' }, 'reach db as pg'],
+    [{}, { expose: ['53/udp'] }, 'UDP port 53'],
+    [{ dns: ['1.1.1.1'] }, {}, 'The "dns" of web'],
+  ])('%j with %j gets a warning', (caller, callee, text) => {
+    expect(split(caller, callee)).toMatchObject({ refusal: '', warning: expect.stringContaining(text) });
+  });
+
+  test('the ports of a service are checked before its callers start, and before they leave its host', () => {
+    const services = { web: { ...at('b'), depends_on: { db: {} } }, db: {} };
+    const check = 'check_ports a db portolan error ';
+    const { allSteps } = planDerived({ services });
+    expect(allSteps[allSteps.indexOf('begin b shop web create') - 1]).toBe(check);
+    expect(planDerived({ services, running: { a: [web, { name: 'shop-db-1' }] } }).steps[0]).toBe(check);
+  });
+});

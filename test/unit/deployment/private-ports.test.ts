@@ -1,0 +1,69 @@
+import { expect, test } from 'vitest';
+import { planDerivation } from '../../../src/deployment/index.ts';
+import { at, capable, planDerived } from './derived-sample.ts';
+import { needs, plan, type Sample, web } from './sample.ts';
+
+const back = { networks: { back: null } };
+
+function sample(caller: object = {}, callee: object = {}, label = '5432/private'): Sample {
+  const db = { ...at('b'), ...back, labels: { SERVICE_CLUSTER_PORTS: label }, ...callee };
+  return { services: { web: { ...at('a'), ...back, ...needs('db'), ...caller }, db }, sections: capable };
+}
+
+test('a private port is dialed like an ordinary one', () => {
+  const running = { a: [web], b: [{ name: 'shop-db-1', check: 'passing' as const }] };
+  expect(plan({ ...sample({}, {}, '5432/private,9187'), running }).connections).toEqual([
+    'a web portolan error db:5432,9187',
+  ]);
+});
+
+test('the advice for a further port keeps the others private', () => {
+  const { refusal } = plan(sample({ environment: { URL: 'db:99' } }, {}, '1-2/private'));
+  expect(refusal).toContain('SERVICE_CLUSTER_PORTS: "1-2/private,99/private"');
+});
+
+test.each([
+  [undefined, true],
+  ['10.0.0.12', true],
+  ['127.0.0.1', false],
+  ['::1', false],
+])('a private port that is published on %s is refused: %s', (address, isRefused) => {
+  const { refusal } = plan(sample({}, { ports: [{ target: 5432, published: '15432', host_ip: address }] }));
+  expect(refusal.includes('Port 5432 of db is private, but "ports" opens it')).toBe(isRefused);
+});
+
+test("the service's host and its callers' hosts are asked, and refused if their agents are too old", () => {
+  const base = sample();
+  const all = { ...base, services: { ...base.services, other: { ...at('c'), networks: { front: null } } } };
+  expect(plan(all, planDerivation).steps).toEqual(['read_capabilities b', 'read_capabilities a']);
+  expect(plan({ ...all, sections: { ...capable, 'capabilities c': '' } }).refusal).toBe('');
+  for (const host of ['a', 'b'])
+    expect(plan({ ...all, sections: { ...capable, [`capabilities ${host}`]: '' } }).refusal).toContain(
+      `upgrade ${host}`,
+    );
+  expect(plan({ ...sample({}, {}, '5432'), sections: {} }).refusal).toBe('');
+});
+
+test.each(['a', 'b'])('a dependency from %s needs a shared network', (host) => {
+  const caller = { ...at(host), networks: { front: null } };
+  expect(plan(sample(caller)).refusal).toMatch(/share no network.*\n {2}- back$/);
+  expect(plan(sample({ ...caller, ...needs('db', { required: false }) })).refusal).toBe('');
+  expect(plan(sample(caller, {}, '5432')).refusal).toBe('');
+});
+
+test('a derived port needs a shared network only if the caller names the service', () => {
+  const of = (caller: object) =>
+    planDerived({
+      services: { web: { depends_on: { db: {} }, ...caller }, db: { ...at('b'), ...back, expose: ['5432'] } },
+    });
+  expect(of({})).toMatchObject({ refusal: '', warning: expect.stringContaining('share no network') });
+  expect(of({ environment: { DB_HOST: 'db' } }).refusal).toContain('share no network');
+});
+
+test('a service on an internal network needs no other one for a private port', () => {
+  const topLevel = { networks: { back: { name: 'shop_back', internal: true } } };
+  const caller = { networks: { back: null, default: null } };
+  expect(plan({ ...sample(caller), topLevel }).refusal).toBe('');
+  expect(plan({ ...sample(caller, {}, '5432'), topLevel }).refusal).toContain('all networks of db are internal');
+  expect(plan({ ...sample(), topLevel }).refusal).toContain('all networks of web are internal');
+});
