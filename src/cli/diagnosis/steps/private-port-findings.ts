@@ -3,7 +3,14 @@ import { isLoopback, readServiceMeta } from '../../../lib/index.ts';
 import type { NodeService } from '../../../model/index.ts';
 import { count, formatFullList, formatList, privatePortText, virtualNameOf } from '../../../views/index.ts';
 import type { Attempt } from '../probe/system.ts';
-import { admits, iccOption, isPrivate, networkNamesOf, privateNetworksOf } from '../trace/private-access.ts';
+import {
+  admits,
+  iccOption,
+  isolatingNetworksOf,
+  isPrivate,
+  networkNamesOf,
+  privateNetworksOf,
+} from '../trace/private-access.ts';
 import { domainOf } from '../trace/read-name.ts';
 import { containerPortOf, portsOf } from '../trace/select-instances.ts';
 import { listensOnAllAddresses, type TracedInstance } from '../trace/targets.ts';
@@ -41,7 +48,8 @@ export function denialFinding(trace: CallTrace, port?: number): Explanation | un
   const phrases = new Set(denying.map(({ instance }) => privatePortText(instance.Service.Meta)!.phrase));
   const cause = `${subject} ${[...phrases].join(', or ')}. ${describeCallerNetworks(trace)}`;
 
-  const wanted = [...new Set(denying.flatMap((it) => privateNetworksOf(it)!))];
+  const isolating = isolatingNetworksOf(caller);
+  const wanted = [...new Set(denying.flatMap((it) => privateNetworksOf(it)!))].filter((it) => !isolating.includes(it));
   const local = access!.networks.filter(({ Name = '' }) => wanted.includes(Name));
   const attach =
     wanted.length === 0
@@ -60,9 +68,9 @@ function describeCallerNetworks({ caller }: CallTrace): string {
   const owner = caller?.sharedNetworkOwner;
   const subject = owner === undefined ? name : `${name} uses the network of ${owner}, which`;
   const networks = networkNamesOf(caller);
-  const withoutIcc = (caller?.networks ?? [])
-    .filter(({ Options }) => Options?.[iccOption] === 'false')
-    .map(({ Name }) => ` The network ${Name} has the option enable_icc=false, so it permits no calls.`);
+  const withoutIcc = isolatingNetworksOf(caller).map(
+    (network) => ` The network ${network} has the option enable_icc=false, so it permits no calls.`,
+  );
   const where = networks.length === 0 ? 'on no network' : `only on ${formatFullList(networks)}`;
   return `${subject} is ${where}.${withoutIcc.join('')}`;
 }

@@ -1,4 +1,5 @@
 /** Compares a caller's networks with those of private ports. */
+import { allowsNeighbors } from '../../../host-model/index.ts';
 import { hostNetwork, readServiceMeta } from '../../../lib/index.ts';
 import type { LocalContainer } from './callers.ts';
 import type { SelectedInstance } from './select-instances.ts';
@@ -19,8 +20,14 @@ export function networkNamesOf(caller: LocalContainer | undefined): readonly str
   return caller.networks.flatMap(({ Name }) => Name ?? []);
 }
 
+/** Returns the caller's networks without inter-container communication, which permit no calls. */
+export const isolatingNetworksOf = (caller: LocalContainer | undefined): readonly string[] =>
+  (caller?.networks ?? []).flatMap((network) => (allowsNeighbors(network) ? [] : (network.Name ?? [])));
+
 /** Returns whether the instance accepts a call by name. @param caller undefined stands for the default bridge. */
 export function admits(selected: SelectedInstance, caller: LocalContainer | undefined): boolean {
   const networks = privateNetworksOf(selected);
-  return networks === undefined || networkNamesOf(caller).some((it) => it === hostNetwork || networks.includes(it));
+  const isolating = isolatingNetworksOf(caller);
+  const own = networkNamesOf(caller).filter((it) => !isolating.includes(it));
+  return networks === undefined || own.some((it) => it === hostNetwork || networks.includes(it));
 }

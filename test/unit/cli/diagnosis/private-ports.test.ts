@@ -88,6 +88,15 @@ describe('a denied call', () => {
       'The network other has the option enable_icc=false, so it permits no calls. Attach both containers to a network without',
     ],
     [
+      'a shared network that lacks inter-container communication only on this host',
+      {
+        ...denied,
+        instances: [privateTo('other')],
+        networks: { other: { Options: { 'com.docker.network.bridge.enable_icc': '0' } } },
+      },
+      'The network other has the option enable_icc=false, so it permits no calls. Attach both containers to a network without',
+    ],
+    [
       'an internal network of the service',
       { ...denied, networks: { apps: { Internal: true } } },
       'Attach it to apps, and keep a network that is not internal.',
