@@ -3,7 +3,7 @@ import { describePrivatePorts, formatDuration, formatList, logsCommand } from '.
 import type { Diagnosis } from './diagnosis.ts';
 import { isConnected } from './probe/call-probe.ts';
 import { describeCaller } from './steps/explanation.ts';
-import { privateNetworksOf } from './trace/private-access.ts';
+import { isPrivate, privateNetworksOf } from './trace/private-access.ts';
 import { endpointText } from './trace/select-instances.ts';
 import type { TracedInstance } from './trace/targets.ts';
 import type { CallTrace } from './trace/trace-call.ts';
@@ -65,11 +65,13 @@ function describeNextSteps({ target, instances, attempts, caller }: CallTrace, s
     .filter((it) => target.kind === 'cluster' && it.isUsed && it.target.container)
     .slice(0, logsMax);
   const nat = target.kind === 'outside' ? ', unless a router translates it' : '';
+  const mayBeInternal = target.kind === 'cluster' && instances.some((it) => it.isUsed && isPrivate(it));
   const local = new Set([target.container?.name, caller?.name].flatMap((name) => name ?? []));
   return [
     'No request was sent. The program may reject the caller, or the caller may dial another or an outdated address.',
     ...(greeting === undefined ? [] : [`The server sent: ${greeting}`]),
     `The source address that the server sees is ${formatList(sources) || 'unknown'}${nat}. Its access rules must admit it.`,
+    ...(mayBeInternal ? ["A server with only internal networks sees its network's gateway instead."] : []),
     'Read the logs of the server and of the caller.',
     ...servers.map((it) => `  On ${it.instance.Node.Node}: ${logsCommand(it.target.name)}`),
     ...[...local].map((name) => `  On this host: ${logsCommand(name)}`),

@@ -60,6 +60,11 @@ describe('a permitted call', () => {
     expect(output).toMatch(/Who may call\n {2}Port 80 is private to the network \w+\. Containers on that network/);
   });
 
+  test('says that a server on an internal network sees another source address, unless the port is ordinary', async () => {
+    expect((await diagnose(web, working)).output).toContain("sees its network's gateway instead");
+    expect((await diagnose(web)).output).not.toContain('gateway');
+  });
+
   test('lists the networks for scripts', async () => {
     const { details } = await diagnose(web, working);
     expect(details).toMatchObject({ instances: [{ privateTo: ['apps'], connection: 'connected' }] });
