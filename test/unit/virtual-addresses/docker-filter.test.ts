@@ -147,7 +147,7 @@ describe("when the user's rules return packets from DOCKER-USER", () => {
       if (command.includes('-I FORWARD')) setForward('-j ts-forward', userJump, dockerJump);
       return undefined;
     };
-    while (forward()[0] === userJump) await host.clock.advance(1000);
+    while (forward()![0] === userJump) await host.clock.advance(1000);
     expect(forward()).toEqual(['-j ts-forward', userJump, dockerJump]);
   });
 
