@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
-import { currentRelease } from './calls-by-name/releases.ts';
+import { currentRelease, preinstallImage } from './calls-by-name/releases.ts';
 import { Machine, Switch } from './production/machine.ts';
 import { pollCommand } from './support/poll-command.ts';
 
@@ -28,8 +28,10 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     lan = await Switch.create();
     await lan.sh(`ip address add ${otherAddress}/24 dev lan`);
     machine = new Machine(lan, { name: 'bridged', address: hostAddress, directory, dockerdArgs: [] });
+    const release = await currentRelease();
+    const hasImage = await preinstallImage(directory, release);
     await machine.boot();
-    await machine.docker('load', '-i', (await currentRelease()).archive);
+    if (!hasImage) await machine.docker('load', '-i', release.archive);
     await machine.sh('docker run -d -p 8080:80 -l SERVICE_NAME=shop busybox:1.36 httpd -f');
   }, timeout);
 

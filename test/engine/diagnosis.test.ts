@@ -1,6 +1,8 @@
 // Breaks calls on a cluster of compose/host, and compares what `doctor` says with a real call from a container.
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { ConcurrencyLimiter } from '../../src/lib/index.ts';
+import { currentRelease, preinstallImage } from './calls-by-name/releases.ts';
 import {
   agentDns,
   type Cause,
@@ -97,6 +99,11 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
     deployment = new Deployment(await Switch.create(), repository, build.engine.host);
+    // engine/production tests the copying of the image. The second host uses containerd's image store, and needs a copy.
+    const release = await currentRelease();
+    for (const { name } of [deployment.hosts[0], deployment.hosts[2], deployment.spare]) {
+      await preinstallImage(join(deployment.workstation.clusterDirectory, '../..', name), release);
+    }
     await deployment.setUp();
     [firstLeader, other, observer] = await deployment.leaderFirst();
     const replace = (host: Machine, name: string, args: readonly string[]): Promise<string> =>
@@ -261,23 +268,25 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     await untilNothingIsReported();
   });
 
-  test("doctor names the revocation of the caller's host", async () => {
-    const { spare, workstation } = deployment;
-    await deployment.boot([spare]);
-    await workstation.type(
-      `deploy/cluster.sh cli cluster invite secrets host-d\ndeploy/cluster.sh add ${spare.address} host-d`,
-    );
-    await spare.docker('run', '-d', '--name=caller', agentDns, 'busybox', 'sleep', '100000');
-    const call = 'blog-feed.virtual.consul';
-    await deployment.until('a call from the new host', () => callWorks('caller', call, spare));
+  // In ordinary runs, e2e/acl/revocation revokes a host, and the unit tests of the diagnosis cover this finding.
+  if (isSoak)
+    test("doctor names the revocation of the caller's host", async () => {
+      const { spare, workstation } = deployment;
+      await deployment.boot([spare]);
+      await workstation.type(
+        `deploy/cluster.sh cli cluster invite secrets host-d\ndeploy/cluster.sh add ${spare.address} host-d`,
+      );
+      await spare.docker('run', '-d', '--name=caller', agentDns, 'busybox', 'sleep', '100000');
+      const call = 'blog-feed.virtual.consul';
+      await deployment.until('a call from the new host', () => callWorks('caller', call, spare));
 
-    await workstation.type('deploy/cluster.sh cli cluster revoke secrets host-d');
-    await untilSays(
-      ['doctor', call, '-from=caller'],
-      1,
-      /^Calls to blog-feed fail:\n {2}! The secret of host-d was revoked/,
-      spare,
-    );
-    expect(await callWorks('caller', call, spare)).toBe(false);
-  });
+      await workstation.type('deploy/cluster.sh cli cluster revoke secrets host-d');
+      await untilSays(
+        ['doctor', call, '-from=caller'],
+        1,
+        /^Calls to blog-feed fail:\n {2}! The secret of host-d was revoked/,
+        spare,
+      );
+      expect(await callWorks('caller', call, spare)).toBe(false);
+    });
 });

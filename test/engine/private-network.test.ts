@@ -74,6 +74,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     mesh = new Mesh(outsider, tunnel, build.engine.host);
     capture = new Capture();
     await capture.start(outsider);
+    await mesh.preinstallImages();
     await onEachHost(async (host) => {
       await host.boot();
       await tunnel.start(host);

@@ -18,6 +18,8 @@ import { describeUpgrade } from './upgrade.ts';
 
 const timeout = 600_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+/** The interval of each host's caller, in ms. Every call starts a process in the web server. */
+const callIntervalMs = sizeOf({ quick: 120, soak: 60 });
 const published = ['-p', '80'];
 const unpublished = ['-l', 'SERVICE_CLUSTER_PORTS=80'];
 /** The services with one instance, by the index of their host. */
@@ -74,7 +76,7 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
       await serve(host, 'shop', '--network=shop', ...(host === b ? unpublished : published));
       for (const [at, name, options] of singles) if (at === index) await serve(host, name, ...options);
       const targets = singles.flatMap(([, name]) => [name, 'shop']).map((name) => `${name}.virtual.consul:80`);
-      await cluster.startCaller(host, release, 60, targets);
+      await cluster.startCaller(host, release, callIntervalMs, targets);
     };
     await Promise.all(cluster.hosts.map(startServices));
     allResponses = [...shopOn(a, b, c), ...singles.map(([at, name]) => `${name} on ${cluster.hosts[at].name}`)];

@@ -10,7 +10,7 @@ import { Machine, type MachineOptions, Switch } from '../production/machine.ts';
 import { repository } from '../../helpers/engine/images/base-images.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { type Call, loggedCalls, startCaller } from './checked-calls.ts';
-import type { Release } from './releases.ts';
+import { preinstallImage, type Release } from './releases.ts';
 import { nftDirectories } from './table-lab.ts';
 
 /** How long the cluster may take to recover from an event on a busy machine, in ms. */
@@ -73,10 +73,14 @@ export class ComposeCluster {
     return machine;
   }
 
-  /** Boots a machine, and gives it the agent's images and BusyBox. */
+  /** Boots a machine for the first time, and gives it the agent's images and BusyBox. */
   async boot(machine: Machine, ...releases: readonly Release[]): Promise<void> {
+    const missing: Release[] = [];
+    for (const release of releases) {
+      if (!(await preinstallImage(join(this.directory, machine.name), release))) missing.push(release);
+    }
     await machine.boot();
-    for (const { archive } of releases) await machine.docker('load', '-q', '-i', archive);
+    for (const { archive } of missing) await machine.docker('load', '-q', '-i', archive);
     await machine.docker('import', join(repository, '.cache/base-images/busybox-1.36.tar'), 'busybox');
   }
 

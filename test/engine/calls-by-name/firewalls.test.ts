@@ -12,7 +12,7 @@ import { buildSkipReason, repository } from '../../helpers/engine/images/base-im
 import { Machine, Switch } from '../production/machine.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { serve } from './checked-calls.ts';
-import { earlierRelease } from './releases.ts';
+import { earlierCheckout } from './releases.ts';
 import { SocketFilter } from './socket-filter.ts';
 import { denyChain, ufwDockerRules } from './ufw-docker.ts';
 
@@ -198,7 +198,7 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
   });
 
   test('a rollback to 0.3.0 and the upgrade from it lose no packet', async () => {
-    const program = join((await earlierRelease('0.3.0')).directory, 'dist/portolan.js');
+    const program = join(await earlierCheckout('0.3.0'), 'dist/portolan.js');
     const rollBack = async (): Promise<void> => {
       await stopAgent();
       await startAgent({ program });

@@ -222,6 +222,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a misspelled name',
+    isSoakOnly: true,
     call: 'stokc.virtual.consul:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'unknown_name',
@@ -295,6 +296,7 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a caller under another project name',
+    isSoakOnly: true,
     call: 'feed:80',
     from: 'renamed-web',
     code: 'short_name_of_other_project',
@@ -359,6 +361,8 @@ export const hostCauses: readonly Cause[] = [
   },
   {
     title: 'a host that is cut off',
+    // This case mostly waits. In ordinary runs, engine/production also asks doctor about a host without power.
+    isSoakOnly: true,
     call: stock,
     code: 'host_down',
     says: /^The host \S+ .* is down, or cut off/,

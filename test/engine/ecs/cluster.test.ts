@@ -6,7 +6,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Stack } from '../../helpers/cloudformation.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
@@ -95,8 +95,8 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   let server: ContainerInstance;
   let first: ContainerInstance;
   let second: ContainerInstance;
-  /** An instance whose agent is of version 0.3.0. */
-  let earlier: ContainerInstance;
+  /** An instance that cannot pull the image at first. */
+  let delayed: ContainerInstance;
   let orders: Task;
   let shop: TaskDefinition;
   let shopTasks: readonly (readonly [ContainerInstance, Task])[];
@@ -314,50 +314,68 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
   });
 
   test('a failed image pull is retried and then signalled to CloudFormation, and the instance accepts no tasks', async () => {
-    earlier = await launch(clientStack);
-    vpc.aws.withoutRegistry.add(earlier.id);
-    const output = await earlier.boot().catch(String);
+    delayed = await launch(clientStack);
+    vpc.aws.withoutRegistry.add(delayed.id);
+    const output = await delayed.boot().catch(String);
     expect(output.match(/cannot pull \S+ \(attempt \d of 5\)/g)).toHaveLength(5);
-    expect(vpc.aws.signals.get(earlier.id)).toBe('FAILURE');
-    expect([earlier.isEcsStarted, await earlier.willRepeatSetup()]).toEqual([false, true]);
+    expect(vpc.aws.signals.get(delayed.id)).toBe('FAILURE');
+    expect([delayed.isEcsStarted, await delayed.willRepeatSetup()]).toEqual([false, true]);
   });
 
   test('a later attempt succeeds, even if CloudFormation no longer accepts a signal', async () => {
-    // The image that has become available is that of 0.3.0, for the following tests.
-    const release = await earlierRelease('0.3.0');
-    await earlier.engine.docker('load', '-i', release.archive);
-    const container = await earlier.engine.docker('create', release.image);
-    await earlier.engine.docker('commit', `--change=ENV ${ec2Endpoint}`, container, image);
-    vpc.aws.replacements.add(earlier.id);
-    expect(await earlier.attemptSetup()).toContain('CloudFormation did not accept the SUCCESS signal');
-    expect([earlier.isEcsStarted, await earlier.willRepeatSetup()]).toEqual([true, false]);
+    onTestFinished(() => delayed.terminate(), testTimeoutMs);
+    vpc.aws.withoutRegistry.delete(delayed.id);
+    vpc.aws.replacements.add(delayed.id);
+    expect(await delayed.attemptSetup()).toContain('CloudFormation did not accept the SUCCESS signal');
+    expect([delayed.isEcsStarted, await delayed.willRepeatSetup()]).toEqual([true, false]);
   });
 
-  test('tasks on instances with agents of 0.3.0 and of this version call each other by name', async () => {
+  test('a task with a dynamic host port gets a cluster port, and is called by name', async () => {
     // After a restart, the ECS agent assigns the lowest free port. A later test needs that.
     second.ecs.restart();
     orders = await second.ecs.runTask(webServer('orders'));
-    await earlier.ecs.runTask(webServer('stock'));
-    await Promise.all([waitForCalls(earlier, 'orders'), waitForCalls(first, 'orders'), waitForCalls(first, 'stock')]);
-    // Only an agent of this version gives a dynamic port a cluster port.
+    await waitForCalls(first, 'orders');
     expect(await first.api('health/service/orders')).toContain('portolan-cluster-port');
-    expect(await first.api('health/service/stock')).not.toContain('portolan-cluster-port');
   });
 
-  test("a task stays reachable while its own instance's agent is down, also for an agent of 0.3.0", async () => {
-    await second.engine.api.kill('portolan');
-    try {
-      for (const caller of [first, earlier]) {
-        const isLastResort = async (): Promise<boolean> =>
-          (await caller.api('agent/virtual-addresses', ...asAdmin())).includes('"isLastResort":true');
-        await pollCommand(`${caller.id} to notice the failed node`, isLastResort, waitTimeoutMs);
-        expect(await callFrom(caller, 'http://orders.virtual.consul/')).toBe('orders:80');
-      }
-    } finally {
-      await Promise.all([second.engine.api.start('portolan'), earlier.terminate()]);
-    }
-    await waitForAddress(first, 'orders.service.consul', second.address);
-  });
+  // In ordinary runs, calls-by-name/firewalls runs version 0.3.0, and calls-by-name/cluster calls a host without its agent.
+  if (isSoak)
+    describe('with an instance whose agent is of version 0.3.0', () => {
+      let earlier: ContainerInstance;
+
+      beforeAll(async () => {
+        earlier = await launch(clientStack);
+        const release = await earlierRelease('0.3.0');
+        await earlier.engine.docker('load', '-i', release.archive);
+        const container = await earlier.engine.docker('create', release.image);
+        await earlier.engine.docker('commit', `--change=ENV ${ec2Endpoint}`, container, image);
+        await earlier.boot();
+      }, testTimeoutMs);
+
+      afterAll(() => earlier?.terminate(), testTimeoutMs);
+
+      test('tasks on instances with agents of 0.3.0 and of this version call each other by name', async () => {
+        await earlier.ecs.runTask(webServer('stock'));
+        await Promise.all([waitForCalls(earlier, 'orders'), waitForCalls(first, 'stock')]);
+        // Only an agent of this version gives a dynamic port a cluster port.
+        expect(await first.api('health/service/stock')).not.toContain('portolan-cluster-port');
+      });
+
+      test("a task stays reachable while its own instance's agent is down, also for an agent of 0.3.0", async () => {
+        await second.engine.api.kill('portolan');
+        try {
+          for (const caller of [first, earlier]) {
+            const isLastResort = async (): Promise<boolean> =>
+              (await caller.api('agent/virtual-addresses', ...asAdmin())).includes('"isLastResort":true');
+            await pollCommand(`${caller.id} to notice the failed node`, isLastResort, waitTimeoutMs);
+            expect(await callFrom(caller, 'http://orders.virtual.consul/')).toBe('orders:80');
+          }
+        } finally {
+          await second.engine.api.start('portolan');
+        }
+        await waitForAddress(first, 'orders.service.consul', second.address);
+      });
+    });
 
   test("no call reaches the task that gets a stopped task's port while the caller's agent is down", async () => {
     const lookup = await inTask(first, 'nslookup -type=a orders.virtual.consul');

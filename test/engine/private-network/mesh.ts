@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { repository } from '../../helpers/engine/images/base-images.ts';
+import { currentRelease, preinstallImage } from '../calls-by-name/releases.ts';
 import type { Machine, Switch } from '../production/machine.ts';
 import { SshMachine, Workstation } from '../production/workstation.ts';
 import { publicAddresses, type Tunnel } from './tunnel.ts';
@@ -26,6 +27,12 @@ export class Mesh {
       new SshMachine(lan, { name, address, directory: join(this.#directory, name), dockerdArgs: [] }, this.workstation);
     const [a, b, c] = publicAddresses;
     this.hosts = [machine('host-a', a), machine('host-b', b), machine('host-c', c)];
+  }
+
+  /** Saves deploy/cluster.sh from copying the agent's image to each host, which engine/production tests. */
+  async preinstallImages(): Promise<void> {
+    const release = await currentRelease();
+    await Promise.all(this.hosts.map(({ name }) => preinstallImage(join(this.#directory, name), release)));
   }
 
   async close(): Promise<void> {

@@ -14,6 +14,7 @@ import { waitUntil } from '../wait.ts';
 import { EngineApi } from '../engine-api.ts';
 import { defaultEngineKind, engineEnv, type EngineKind, installationStamp, programDirs } from './engine-programs.ts';
 import { importImages } from './images/busybox-images.ts';
+import { copyImageStore } from './images/image-store.ts';
 import { configurePodman } from './podman.ts';
 
 const run = promisify(execFile);
@@ -69,6 +70,8 @@ interface EngineOptions {
    * that namespace.
    */
   readonly mountNamespace?: string;
+  /** The image store with whose images a dedicated Docker daemon starts, if that store exists. */
+  readonly imageStore?: string | undefined;
 }
 
 function isExternal({ own, kind }: EngineOptions): boolean {
@@ -232,6 +235,7 @@ class DedicatedEngine extends ExternalEngine {
     ]);
     engine.#mountNamespace = options.mountNamespace;
     try {
+      if (options.imageStore !== undefined) await copyImageStore(options.imageStore, join(dir, 'data'));
       await engine.startDaemon();
     } catch (error) {
       await engine.close();

@@ -2,6 +2,7 @@
 import { appendFile, readdir } from 'node:fs/promises';
 import type { Stack } from '../../../helpers/cloudformation.ts';
 import { startEngine, type TestEngine } from '../../../helpers/engine/dockerd.ts';
+import { imageArchive, imageStoreOf } from '../../../helpers/engine/images/image-cache.ts';
 import type { InstanceRecord } from './aws-mock.ts';
 import { EcsAgentMock } from './ecs-agent-mock.ts';
 import { InstanceSystem } from './instance-system.ts';
@@ -28,6 +29,8 @@ export class ContainerInstance {
     const engine = await startEngine({
       kind: 'docker-28',
       mountNamespace: system.mountNamespace,
+      // The instance must still pull the image, but it already has the large layers.
+      imageStore: imageStoreOf(imageArchive()),
       args: [
         '--host=unix:///var/run/docker.sock',
         '--bip=172.17.0.1/16',

@@ -9,7 +9,7 @@ import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { startEngine, type TestEngine } from '../dockerd.ts';
 import { defaultEngineKind, dockerConfigDir, engineEnv, type EngineKind } from '../engine-programs.ts';
-import { imageArchive, saveImages } from './image-cache.ts';
+import { imageArchive, imageStoreOf, saveImages } from './image-cache.ts';
 
 const run = promisify(execFile);
 
@@ -57,7 +57,7 @@ export interface BuildEngineOptions {
   readonly liveRestore?: boolean;
   readonly mountNamespace?: string;
   /**
-   * Also provides the image `portolan`. `built` always builds it with the classic builder, and `cached` loads the build
+   * Also provides the image `portolan`. `built` always builds it with the classic builder, and `cached` uses the build
    * of another test file if there is one.
    */
   readonly agentImage?: 'built' | 'cached';
@@ -77,9 +77,10 @@ export class BuildEngine {
   }
 
   static async start({ agentImage, args = [], ...options }: BuildEngineOptions = {}): Promise<BuildEngine> {
-    const build = new BuildEngine(
-      await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`, ...imageStoreArgs, ...args] }),
-    );
+    const daemonArgs = [`--group=${socketGroup}`, ...imageStoreArgs, ...args];
+    const imageStore =
+      agentImage === 'cached' && imageStoreArgs.length === 0 ? imageStoreOf(imageArchive()) : undefined;
+    const build = new BuildEngine(await startEngine({ ...options, own: true, args: daemonArgs, imageStore }));
     try {
       if (agentImage === undefined) await build.#importBaseImages();
       else await build.#provideAgentImage(agentImage === 'cached');
@@ -96,9 +97,10 @@ export class BuildEngine {
     }
   }
 
-  async #provideAgentImage(mayLoad: boolean): Promise<void> {
+  async #provideAgentImage(mayReuse: boolean): Promise<void> {
+    if (mayReuse && (await this.engine.docker('images', '--quiet', 'portolan')) !== '') return;
     const archive = imageArchive();
-    if (mayLoad && existsSync(archive)) {
+    if (mayReuse && existsSync(archive)) {
       await this.engine.docker('load', '-i', archive);
       return;
     }
