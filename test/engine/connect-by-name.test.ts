@@ -14,6 +14,8 @@ import { realConsul } from '../helpers/engine/images/program-image.ts';
 import { dnsmasq, exampleAddress, Router, runIn } from './support/router.ts';
 
 const timeout = 600_000;
+/** The options of a long wait. Each poll starts a process, which takes CPU time from the agents. */
+const patiently = { timeout: 120_000, interval: 500 };
 const replacements = sizeOf({ quick: 2, soak: 100 });
 const consul = await realConsul();
 const skipReason =
@@ -103,8 +105,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     );
     const caller = hosts['docker-28'];
     await caller.start('tools', '--network=app', ...withPrograms);
-    const exec = (...command: string[]) =>
-      expect.poll(() => caller.docker('exec', 'tools', ...command), { timeout: 120_000 });
+    const exec = (...command: string[]) => expect.poll(() => caller.docker('exec', 'tools', ...command), patiently);
     await exec(`${bin}/psql`, '-h', 'db.virtual.consul', '-U', 'postgres', '-tAc', 'select 6 * 7').toBe('42');
     await exec('redis-cli', '-h', 'cache.virtual.consul', 'ping').toBe('PONG');
   });
@@ -292,9 +293,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     // A restart of the host leaves the kernel without a table. No lookup precedes the connection.
     await host.run('nft', 'delete', 'table', 'ip', 'portolan');
     await host.docker('start', 'portolan');
-    await expect
-      .poll(() => host.fetch('same-network', `http://${address}/`), { timeout: 120_000 })
-      .toBe('docker-28:80');
+    await expect.poll(() => host.fetch('same-network', `http://${address}/`), patiently).toBe('docker-28:80');
   });
 
   test('connections survive the loss of all servers, and a kill and restart of the agent', async () => {
@@ -311,7 +310,7 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     await expectConnections();
     server.kill('SIGKILL');
     await once(server, 'exit');
-    await expect.poll(() => problemsOf(host), { timeout: 120_000 }).toMatch(/servers_unreachable|no_known_server/);
+    await expect.poll(() => problemsOf(host), patiently).toMatch(/servers_unreachable|no_known_server/);
     await expectConnections();
     await host.docker('kill', 'portolan');
     await expectConnections();
