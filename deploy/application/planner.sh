@@ -49,7 +49,8 @@ use_workstation() {
 # Succeeds if the file has the block x-portolan, or if the file or an image may have a private port.
 needs_derivation() {
   [ "$command" != removal ] || return 1
-  has_block || printf '%s\n' "$resolved" "$report" | grep -iE 'cluster.ports.{1,4}[[:alnum:]/, -]*/private' >/dev/null
+  has_block || printf '%s\n' "$resolved" "$report" | tr '\n' ' ' |
+    grep -iE 'cluster.ports[^[:alnum:]]+[[:alnum:]/, -]*/private' >/dev/null
 }
 
 # An agent that has responded about the lock also has the current planner. Usage: choose_planner [SERVICE]

@@ -8,7 +8,12 @@ import type { Host } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
 import { instancesOf, objectionsOf, type Placement, type Site, type Situation } from '../placement.ts';
 
-const hasPrivatePort = (site: Site): boolean => clusterPortsOf(site).some(({ isPrivate }) => isPrivate);
+/** A rollout does not inspect the images of the other services, which may expose a port. */
+function hasPrivatePort(site: Site): boolean {
+  const { service, host } = site;
+  if (derivesPorts(site) && !host.images.has(service.image)) return service.block!.hasPrivatePorts;
+  return clusterPortsOf(site).some(({ isPrivate }) => isPrivate);
+}
 
 export function checkPrivatePorts(situation: Situation, placements: readonly Placement[]): void {
   const instances = instancesOf(situation, placements);

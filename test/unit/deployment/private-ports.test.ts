@@ -44,6 +44,13 @@ test("the service's host and its callers' hosts are asked, and refused if their 
   expect(plan({ ...sample({}, {}, '5432'), sections: {} }).refusal).toBe('');
 });
 
+test('a rollout refuses an old agent if the image of another service may have a private port', () => {
+  const services = { web: {}, db: { ...at('b'), image: 'store' } };
+  const running = { b: [{ name: 'shop-db-1' }] };
+  const { refusal } = planDerived({ services, running, rollout: 'web a', sections: { 'capabilities a': '' } });
+  expect(refusal).toContain('The agent on a is too old');
+});
+
 test.each(['a', 'b'])('a dependency from %s needs a shared network', (host) => {
   const caller = { ...at(host), networks: { front: null } };
   expect(plan(sample(caller)).refusal).toMatch(/share no network.*\n {2}- back$/);
