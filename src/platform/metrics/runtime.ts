@@ -6,15 +6,10 @@
  * Event loop delay is an additional metric. It is the first thing to check when gossip or DNS is slow.
  */
 import { readdirSync } from 'node:fs';
-import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
+import { PerformanceObserver } from 'node:perf_hooks';
 import type { Metrics } from '../../interfaces/index.ts';
 import { nsPerMs } from '../../lib/index.ts';
-
-/**
- * The sampling interval of the event loop delay, in ms. At 20 ms, sampling would cause most of an idle agent's CPU
- * time.
- */
-const loopDelayResolutionMs = 100;
+import { EventLoopDelay } from './event-loop-delay.ts';
 
 /** The standard process metrics of Prometheus. `read` returns undefined if the value is unavailable. */
 export const processMetrics = [
@@ -54,8 +49,7 @@ export function startRuntimeMetrics(): RuntimeMetrics {
     }
   });
   observer.observe({ entryTypes: ['gc'] });
-  const loopDelay = monitorEventLoopDelay({ resolution: loopDelayResolutionMs });
-  loopDelay.enable();
+  const loopDelay = new EventLoopDelay();
 
   return {
     collect(metrics) {
@@ -64,13 +58,9 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       metrics.gauge(['runtime', 'total_gc_pause_ns'], Math.round(pauseNs));
       for (const pause of recentPausesNs) metrics.sample(['runtime', 'gc_pause_ns'], Math.round(pause));
       recentPausesNs = [];
-      // Each histogram value includes the sampling interval, which is subtracted to get the delay. The NaN that the
-      // histogram returns before its first sample is treated as 0.
-      const lateMs = (ns: number): number =>
-        Math.max(0, (Number.isFinite(ns) ? ns : 0) / nsPerMs - loopDelayResolutionMs);
-      metrics.gauge(['runtime', 'event_loop_late_p99_ms'], lateMs(loopDelay.percentile(99)));
-      metrics.gauge(['runtime', 'event_loop_late_max_ms'], lateMs(loopDelay.max));
-      loopDelay.reset();
+      const { p99Ms, maxMs } = loopDelay.take();
+      metrics.gauge(['runtime', 'event_loop_late_p99_ms'], p99Ms);
+      metrics.gauge(['runtime', 'event_loop_late_max_ms'], maxMs);
       // `memoryUsage` is called last so that the other gauges are set even if it throws. It opens a file in /proc,
       // which fails when no file descriptor is left.
       const { heapUsed, rss } = process.memoryUsage();
@@ -87,7 +77,7 @@ export function startRuntimeMetrics(): RuntimeMetrics {
     },
     stop() {
       observer.disconnect();
-      loopDelay.disable();
+      loopDelay.stop();
     },
   };
 }
