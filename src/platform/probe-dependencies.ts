@@ -1,4 +1,5 @@
 /** The platform implementations that the environment probes depend on. */
+import { readFileSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
@@ -21,13 +22,21 @@ export function createProbeDeps(clock: Clock, docker: DockerEngine | null): Prob
     interfaces: listInterfaces,
     hostname,
     variables: process.env,
-    readFile: (path) => readFile(path, 'utf8').catch(() => undefined),
+    readFile: (path) => readText(path).catch(() => undefined),
     fileExists: (path) =>
       access(path).then(
         () => true,
         () => false,
       ),
   };
+}
+
+/**
+ * Reads a kernel parameter synchronously, because it never waits for a disk. An idle agent reads several of them every
+ * two seconds, and each asynchronous read takes five round trips through the thread pool.
+ */
+async function readText(path: string): Promise<string> {
+  return path.startsWith('/proc/sys/') ? readFileSync(path, 'utf8') : await readFile(path, 'utf8');
 }
 
 /** Sends one request on its own connection. Rejects with the system error, which has a `code`, or the abort reason. */
