@@ -100,14 +100,9 @@ step_copy_file() {
 
 # The plan knows only the containers of Compose. A failure leaves the copies to the next deployment.
 # Usage: step_remove_copies HOST AGENT_IMAGE DIRECTORY NAME...
-# shellcheck disable=SC2086
 step_remove_copies() {
-  local ids sources='' name unused=() failure="Warning: $1 keeps the unused copies in $3."
-  if ! ids=$(on "$1" ps --all --quiet) ||
-    ! sources=$(on "$1" inspect --format '{{range .Mounts}}{{println .Source}}{{end}}' $ids); then
-    say "$failure"
-    return
-  fi
+  local sources name unused=() failure="Warning: $1 keeps the unused copies in $3."
+  sources=$(on "$1" ps --all --no-trunc --format '{{.Mounts}}') || { say "$failure" && return; }
   for name in "${@:4}"; do [[ $sources == *"/portolan-files/${3##*/}/$name"* ]] || unused+=("$name"); done
   [ ${#unused[@]} != 0 ] || return 0
   require_lock
