@@ -88,7 +88,7 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
       realNetworks: () => this.#rules.part.realNetworks.map(({ destination }) => destination),
       containersSettled: () => this.#rules.derived(),
       isLocalAddress: (address) => this.#isLocalAddress(address),
-      onPrivateNetworks: (address, networks) => this.#rules.privateCalls.setName(address, networks),
+      onPrivateAccess: (address, access) => this.#rules.privateCalls.setName(address, access),
       onNodes: (name, failed, alive) =>
         this.#deadHosts.report(name, name.entry.name.datacenter === options.datacenter, failed, alive),
     });

@@ -129,6 +129,7 @@ export class HostRules {
       this.#bridgePorts.forgetTable();
       this.#filterCheckedAtMs = -Infinity;
       this.#derive();
+      this.privateCalls.writeGrants();
       void this.update();
     });
     host.onChange(({ kind, serviceIds }) => {

@@ -35,7 +35,7 @@ export interface NameTableOptions extends AddressBookOptions, CatalogListOptions
 
 export interface NameTableParts extends Pick<
   NameContext,
-  'kernel' | 'facts' | 'isLocalAddress' | 'onNodes' | 'onPrivateNetworks'
+  'kernel' | 'facts' | 'isLocalAddress' | 'onNodes' | 'onPrivateAccess'
 > {
   readonly catalog: CatalogReader;
   readonly signal: AbortSignal;

@@ -9,7 +9,7 @@ import { type CheckServiceNode, nodeMaintenanceCheckId, type VirtualInstance } f
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
-import { endpointText, noRoutes, privateNetworksOf, type Routes } from '../table/routes.ts';
+import { endpointText, noRoutes, type PrivateAccess, privateNetworksOf, type Routes } from '../table/routes.ts';
 import type { AddressBook, Entry } from './address-book.ts';
 import type { CatalogWatches, FirstRead, ServiceWatch } from './catalog-watches.ts';
 import { hasFailedNode, LastResort } from './last-resort.ts';
@@ -26,8 +26,8 @@ const noWatches: ReadonlyMap<string, ServiceWatch> = new Map();
 export interface NameContext {
   readonly book: AddressBook;
   readonly kernel: KernelTable;
-  /** Receives the networks of a name's private targets, or undefined if it has none. */
-  readonly onPrivateNetworks: (address: string, networks: readonly string[] | undefined) => void;
+  /** Receives who may call a name's private targets, or undefined if it has none. */
+  readonly onPrivateAccess: (address: string, access: PrivateAccess | undefined) => void;
   readonly watches: CatalogWatches;
   readonly own: OwnServices;
   readonly dns: () => DnsOptions;
@@ -107,7 +107,7 @@ export class WatchedName {
   release(): void {
     for (const watch of this.#watches.values()) watch.release();
     this.#context.kernel.set(this.owner, () => []);
-    this.#context.onPrivateNetworks(this.entry.address, undefined);
+    this.#context.onPrivateAccess(this.entry.address, undefined);
     this.#context.onNodes(this, [], []);
   }
 
@@ -151,9 +151,7 @@ export class WatchedName {
     if (isRead) this.instances = selection.instances;
     const nodes = selection.instances.filter(({ excluded }) => excluded === '').map(({ node }) => node);
     if (nodes.length > 0) this.lastNodes = [...new Set(nodes)];
-    const networks = privateNetworksOf(selection.routes);
-    if (isRead) book.change(this.entry, { privateTo: networks });
-    this.#context.onPrivateNetworks(address, networks && [...new Set([...networks, ...(this.entry.privateTo ?? [])])]);
+    this.#reportAccess(selection.routes, isRead);
     kernel.set(this.owner, (numberOf) => nameElements(address, selection.routes, numberOf));
     this.#reportNodes(candidates);
   }
@@ -176,6 +174,14 @@ export class WatchedName {
     // Only the list of services tells whether an idle name has returned, and whether the inherited ports still exist.
     const needsNames = names === undefined && (this.isIdle || (this.#inherited?.byPort.size ?? 0) > 0);
     return { rows: lists.flatMap((rows) => rows ?? []), isComplete: !needsNames && !lists.includes(undefined) };
+  }
+
+  /** Until the catalog has been read, the stored networks stand in for those of the inherited targets. */
+  #reportAccess(routes: Routes, isRead: boolean): void {
+    const current = privateNetworksOf(routes);
+    if (isRead) this.#context.book.change(this.entry, { privateTo: current });
+    const networks = current && [...new Set([...current, ...(this.entry.privateTo ?? [])])];
+    this.#context.onPrivateAccess(this.entry.address, networks && { networks, rings: routes.rings });
   }
 
   #reportNodes(candidates: readonly Candidate[]): void {

@@ -2,8 +2,9 @@
 import type { HostSnapshot } from '../../host-model/index.ts';
 import { hostNetwork } from '../../lib/index.ts';
 import { isInterfaceName } from '../../model/index.ts';
-import type { Element } from '../table/elements.ts';
+import { type Element, keyOf, type NumberOf } from '../table/elements.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
+import type { PrivateAccess, Target } from '../table/routes.ts';
 import type { Caller } from './callers.ts';
 import { groupOf, type TagOptions, tagsOf } from './tags.ts';
 
@@ -19,8 +20,8 @@ export class Grants {
   revision = 0;
   readonly #options: TagOptions;
   readonly #kernel: KernelTable;
-  /** The networks of each name that has a private instance, by virtual address. */
-  readonly #names = new Map<string, readonly string[]>();
+  /** The names that have a private instance, by virtual address. */
+  readonly #names = new Map<string, PrivateAccess>();
   #grantees: readonly Grantee[] = [];
   #inputs: readonly unknown[] = [];
 
@@ -34,16 +35,16 @@ export class Grants {
     return this.#names.size > 0;
   }
 
-  /** @param networks those of the name's private instances, the preferred one first. It is undefined without such instances. */
-  setName(address: string, networks: readonly string[] | undefined): void {
-    if (networks !== undefined) this.#names.set(address, networks);
+  /** @param access is undefined if the name has no private instance. */
+  setName(address: string, access: PrivateAccess | undefined): void {
+    if (access !== undefined) this.#names.set(address, access);
     else if (!this.#names.delete(address)) return;
     this.#write(address);
   }
 
-  /** Must also be called when the keys have changed. */
+  /** Must also be called when the keys or the parts of the table have changed. */
   setCallers(bridges: HostSnapshot['bridges'], callers: readonly Caller[]): void {
-    const inputs = [bridges, callers, this.#options.gossipKeys.all];
+    const inputs = [bridges, callers, this.#options.gossipKeys.all, this.#kernel.has('retries')];
     if (inputs.every((input, at) => input === this.#inputs[at])) return;
     this.#inputs = inputs;
     const groups = new Map(callers.map(({ networks }) => [groupOf(networks), networks]));
@@ -55,21 +56,38 @@ export class Grants {
       ),
       ...[...groups].map(([group, networks]): Grantee => ({ set: 'container_grants', key: String(group), networks })),
     ];
-    this.#set("the tag of this host's programs", [{ set: 'host_tag', key: 'tcp', value: this.#tagOf(hostNetwork) }]);
+    this.#set("the tag of this host's programs", () => [
+      { set: 'host_tag', key: 'tcp', value: this.#tagOf(hostNetwork) },
+    ]);
     for (const address of this.#names.keys()) this.#write(address);
   }
 
   #write(address: string): void {
-    const admitted = this.#names.get(address) ?? [];
+    const { networks: admitted = [], rings = [] } = this.#names.get(address) ?? {};
     const elements = this.#grantees.flatMap(({ set, key, networks }): Element | [] => {
       const shared = admitted.find((network) => networks.includes(network));
       return shared === undefined ? [] : { set, key: `${key} . ${address}`, value: this.#tagOf(shared) };
     });
-    this.#set(`the callers of ${address}`, elements);
+    // Only the rules for retries can follow a ring.
+    const followed = this.#kernel.has('retries') ? rings : [];
+    this.#set(`the callers of ${address}`, (numberOf) => [
+      ...elements,
+      ...followed.flatMap((ring) => this.#unsuitableOf(ring, admitted, numberOf)),
+    ]);
   }
 
-  #set(owner: string, elements: readonly Element[]): void {
-    this.#kernel.set(owner, () => elements);
+  /** Lists the targets that would refuse a caller whom another target of the ring admits. Usually there are none. */
+  #unsuitableOf(ring: readonly Target[], networks: readonly string[], numberOf: NumberOf): readonly Element[] {
+    return [undefined, ...networks].flatMap((network) => {
+      const refusing = ring.filter(({ privateTo }) => privateTo !== undefined && !privateTo.includes(network ?? ''));
+      if (refusing.length === 0 || refusing.length === ring.length) return [];
+      const tag = network === undefined ? '0' : this.#tagOf(network);
+      return refusing.map((target): Element => ({ set: 'unsuitable', key: `${numberOf(keyOf(target))} . ${tag}` }));
+    });
+  }
+
+  #set(owner: string, elementsOf: (numberOf: NumberOf) => readonly Element[]): void {
+    this.#kernel.set(owner, elementsOf);
     this.revision = Math.max(this.revision, this.#kernel.revisionOf(owner));
   }
 

@@ -3,6 +3,7 @@ import { BoundedMap, messageOf, waitAtMost } from '../../lib/index.ts';
 import type { ProblemReporter } from '../../interfaces/index.ts';
 import { reportLimit } from '../limits.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
+import type { PrivateAccess } from '../table/routes.ts';
 import { type Caller, Callers, type CallersOptions } from './callers.ts';
 import { Grants } from './grants.ts';
 import type { TagOptions } from './tags.ts';
@@ -50,10 +51,10 @@ export class PrivateCalls {
     this.#callers.restore(callers);
   }
 
-  /** @param networks those of the name's private instances, or undefined if it has none. */
-  setName(address: string, networks: readonly string[] | undefined): void {
+  /** @param access is undefined if the name has no private instance. */
+  setName(address: string, access: PrivateAccess | undefined): void {
     const wasUsed = this.isUsed;
-    this.#grants.setName(address, networks);
+    this.#grants.setName(address, access);
     if (this.isUsed && !wasUsed) void this.#updateHost();
   }
 

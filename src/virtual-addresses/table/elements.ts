@@ -16,7 +16,7 @@ export interface Element {
 /** Returns the number of the target whose address and port have this key in the map `numbers`. */
 export type NumberOf = (key: string) => number;
 
-const keyOf = ({ address, port }: SocketAddress): string => `${address} . ${port}`;
+export const keyOf = ({ address, port }: SocketAddress): string => `${address} . ${port}`;
 
 function targetElements(target: SocketAddress, numberOf: NumberOf): readonly Element[] {
   const key = keyOf(target);
@@ -56,7 +56,7 @@ export function nameElements(address: string, routes: Routes, numberOf: NumberOf
   ];
 }
 
-/** A caller without a tag may still use a route that has an ordinary target. The private ones refuse it, and it retries. */
+/** A caller without a tag may still use a route that has an ordinary target. */
 function privateRouteElements(address: string, { byPort, anyPort }: Routes): readonly Element[] {
   const isPrivate = ({ privateTo }: Target): boolean => privateTo !== undefined;
   const routeElements = (set: SetName, key: string, targets: readonly Target[]): readonly Element[] => [

@@ -79,12 +79,12 @@ export class KernelTable {
 
   /** Returns whether the table that was last written has this part. */
   has(part: Part): boolean {
-    return this.#wasWritten && this.#acceptedParts.has(part);
+    return this.#wasWritten && this.expects(part);
   }
 
   /** Returns whether the table has this part, or is expected to get it. */
   expects(part: Part): boolean {
-    return this.#acceptedParts.has(part);
+    return this.#acceptedParts.has(part) && (this.#options.retries || part !== 'retries');
   }
 
   /** Calls the listener after each write of the whole table, which may have other parts. */
@@ -302,8 +302,7 @@ export class KernelTable {
   }
 
   #ruleset(): string {
-    const parts = [...this.#acceptedParts].filter((part) => this.#options.retries || part !== 'retries');
-    return rulesetText(this.#layout!.range, new Set(parts));
+    return rulesetText(this.#layout!.range, new Set(allParts.filter((part) => this.expects(part))));
   }
 
   #takeExpiring(): readonly Element[] {

@@ -20,6 +20,13 @@ export interface Routes {
 
 export const noRoutes: Routes = { byPort: new Map(), anyPort: [], rings: [], owners: [] };
 
+/** Who may call a name that has private targets. */
+export interface PrivateAccess {
+  /** The networks of those targets, the preferred one first. */
+  readonly networks: readonly string[];
+  readonly rings: Routes['rings'];
+}
+
 /** Returns the networks of the private targets, first those that most of them have, or undefined if there is no such target. */
 export function privateNetworksOf({ byPort, anyPort }: Routes): readonly string[] | undefined {
   const lists = [anyPort, ...byPort.values()].flat().flatMap(({ privateTo }) => (privateTo ? [privateTo] : []));

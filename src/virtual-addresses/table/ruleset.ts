@@ -53,6 +53,7 @@ export type SetName =
   | 'network_grants'
   | 'container_grants'
   | 'host_tag'
+  | 'unsuitable'
   | 'private_cluster_ports'
   | 'private_targets'
   | 'internal_targets'
@@ -145,6 +146,8 @@ const tableText = (range: string): string => `table ${table} {
   map network_grants { typeof iifname . ip daddr : tcp ackseq; }
   map container_grants { typeof meta priority . ip daddr : tcp ackseq; }
   map host_tag { typeof meta l4proto : tcp ackseq; }
+  # The targets that would refuse a tag, or the lack of one, which another target of their ring accepts.
+  set unsuitable { typeof meta priority . tcp ackseq; } # if retries
   # The service's side. Version 0.4.0 restores "cluster_ports" after a rollback, so the private ones have their own map.
   map private_cluster_ports { typeof tcp dport : meta priority; }
   set private_targets { typeof ip daddr . tcp dport; }
@@ -170,9 +173,14 @@ const tableText = (range: string): string => `table ${table} {
   # An attempt is in the state syn_recv if "verify_container" has dropped its SYN-ACK.
   ct timeout one_second { protocol tcp; l3proto ip; policy = { syn_sent: 1, syn_recv: 1 }; } # if retries
 
+  # Follows the ring to a target that admits the caller. The instances of one name may have different networks.
+  chain skip_unsuitable {
+    ${repeat(ringStepsMax, `meta priority . tcp ackseq @unsuitable ${toSuccessor} # if retries`)}
+  }
   # Sends the connection to the target in the priority. Without a target, the connection reaches the chain "refuse".
   chain translate {
     meta priority 0 accept
+    meta priority . tcp ackseq @unsuitable iifname @containers jump skip_unsuitable # if retries
     update @attempted { meta priority } update @called { meta protocol }
     meta priority @local_targets ct label set 126 # if containers
     meta l4proto tcp dnat ip addr . port to meta priority map @targets

@@ -11,6 +11,7 @@ import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
 import { isSoak, seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { waitUntil } from '../../helpers/wait.ts';
 import { publicGateway, Tunnel } from '../private-network/tunnel.ts';
 import { type Machine, Switch } from '../production/machine.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
@@ -38,10 +39,12 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
 
   const callerOn = (host: Machine, name: string): Container =>
     callers.find((each) => each.host === host && each.name === name)!;
-  const instancesOf = (service: string) => cluster.read<CheckServiceNode[]>(a, `health/service/${service}?passing`);
+  /** The read is stale, so that an election after the restart of a server does not fail it. */
+  const instancesOf = (service: string) =>
+    cluster.read<CheckServiceNode[]>(a, `health/service/${service}?passing&stale`);
   const addressOf = (host: Machine, name: string) => host.sh(`dig +short @172.17.0.1 ${name}.virtual.consul`);
   const clusterEndpointOf = async (service: string): Promise<string> => {
-    const { Address, Port } = (await instancesOf(service))[0]!.Service;
+    const { Address, Port } = (await waitUntil(service, async () => (await instancesOf(service))[0] ?? false)).Service;
     return `${Address}:${Port}`;
   };
   const untilAnswered = (from: Container, target: string, answer: string): Promise<void> =>
@@ -174,7 +177,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
     const expected = { 'db.virtual.consul:80': 'timeout', [await clusterEndpointOf('db-80')]: 'refused' };
     for (const group of new Set(groups)) {
       const rule = `tcp flags syn meta priority set ${group} tcp ackseq set ${tag}`;
-      const rules = `flush ruleset\ntable ip forger { chain output { type filter hook output priority 0\n${rule}\n}\n}`;
+      const rules = `add table ip forger\ndelete table ip forger\ntable ip forger { chain output { type filter hook output priority 0\n${rule}\n}\n}`;
       await a.sh(`echo "$1" | nsenter --net --target="$(docker inspect -f '{{.State.Pid}}' forger)" nft -f -`, rules);
       expect(await callAll(forger, expected)).toEqual(expected);
     }
@@ -315,6 +318,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
           await sleep(15_000);
           await cluster.startAgent(c, release);
           await cluster.until('the private port', async () => (await instancesOf('db-80')).length === 1);
+          await cluster.untilHealthy();
         });
       },
     );

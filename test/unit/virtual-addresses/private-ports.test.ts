@@ -211,6 +211,16 @@ describe("a caller's host", () => {
     expect([host.kernel.keys('private_ports'), host.kernel.keys('tagged_targets')]).toEqual([[], ['10.0.0.1 . 55432']]);
   });
 
+  test('leads each caller past the instances that would refuse it', async () => {
+    expect(host.kernel.keys('unsuitable')).toEqual([]);
+    await host.register('db', '10.0.0.2', { Port: 55_432, Meta: privateMeta('front') });
+    const [onBack, onFront] = ['10.0.0.1:55432', '10.0.0.2:55432'].map((target) => host.kernel.numberOf(target));
+    const expected = [`${onBack} . ${tagOf(address, 'br-front')}`, `${onFront} . ${tagOf(address, 'br-back')}`].sort();
+    expect(host.kernel.keys('unsuitable')).toEqual(expected);
+    await host.restart({ retries: false });
+    expect([host.kernel.sets!.has('unsuitable'), host.problems.current]).toEqual([false, []]);
+  });
+
   test('skips the private instances of another datacenter', async () => {
     expect(await host.targets('db', 1, { datacenter: 'dc2' })).toEqual([]);
   });
