@@ -195,11 +195,15 @@ export class MembershipSimulation {
     const isSole = cluster.alive.length === 1;
     const names = this.#clients.cutOff();
     this.#record('the clients are cut off');
-    await this.#restart(cluster.alive);
+    // A leader removes a client that stays silent for a minute. So that `lateNetworkMsMax` holds, only a server that the
+    // election needs may start late.
+    const quorum = quorumOf(cluster.alive.length + this.#dead.length);
+    const mayStartLate = (): boolean => cluster.alive.length < quorum;
+    await this.#restart(cluster.alive, mayStartLate);
     await cluster.waitForLeader();
     if (this.#chance(0.4)) {
       await this.#pause(10_000);
-      if (cluster.leader !== undefined) await this.#restart([cluster.leader]);
+      if (cluster.leader !== undefined) await this.#restart([cluster.leader], mayStartLate);
       await cluster.waitForLeader();
     }
     await this.#pause(lateNetworkMsMax);
@@ -255,11 +259,11 @@ export class MembershipSimulation {
   }
 
   /** Stops the servers together and starts them one after another, some with a new name or address. */
-  async #restart(machines: readonly Machine[]): Promise<void> {
+  async #restart(machines: readonly Machine[], mayStartLate = (): boolean => true): Promise<void> {
     this.#record(`${machines.map(({ name }) => name).join(', ')} stop`);
     for (const machine of machines) this.#cluster.kill(machine);
     for (const machine of machines) {
-      await this.#pause(this.#chance(0.3) ? 25_000 : 3_000);
+      await this.#pause(this.#chance(0.3) && mayStartLate() ? 25_000 : 3_000);
       if (this.#chance(0.3)) {
         // Gossip admits the new name only after the old one has failed.
         await this.#cluster.clock.advance(suspicionMs);
