@@ -109,12 +109,14 @@ const values = new Set([
   'container_name',
   'depends_on',
   'env_file',
+  'network_mode',
   'post_start',
   'pre_stop',
   'pull_policy',
   'service_completed_successfully',
   // These are chains of the nftables table.
   'translate_received',
+  'write_tag',
   'cluster_port',
   'verify_container',
 ]);
