@@ -32,11 +32,12 @@ export function createProbeDeps(clock: Clock, docker: DockerEngine | null): Prob
 }
 
 /**
- * Reads a kernel parameter synchronously, because it never waits for a disk. An idle agent reads several of them every
- * two seconds, and each asynchronous read takes five round trips through the thread pool.
+ * Reads the kernel parameters and the resolver files synchronously. An idle agent reads them every two seconds, so they
+ * are always in memory, and each asynchronous read takes five round trips through the thread pool.
  */
 async function readText(path: string): Promise<string> {
-  return path.startsWith('/proc/sys/') ? readFileSync(path, 'utf8') : await readFile(path, 'utf8');
+  const isPolled = path.startsWith('/proc/sys/') || path.endsWith('/resolv.conf');
+  return isPolled ? readFileSync(path, 'utf8') : await readFile(path, 'utf8');
 }
 
 /** Sends one request on its own connection. Rejects with the system error, which has a `code`, or the abort reason. */
