@@ -13,7 +13,7 @@ interface Process {
   readonly residentMb: number;
 }
 
-export interface Usage {
+interface Usage {
   readonly cpuMs: number;
   readonly residentMb: number;
 }

@@ -118,7 +118,8 @@ export class FakeHost {
     if (command === 'members') return 'Node\nnode-a 10.0.0.11:8301 alive server';
     if (command === 'ps') return serviceRows(this.containers);
     if (command === 'deployment-lock') return this.#lock(args);
-    if (command === 'deployment-plan') return args.includes('-help') ? '-prepare -derive -verify' : this.#plan(args, input);
+    if (command === 'deployment-plan')
+      return args.includes('-help') ? '-prepare -derive -verify' : this.#plan(args, input);
     if (command === 'wait') {
       if (named.every(({ check }) => check === 'passing')) return 'Passing';
       const reason = named[0]!.check === undefined ? 'the container is not in service' : 'the check is critical';

@@ -15,7 +15,12 @@ function mapped(
 ) {
   const names = Object.keys(kinds);
   const addresses = Object.fromEntries(names.map((name, at) => [name, `172.18.${at}.2`]));
-  const inspect = inspectOf({ labels: { SERVICE_CLUSTER_PORTS: ports }, mode: names[0]!, networks: addresses, ...spec });
+  const inspect = inspectOf({
+    labels: { SERVICE_CLUSTER_PORTS: ports },
+    mode: names[0]!,
+    networks: addresses,
+    ...spec,
+  });
   const networks = new Map(names.map((name) => [name, { Driver: 'bridge', ...kinds[name] }]));
   const settings = settingsOf(optionsOf({ clusterPortAccess: 'members' }), {
     id: 'E',
