@@ -17,8 +17,10 @@ import { listensOnAllAddresses, type TracedInstance } from '../trace/targets.ts'
 import type { CallTrace } from '../trace/trace-call.ts';
 import { asWarning, type Explanation } from './explanation.ts';
 
-const firewallRemedy =
-  'connect the hosts with WireGuard, which hides the mark, or remove "/private" for an ordinary port';
+/** A file with the block `x-portolan` has no label from which the suffix could be removed. */
+const makeOrdinary = 'remove "/private" (with x-portolan, write "ports: ordinary" there)';
+
+const firewallRemedy = `connect the hosts with WireGuard, which hides the mark, or ${makeOrdinary}`;
 
 /** Returns the instances in use that deny the caller. A call from the host is never denied. */
 export function denyingInstances({ instances, isVirtual, access, caller }: CallTrace): readonly TracedInstance[] {
@@ -57,7 +59,7 @@ export function denialFinding(trace: CallTrace, port?: number): Explanation | un
       : `Attach ${caller?.sharedNetworkOwner ?? 'it'} to ${wanted.join(' or ')}`;
   // A container with only internal networks cannot have an ordinary cluster port.
   const isInternal = local.length > 0 && local.length === wanted.length && local.every((it) => it.Internal === true);
-  const alternative = isInternal ? ', and keep a network that is not internal' : ', or remove "/private"';
+  const alternative = isInternal ? ', and keep a network that is not internal' : `, or ${makeOrdinary}`;
   const absent = wanted.length > 0 && local.length === 0 ? ' This host has no such network yet.' : '';
   const finding = { code: 'caller_not_permitted', cause, remedy: `${attach}${alternative}.${absent}` } as const;
   return isPartial ? asWarning(finding) : finding;
@@ -91,7 +93,7 @@ export function directCallFinding(trace: CallTrace, failed: Attempt, observed: s
     code: 'private_port_needs_name',
     services: [service.Service],
     cause: `${observed} ${service.Service} is ${privatePortText(service.Meta)!.phrase}. A private port accepts only calls by its virtual or short name, from its own datacenter.`,
-    remedy: `${advice} For a client that must connect directly, remove "/private".`,
+    remedy: `${advice} For a client that must connect directly, ${makeOrdinary}.`,
   };
 }
 

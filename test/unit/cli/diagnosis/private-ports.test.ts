@@ -76,7 +76,7 @@ describe('a denied call', () => {
     [
       'another network',
       denied,
-      'web is private to the network apps. blog is only on other. Attach it to apps, or remove "/private".',
+      'web is private to the network apps. blog is only on other. Attach it to apps, or remove "/private" (with x-portolan, write "ports: ordinary" there).',
     ],
     [
       "another container's network",
@@ -109,7 +109,7 @@ describe('a denied call', () => {
     [
       'a network that this host lacks',
       { ...denied, instances: [privateTo('a,b')] },
-      'Attach it to a or b, or remove "/private". This host has no such network yet.',
+      'Attach it to a or b, or remove "/private" (with x-portolan, write "ports: ordinary" there). This host has no such network yet.',
     ],
   ])('names %s', async (_, scene, text) => {
     expect(await summary(web, scene)).toMatchObject({
