@@ -41,7 +41,9 @@ export function translationOf(context: ContainerContext, draft: ServiceDraft): T
   const requestKey = isFixed ? undefined : portKey.split('#', 1)[0]!;
   const grant = requestKey === undefined ? undefined : facts.clusterPorts?.get(requestKey);
   const clusterPort = grant !== undefined && 'port' in grant ? grant.port : undefined;
-  const access = isPrivate ? { privateTo: permittedNetworksOf(context), isOnInternalNetwork: 'reason' in bridge } : {};
+  const access = isPrivate
+    ? { privateTo: permittedNetworksOf(facts, context.notes), isOnInternalNetwork: 'reason' in bridge }
+    : {};
   return { ...endpoint, port: candidate.port, isPublished, requestKey, clusterPort, ...access };
 }
 

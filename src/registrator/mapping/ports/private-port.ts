@@ -1,8 +1,9 @@
 /** Decides who may call a port that `SERVICE_CLUSTER_PORTS` lists with the suffix `/private`. */
 import { allowsNeighbors } from '../../../host-model/index.ts';
 import type { PortBinding } from '../../../interfaces/index.ts';
+import type { ContainerFacts } from '../../engine/container-facts.ts';
 import { isLoopbackHost } from '../addresses/unusable-ips.ts';
-import type { ContainerContext } from '../definition/definition-inputs.ts';
+import type { ContainerNotes } from '../container-notes.ts';
 import { valueBytesMax } from '../meta.ts';
 
 /** Returns whether Docker lets other machines connect to one of a port's bindings, with IPv4 or IPv6. */
@@ -10,7 +11,7 @@ export const isOpenToOthers = (bindings: readonly PortBinding[]): boolean =>
   bindings.some(({ HostIp }) => !isLoopbackHost(HostIp ?? ''));
 
 /** Returns the networks whose containers may call the container's private ports, as far as the metadata can list them. */
-export function permittedNetworksOf({ facts, notes }: ContainerContext): readonly string[] {
+export function permittedNetworksOf(facts: ContainerFacts, notes: ContainerNotes): readonly string[] {
   const attached = Object.keys((facts.owner ?? facts.inspect).NetworkSettings?.Networks ?? {}).sort();
   const permitted: string[] = [];
   for (const network of attached.filter((name) => allowsNeighbors(facts.networks?.get(name)))) {
