@@ -15,6 +15,25 @@ calling_container() {
   fi | sed -n 1p
 }
 
+# Reports the names that lead to a container outside of the project, which may have the same name on a shared network.
+# Usage: check_neighbors HOST SERVICE error|unless-refused|warning PROBE_OUTPUT
+# shellcheck disable=SC2086
+check_neighbors() {
+  local ids containers name address other text
+  local format='{{.Name}} project={{index .Config.Labels "com.docker.compose.project"}} {{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}'
+  [[ $'\n'$4 == *$'\n''neighbor '* ]] || return 0
+  if ! ids=$(on "$1" ps --quiet) || ! containers=$(on "$1" inspect --format "$format" $ids); then
+    say "Warning: the containers that $2 reaches on $1 were not identified."
+    return
+  fi
+  while read -r _ name address; do
+    other=$(grep -F " $address " <<<"$containers" | grep -vF " project=$project " | cut -d ' ' -f 1) || continue
+    text="For $2 on $1, the name $name leads to the container ${other#/}, which shares a network with it and is not part of $project."
+    text+=" Call $project-$name.virtual.consul instead, rename the service, or give both the same hosts."
+    if [ "$3" = error ] && has_block; then die "$text"; else say "Warning: $text"; fi
+  done < <(grep '^neighbor ' <<<"$4")
+}
+
 # Usage: step_connect HOST SERVICE AGENT_IMAGE error|unless-refused|warning TARGET...
 step_connect() {
   local container output target reason failure=$4 deadline=$((SECONDS + timeout_s))
@@ -25,6 +44,7 @@ step_connect() {
     output=$(run_helper "$1" --network "container:$container" "$3" -- \
       portolan deployment-probe "-timeout=$((timeout_s < probe_s ? timeout_s : probe_s))s" "${@:5}" 2>&1) || true
     if [ "${output##*$'\n'}" = connected ]; then
+      check_neighbors "$1" "$2" "$4" "$output"
       [ -n "$kept" ] || say "$1: $2 connects to ${*:5}"
       return
     elif [[ $output == *'Available commands are'* ]]; then

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
-import { isLoopback, listenersIn, socketTablePaths } from '../../lib/index.ts';
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { inNetwork, isLoopback, listenersIn, socketTablePaths } from '../../lib/index.ts';
 import { callName, type Connection, nodeSystem } from '../diagnosis/index.ts';
 import { CliError, command } from '../command.ts';
 import { pollUntilClear } from '../shared/service-health.ts';
@@ -19,7 +19,7 @@ export const deploymentProbe = command({
   description: [
     "Connects to each TARGET, and sends no data. The script runs this command for you, in the network of an application's container.",
     'A TARGET is NAME:PORT. With several ports, as in db:80,443, one of them must accept the connection. Without a port, the name must resolve. Without a name, the command connects to its own address.',
-    'It prints "connected", or one line that begins with "failed" for each target that still fails after the timeout. The exit code is then 1.',
+    'It prints "connected", or one line that begins with "failed" for each target that still fails after the timeout. The exit code is then 1. Before "connected", a line that begins with "neighbor" has each name that leads to an address on its own networks.',
     'With -declared, it connects to nothing. It prints "undeclared" with the other TCP ports on which its network listens beyond loopback, and then "listening" with the declared ones.',
   ],
   flags: {
@@ -45,10 +45,24 @@ export const deploymentProbe = command({
       args.map((target) => pollUntilClear(nodeSystem.clock, values.timeout ?? 0, () => failureOf(target))),
     );
     const lines = results.flatMap((reason, index) => (reason === undefined ? [] : `failed ${args[index]} ${reason}`));
-    out(lines.join('\n') || 'connected');
+    out((lines.length > 0 ? lines : [...(await neighborLines(args)), 'connected']).join('\n'));
     return lines.length > 0 ? 1 : 0;
   },
 });
+
+const ownInterfaces = (): readonly NetworkInterfaceInfo[] =>
+  Object.values(networkInterfaces()).flatMap((all = []) => all.filter((it) => !it.internal && it.family === 'IPv4'));
+
+/** Docker resolves the names of the containers on a shared network itself, so the agent never gets those queries. */
+async function neighborLines(targets: readonly string[]): Promise<readonly string[]> {
+  const networks = ownInterfaces().flatMap(({ cidr }) => cidr ?? []);
+  const linesOf = async (name: string): Promise<readonly string[]> =>
+    (await nodeSystem.resolve(name)).addresses
+      .filter((address) => networks.some((network) => inNetwork(address, network)))
+      .map((address) => `neighbor ${name} ${address}`);
+  const names = new Set(targets.map((target) => target.split(':')[0]!).filter((name) => name !== ''));
+  return (await Promise.all([...names].map(linesOf))).flat();
+}
 
 async function listeningPorts(): Promise<readonly number[]> {
   // A kernel without IPv6 lacks two of the tables.
@@ -63,10 +77,7 @@ async function failureOf(target: string): Promise<string | undefined> {
   const [name = '', ports] = target.split(':');
   const dialed = ports?.split(',').map(Number) ?? [];
   // Other hosts cannot reach a program that listens only on loopback.
-  const own = Object.values(networkInterfaces()).flatMap((all = []) =>
-    all.filter((it) => !it.internal && it.family === 'IPv4'),
-  );
-  const names = name === '' ? own.map(({ address }) => address) : [name];
+  const names = name === '' ? ownInterfaces().map(({ address }) => address) : [name];
   // The command repeats a failure itself, until its timeout.
   const calls = await Promise.all(names.map((each) => callName(nodeSystem, each, dialed, 1)));
   if (calls.every(({ lookup }) => lookup.error !== undefined)) return 'the name does not resolve';

@@ -139,6 +139,13 @@ describe('the result', { timeout }, () => {
       0,
       'Warning: web on a cannot connect to db:80',
     ],
+    [
+      'deploy',
+      'neighbor db 172.20.0.3\nconnected',
+      0,
+      'Warning: For web on a, the name db leads to the container blog-db-1,',
+    ],
+    ['deploy', 'neighbor db 172.20.0.30\nconnected', 0, /^(?![^]*leads to)[^]*web connects to db/],
     ['deploy', 'Available commands are:', 0, 'were not tested, because its agent is too old'],
   ])('of an unchanged %s whose probe prints "%s" is %i', async (command, probe, code, text) => {
     listHosts('a server\nb host\n');
@@ -148,11 +155,14 @@ describe('the result', { timeout }, () => {
     host.otherServices = { db: { 'x-hosts': 'b', image: 'old', labels } };
     workstation.docker = (args, input) => {
       if (args.includes('deployment-probe')) return probe;
+      if (args.some((each) => each.includes('.IPAddress')))
+        return '/blog-db-1 project=blog 172.19.0.2 172.20.0.3 \n/shop-db-1 project=shop 172.20.0.30 ';
       return args.includes('members')
         ? 'Node\na a alive server\nb b alive client'
         : (args[1] === 'ssh://b' ? other : host).docker(args, input);
     };
-    expect(await workstation.run(command)).toEqual({ code, output: expect.stringContaining(text) });
+    const output = typeof text === 'string' ? expect.stringContaining(text) : expect.stringMatching(text);
+    expect(await workstation.run(command)).toEqual({ code, output });
   });
 
   test('is a failure if a container crashes while a slow agent is asked about it', async () => {
