@@ -25,6 +25,8 @@ const samplingMs = 500;
 /** The longest time from an election until a late network reaches the first client, and then the next one, in ms. */
 const lateNetworkMsMax = 40_000;
 const networkSpreadMsMax = 6_000;
+/** A leader that hears from a client sooner than this, in ms, has no late network, and fails a silent one after 4 s. */
+const lateNetworkMsMin = 3_000;
 /** The time in which a leader must restore a failed client that responds again, in ms. It covers one unanswered probe. */
 const recoveryMs = 3_500;
 /** The longest time until a server that has just started hears of another server, and of a client, in ms. */
@@ -206,7 +208,8 @@ export class MembershipSimulation {
       if (cluster.leader !== undefined) await this.#restart([cluster.leader], mayStartLate);
       await cluster.waitForLeader();
     }
-    await this.#pause(lateNetworkMsMax);
+    await cluster.clock.advance(lateNetworkMsMin);
+    await this.#pause(lateNetworkMsMax - lateNetworkMsMin);
     for (const name of names) {
       this.#record(`the network returns to client ${name}`);
       cluster.unreachableClients.delete(name);
