@@ -149,7 +149,7 @@ function neighborFinding(trace: CallTrace, failed: Attempt, connection: string, 
 
 /** Reports that the name of a service leads somewhere else in this caller. */
 export function otherAddress(trace: CallTrace, observed: string): Explanation | undefined {
-  const { instances, called, name, lookup, target, isInHostsFile } = trace;
+  const { instances, called, name, dnsName, lookup, target, isInHostsFile } = trace;
   if (instances.length === 0 && called.kind === undefined) return undefined;
   const resolver =
     target.kind === 'neighbor'
@@ -157,5 +157,7 @@ export function otherAddress(trace: CallTrace, observed: string): Explanation | 
       : 'a search domain or another resolver';
   const source = isInHostsFile ? 'an extra_hosts entry or another line of its /etc/hosts' : resolver;
   const cause = `${observed} ${name} resolves to ${formatList(lookup.addresses)} there. That comes from ${source}, and not from the agent.`;
-  return { code: 'unexpected_address', cause, remedy: 'If that is not intended, correct it, and recreate the caller.' };
+  const correction = name === dnsName ? 'correct it' : `correct it or call ${dnsName}`;
+  const remedy = `If that is not intended, ${correction}, and recreate the caller.`;
+  return { code: 'unexpected_address', cause, remedy };
 }
