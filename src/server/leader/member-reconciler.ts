@@ -207,7 +207,10 @@ export class MemberReconciler {
     if (owners.some(({ Status }) => Status === memberStatus.alive)) return true;
     if (node.Node === member.Name) return false;
     // Only a live member may take over from an owner that has stopped.
-    return owners.length > 0 ? member.Status !== memberStatus.alive : !isOwner(member) && this.#awaitsRejoins();
+    if (owners.length > 0) return member.Status !== memberStatus.alive;
+    // A new leader may not have heard of the owner yet. A node that stays missing is failed soon, which frees its name.
+    const isHealthy = this.#store.nodeCheck(node.Node, serfHealthCheckId)?.Status === 'passing';
+    return !isOwner(member) && (isHealthy || this.#awaitsRejoins());
   }
 
   /** Returns whether a member has the name or the ID of a running server, but is not that server. */
