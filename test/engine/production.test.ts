@@ -188,7 +188,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(readSelf(previous)).rejects.toThrow('ACL not found');
   });
 
-  test('a fourth host joins, survives a broken upgrade, stays out after a leave, and takes over a service and is retired without a failed call', async () => {
+  test('a fourth host joins, stays out after a leave, and takes over a service and is retired without a failed call', async () => {
     const { spare, hosts, workstation } = deployment;
     const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
     await deployment.boot([spare]);
@@ -196,12 +196,15 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const callsWhileJoining = await deployment.callsDuring(async () => {
       await fromManual('guides/workstation.md', 'Add a host');
 
-      const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
-      await writeFile(settings, "PORTOLAN_LOCAL_CONFIG='no_such_key = 1'");
-      await expect(type(`deploy/cluster.sh upgrade ${spare.address}`)).rejects.toThrow(
-        /no_such_key[^]*the previous one runs again/,
-      );
-      await writeFile(settings, '');
+      // In ordinary runs, unit/deploy/agent-commands.test.ts covers the return to the previous agent.
+      if (isSoak) {
+        const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
+        await writeFile(settings, "PORTOLAN_LOCAL_CONFIG='no_such_key = 1'");
+        await expect(type(`deploy/cluster.sh upgrade ${spare.address}`)).rejects.toThrow(
+          /no_such_key[^]*the previous one runs again/,
+        );
+        await writeFile(settings, '');
+      }
 
       // The container ends with its agent, which can kill the command.
       await deployment.portolan(spare, 'admin', 'leave').catch((error) => expect(error.code).toBe(137));
@@ -280,11 +283,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await type('deploy/cluster.sh cli doctor')).toMatch(/^No problems found/);
   });
 
-  test('the cluster recovers from a power cut of its leader', async () => {
-    const order = await deployment.leaderFirst();
-    const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
-    expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
-  });
+  // In ordinary runs, calls-by-name/cluster cuts the power of a server under load, and the simulations kill leaders.
+  if (isSoak)
+    test('the cluster recovers from a power cut of its leader', async () => {
+      const order = await deployment.leaderFirst();
+      const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
+      expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
+    });
 
   // This case mostly waits. In ordinary runs, the membership simulation restarts all servers.
   if (isSoak)
