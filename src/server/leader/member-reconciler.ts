@@ -208,9 +208,10 @@ export class MemberReconciler {
     if (node.Node === member.Name) return false;
     // Only a live member may take over from an owner that has stopped.
     if (owners.length > 0) return member.Status !== memberStatus.alive;
-    // A new leader may not have heard of the owner yet. A node that stays missing is failed soon, which frees its name.
+    // A new leader may not have heard of the owner yet. It probes one whose address it knows, and fails it if it is silent.
     const isHealthy = this.#store.nodeCheck(node.Node, serfHealthCheckId)?.Status === 'passing';
-    return !isOwner(member) && (isHealthy || this.#awaitsRejoins());
+    const awaitsProbe = isHealthy && this.#formerMembers?.hasAddress(node.Node) === true;
+    return !isOwner(member) && (awaitsProbe || this.#awaitsRejoins());
   }
 
   /** Returns whether a member has the name or the ID of a running server, but is not that server. */
