@@ -1,4 +1,4 @@
-/** Shows who may call a private port, in place of the address to which nobody else can connect. */
+/** Shows the networks of a private port instead of its address, which clients on other hosts cannot use. */
 import type { JSX } from 'preact';
 import type { NodeService } from '../../../model/index.ts';
 import { describePrivatePorts, privatePortText } from '../../../views/index.ts';
