@@ -15,7 +15,7 @@ export const isPort = (port: number): boolean => Number.isInteger(port) && port 
 export const addressText = (value: bigint): string => formatIp({ family: 4, value });
 export const cidrText = ({ network, prefixLength }: Cidr): string => `${formatIp(network)}/${prefixLength}`;
 
-/** Returns the networks that are not part of another one, because the intervals of a set must not overlap. */
+/** Returns the networks that are not part of another one. */
 export function outermost(networks: readonly Cidr[]): readonly string[] {
   const isInside = (inner: Cidr): boolean =>
     networks.some((outer) => outer.prefixLength < inner.prefixLength && cidrContains(outer, inner.network));

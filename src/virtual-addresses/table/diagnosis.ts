@@ -3,7 +3,7 @@ import { messageOf } from '../../lib/index.ts';
 import { ProgramError } from '../host-programs.ts';
 import { replaceCommands } from './commands.ts';
 import type { Nft } from './nft.ts';
-import { optionalParts, type Part, rulesetText } from './ruleset.ts';
+import { type Layout, optionalParts, type Part, rulesetText } from './ruleset.ts';
 import type { TableContent } from './table-content.ts';
 
 export const allParts = Object.keys(optionalParts) as readonly Part[];
@@ -18,9 +18,9 @@ export function requireKernel(release: string): void {
 }
 
 /** Returns the optional parts that this host accepts, or undefined if it rejects the rest of the table too. */
-export async function acceptedParts(nft: Nft, range: string): Promise<ReadonlySet<Part> | undefined> {
+export async function acceptedParts(nft: Nft, layout: Layout): Promise<ReadonlySet<Part> | undefined> {
   const accepts = (...parts: Part[]): Promise<boolean> =>
-    nft.accepts(replaceCommands(rulesetText(range, new Set(parts)), []));
+    nft.accepts(replaceCommands(rulesetText(layout, new Set(parts)), []));
   if (!(await accepts())) return undefined;
   const accepted = new Set<Part>();
   // A part is given up until the next restart, so a failure that has another cause gets a second attempt.

@@ -11,7 +11,7 @@ import { acceptedParts, allParts, explainFailure, rejectedOwners, requireKernel 
 import type { Element, NumberOf } from './elements.ts';
 import { connectionsOf, type Inheritance, readInheritance } from './inheritance.ts';
 import type { Nft } from './nft.ts';
-import { optionalParts, type Part, rulesetText } from './ruleset.ts';
+import { type Layout, optionalParts, type Part, rulesetText } from './ruleset.ts';
 import { readSentinel, sentinelAddressOf } from './sentinel.ts';
 import { TableContent } from './table-content.ts';
 
@@ -28,15 +28,6 @@ export interface KernelTableOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
-}
-
-/** The networks of the table, in CIDR notation. They rarely change, and a change replaces the whole table. */
-export interface Layout {
-  readonly range: string;
-  /** The parts of the range whose traffic must pass. */
-  readonly realNetworks: readonly string[];
-  /** The networks that may use unpublished cluster ports. */
-  readonly allowedNetworks: readonly string[];
 }
 
 type ExpiringSet = 'dead' | 'restarting';
@@ -251,13 +242,7 @@ export class KernelTable {
     const layout = this.#layout!;
     const ruleset = this.#ruleset();
     const marker = this.#newMarker();
-    const elements = [
-      ...markerElements(marker),
-      ...layout.realNetworks.map((key): Element => ({ set: 'real_networks', key })),
-      ...layout.allowedNetworks.map((key): Element => ({ set: 'allowed_networks', key })),
-      ...this.#content.takeAll(),
-      ...this.#takeExpiring(),
-    ];
+    const elements = [...markerElements(marker), ...this.#content.takeAll(), ...this.#takeExpiring()];
     const connections = this.#acceptedParts.has('counters') ? this.#connections : undefined;
     this.#written = undefined;
     await this.#options.nft.apply(replaceCommands(ruleset, elements, connections));
@@ -270,7 +255,7 @@ export class KernelTable {
   /** Writes the table without the parts and elements that this host rejects. @throws error if that does not help. */
   async #writeAcceptedTable(error: unknown): Promise<void> {
     const { nft, problems, retries } = this.#options;
-    const parts = await acceptedParts(nft, this.#layout!.range);
+    const parts = await acceptedParts(nft, this.#layout!);
     if (parts === undefined) throw error;
     this.#acceptedParts = parts;
     const missing = allParts.filter((part) => !parts.has(part) && (retries || part !== 'retries'));
@@ -302,7 +287,7 @@ export class KernelTable {
   }
 
   #ruleset(): string {
-    return rulesetText(this.#layout!.range, new Set(allParts.filter((part) => this.expects(part))));
+    return rulesetText(this.#layout!, new Set(allParts.filter((part) => this.expects(part))));
   }
 
   #takeExpiring(): readonly Element[] {

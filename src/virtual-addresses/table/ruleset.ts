@@ -1,6 +1,6 @@
 /**
- * The agent's nftables table. Its rules never change: names, targets and hosts are elements of its sets, so one change
- * costs the same with any number of names. docs/architecture.md follows a packet through the chains.
+ * The agent's nftables table. Its rules change only with the {@link Layout}. Names, targets and hosts are elements of its
+ * sets, so one change costs the same with any number of names. docs/architecture.md follows a packet through the chains.
  */
 import { probeSourcePorts } from '../../lib/index.ts';
 import { sentinelBytes } from './sentinel.ts';
@@ -27,12 +27,23 @@ export const optionalParts = {
 } as const;
 export type Part = keyof typeof optionalParts;
 
+/**
+ * The networks of the table, in CIDR notation. They rarely change, and a change replaces the whole table. They are
+ * written into its rules, because Linux fills a set of intervals only a moment after it has begun to use a new table.
+ */
+export interface Layout {
+  readonly range: string;
+  /** The parts of the range whose traffic must pass. */
+  readonly realNetworks: readonly string[];
+  /** The networks that may use unpublished cluster ports. */
+  readonly allowedNetworks: readonly string[];
+}
+
 /** The sets and maps whose elements the agent writes, or reads. */
 export type SetName =
   | 'revision'
   | 'sentinel'
   | 'containers'
-  | 'real_networks'
   | 'names'
   | 'ports'
   | 'by_port'
@@ -60,7 +71,6 @@ export type SetName =
   | 'tags'
   | 'admitted'
   | 'members'
-  | 'allowed_networks'
   | 'dead'
   | 'restarting'
   | 'attempted'
@@ -68,8 +78,9 @@ export type SetName =
   | 'refused';
 
 /** Returns the table without elements. A line that ends with `# if PART` needs that part, and `# unless PART` replaces it. */
-export function rulesetText(range: string, parts: ReadonlySet<Part>): string {
-  return tableText(range)
+export function rulesetText(layout: Layout, parts: ReadonlySet<Part>): string {
+  return tableText(layout)
+    .replaceAll(/^ +\n/gm, '')
     .split('\n')
     .flatMap((line) => {
       const [, statement, condition, part] = /^(.*?) +# (if|unless) (\w+)$/.exec(line) ?? [];
@@ -89,18 +100,20 @@ export function declarationOf(name: SetName, ruleset: string): string {
 const ringStepsMax = 16;
 const udpHeaderBytes = 8;
 const toSuccessor = 'meta priority set ip daddr . meta priority map @successors';
-const repeat = (count: number, rule: string): string => Array.from({ length: count }, () => rule).join('\n    ');
+const lines = (rules: readonly string[]): string => rules.join('\n    ');
+const repeat = (count: number, rule: string): string => lines(Array.from({ length: count }, () => rule));
+const returnFor = (networks: readonly string[]): string => lines(networks.map((cidr) => `ip daddr ${cidr} return`));
 
 /** Returns the rules that put a random slot's target into the priority, or 0 if the name has no slots. */
 function drawRules(key: string, map: string): string {
   const draw = (count: number): string =>
     `meta priority set numgen random mod ${count} meta priority set ${key} . meta priority map @${map} return`;
-  return [...slotCounts.toReversed().map(draw), 'meta priority set 0'].join('\n    ');
+  return lines([...slotCounts.toReversed().map(draw), 'meta priority set 0']);
 }
 
 // All sets are declared with `typeof`, so that each version of nft can list the table of another. A draw passes through
 // the priority, because older versions accept no bare integer in a key.
-const tableText = (range: string): string => `table ${table} {
+const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => `table ${table} {
   # While a SYN is translated, its queueing priority holds the number of its target. The packet mark belongs to other
   # programs. The connection label 126 means that the target is a local container, and 127 that the attempt is on trial.
 
@@ -108,9 +121,8 @@ const tableText = (range: string): string => `table ${table} {
   set revision { typeof meta mark; }
   # A loopback address that is derived from that number. The chain "output" drops the agent's test datagrams from it.
   set sentinel { typeof ip saddr; }
-  # The bridges of the container networks that are not internal, and the parts of the range that are real networks.
+  # The bridges of the container networks that are not internal.
   set containers { typeof iifname; }
-  set real_networks { typeof ip daddr; flags interval; }
 
   # The virtual addresses. A dialed port that is in "ports" has its own slots, and any other port uses "any_port".
   set names { typeof ip daddr; counter; } # if counters
@@ -133,7 +145,6 @@ const tableText = (range: string): string => `table ${table} {
   # The cluster port of a published port is open to all. The others are for members and the configured networks.
   set open_ports { typeof ip daddr . tcp dport; }
   set members { typeof ip saddr; }
-  set allowed_networks { typeof ip saddr; flags interval; }
   # The protocols whose packets get the mark for Docker's filter. It is empty wherever the label is enough.
   set marked { typeof meta l4proto; }
 
@@ -255,7 +266,7 @@ const tableText = (range: string): string => `table ${table} {
     iifname @containers tcp flags & (syn | ack) == syn ip daddr @names goto pick
     iifname @containers goto cluster_port
     ip saddr @members goto cluster_port
-    ip saddr @allowed_networks goto cluster_port
+    ${lines(allowedNetworks.map((cidr) => `ip saddr ${cidr} goto cluster_port`))}
     ip daddr . tcp dport @open_ports goto cluster_port
   }
   # The host's own programs may use virtual addresses and cluster ports.
@@ -328,6 +339,18 @@ const tableText = (range: string): string => `table ${table} {
     ct state new meta l4proto { tcp, udp } update @refused { ip daddr . meta l4proto . th dport } update @called { meta protocol }
     goto refuse
   }
+  # Refuses a forwarded packet to the range, unless it is for a real network.
+  chain refuse_forwarded {
+    ${returnFor(realNetworks)}
+    iifname @containers goto record_and_refuse
+    goto refuse
+  }
+  # Does the same for the host's programs. A packet that conntrack rejects has no direction.
+  chain refuse_own {
+    ${returnFor(realNetworks)}
+    ct direction original goto record_and_refuse
+    ct state invalid goto refuse
+  }
   # The one place that protects a private port, from local and remote callers. The container never sees the tag.
   chain admit {
     meta priority set tcp ackseq map @tags ip daddr . tcp dport . meta priority @admitted meta priority set 0 tcp ackseq set 0 return # if private
@@ -350,8 +373,7 @@ const tableText = (range: string): string => `table ${table} {
   # agent's rule in DOCKER-USER accepts them by their label. Docker's nftables backend can accept them only by a mark.
   chain forward {
     type filter hook forward priority -10
-    ip daddr ${range} ip daddr != @real_networks iifname @containers goto record_and_refuse
-    ip daddr ${range} ip daddr != @real_networks goto refuse
+    ip daddr ${range} jump refuse_forwarded
     # A response would take the default route if the caller's network has been removed.
     ct direction reply oifname != @containers ct original ip daddr @names drop
     tcp flags & (syn | ack) == syn jump check_tag
@@ -359,11 +381,10 @@ const tableText = (range: string): string => `table ${table} {
     # A private port may be on an internal network, whose bridge is not in "containers". Docker blocks both directions there.
     ct label 126 ct reply ip saddr @internal_targets meta l4proto @marked meta mark set meta mark | ${acceptMark} # if private
   }
-  # Refuses the untranslated packets of the host's programs. A packet that conntrack rejects has no direction.
+  # Checks the packets of the host's programs after their translation, and the agent's test datagrams.
   chain output {
     type filter hook output priority -10
-    ip daddr ${range} ip daddr != @real_networks ct direction original goto record_and_refuse
-    ip daddr ${range} ip daddr != @real_networks ct state invalid goto refuse
+    ip daddr ${range} jump refuse_own
     tcp flags & (syn | ack) == syn ip daddr . tcp dport @tagged_targets goto write_host_tag
     udp length ${udpHeaderBytes + sentinelBytes.intact} ip saddr @sentinel drop
     udp length ${udpHeaderBytes + sentinelBytes.quiet} ip saddr @sentinel meta protocol != @called drop

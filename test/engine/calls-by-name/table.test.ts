@@ -183,4 +183,27 @@ describe.skipIf(namespacesSkipReason() !== undefined)('the table in the kernel',
       for (const [name, address] of names) await expectModel(name, address);
     });
   });
+
+  test('a real network in the range stays reachable while the table is replaced', async () => {
+    const [address, port, count] = ['198.19.200.1', 80, 1000];
+    await lab.sh(
+      lab.remote,
+      `ip address add ${address}/24 dev eth0; ip route add 172.17.0.0/24 via ${lab.host.address}`,
+    );
+    await lab.sh(lab.host, 'ip route add 198.19.200.0/24 dev eth0');
+    await lab.servers.run('listen', [`${address}:${port}`]);
+    await lab.startAgent();
+    await expect.poll(() => lab.nft(lab.host, 'list table ip portolan')).toContain('198.19.200.0/24');
+    await lab.agent.kill();
+    const file = `${lab.host.directory}/replacement.nft`;
+    await lab.sh(lab.host, '{ echo delete table ip portolan; nft list table ip portolan; } >"$1"', file);
+
+    const replacing = lab.sh(lab.host, 'until [ -e "$1.done" ]; do nft -f "$1"; done', file);
+    const callers = [lab.callers.host, lab.callers.container];
+    const results = await Promise.all(
+      callers.map((caller) => caller.run('call', { address, port, count, intervalMs: 1 })),
+    );
+    await Promise.all([lab.sh(lab.host, 'touch "$1.done"', file), replacing]);
+    expect(results).toEqual(callers.map(() => ({ [`${address}:${port}`]: count })));
+  });
 });

@@ -241,11 +241,14 @@ describe('cluster ports', () => {
     expect(host.nodeMeta).toEqual({ 'portolan-addresses': '10.9.0.100' });
   });
 
-  test('the allowed networks do not overlap', async () => {
+  test('each allowed network has a rule, unless it is part of another one', async () => {
     await host.restart({
       allowedNetworks: ['10.1.2.0/24', '10.1.0.0/16', '192.0.2.0/24'].map((text) => parseCidr(text)!),
     });
-    expect(host.kernel.keys('allowed_networks')).toEqual(['10.1.0.0/16', '192.0.2.0/24']);
+    expect(host.kernel.ruleset.match(/(?<=ip saddr )[\d./]+(?= goto cluster_port)/g)).toEqual([
+      '10.1.0.0/16',
+      '192.0.2.0/24',
+    ]);
   });
 });
 
@@ -453,7 +456,10 @@ describe('container networks', () => {
     expect(host.problems.current).toMatchObject([
       { cause: expect.stringMatching(/route to 198.18.0.0\/16 on eth1\./) },
     ]);
-    expect(host.kernel.keys('real_networks')).toEqual(['198.18.0.0/16']);
+    expect(host.kernel.ruleset.match(/(?<=chain )\w+(?= \{\s+ip daddr 198.18.0.0\/16 return\n)/g)).toEqual([
+      'refuse_forwarded',
+      'refuse_own',
+    ]);
     for (const name of ['a', 'b', 'c', 'd']) {
       await host.register(name, '10.0.0.1');
       expect(await host.lookUp(name)).toMatch(/^198\.19\./);

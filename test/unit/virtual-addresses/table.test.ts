@@ -20,6 +20,10 @@ describe('rules', () => {
     await expect(`${host.kernel.ruleset}\n`).toMatchFileSnapshot('fixtures/table.nft');
   });
 
+  test('no set holds intervals, because Linux fills such a set only after a new table is in use', () => {
+    expect(host.kernel.ruleset).not.toMatch(/flags[^;]*interval|\{ [\d.]+\/\d+/);
+  });
+
   test('the setting removes the retries', async () => {
     await host.restart({ retries: false });
     expect(host.kernel.ruleset).not.toMatch(/@first_attempts|ct timeout|label 127/);
