@@ -2,7 +2,9 @@
  * Extends the rows of the host page with their Compose project or ECS task and whether a check is flapping, and
  * sorts them in a stable order.
  */
-import type { TimelineEvent } from '../../../model/index.ts';
+import type { RegistratorView } from '../../../http/index.ts';
+import { readServiceMeta } from '../../../lib/index.ts';
+import type { NodeService, TimelineEvent } from '../../../model/index.ts';
 import type { ContainerExplanation } from '../../../registrator/index.ts';
 import { hasNoResult, type HostRow } from '../../../views/index.ts';
 
@@ -38,6 +40,19 @@ function groupOf(container: ContainerExplanation | undefined): Group | undefined
   const { ecs, compose } = container ?? {};
   if (ecs !== undefined) return { kind: 'ECS task', name: `${ecs.family} ${ecs.task.slice(0, taskIdLength)}`.trim() };
   return compose && { kind: 'Compose project', name: compose.project };
+}
+
+/**
+ * Omits the services of containers that their engine no longer lists. The services response can be older than that list,
+ * and would otherwise add rows for them. The rows of the listed containers need the metadata of their services.
+ */
+export function currentServices(services: readonly NodeService[], engines: RegistratorView['engines']): NodeService[] {
+  const listedEngines = new Set<string | undefined>(
+    engines.flatMap(({ status, error }) => (error === undefined ? status.engineId : [])),
+  );
+  const containers = engines.flatMap((engine) => engine.containers);
+  const listedIds = new Set(containers.flatMap((container) => container.services.map(({ id }) => id)));
+  return services.filter(({ ID, Meta }) => listedIds.has(ID) || !listedEngines.has(readServiceMeta(Meta).engine));
 }
 
 /** Returns the number of recent status changes of each service that has a flapping check. */

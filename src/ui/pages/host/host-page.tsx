@@ -3,7 +3,6 @@ import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
-import { readServiceMeta } from '../../../lib/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../model/index.ts';
 import { exitFindings, hostView, type HostView } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
@@ -13,7 +12,7 @@ import { FindingList } from '../catalog/finding-list.tsx';
 import { ContainerList } from './container-list.tsx';
 import { EmptyHost } from './empty-host.tsx';
 import { EmptyTask } from './empty-task.tsx';
-import { flappingServices, type HostItem, hostItems } from './host-items.ts';
+import { currentServices, flappingServices, type HostItem, hostItems } from './host-items.ts';
 import { HostTitle, isEngineDown, isTaskSidecar } from './host-title.tsx';
 
 /** How often flapping is recomputed, in ms, so that a "flapping" label disappears even if no new event arrives. */
@@ -62,15 +61,9 @@ function useHost(): Live<Host> {
     const { events } = timeline.data;
     const { engines } = registrator.data;
     const containers = engines.flatMap((engine) => engine.containers);
-    // A container's services get their rows from the container list, so they are filtered out of the services response.
-    // That response can be older than the list, and would otherwise add rows for a container that was removed.
-    const listedEngines = new Set<string | undefined>(
-      engines.flatMap(({ status, error }) => (error === undefined ? status.engineId : [])),
-    );
-    const others = Object.values(services.data).filter(({ Meta }) => !listedEngines.has(readServiceMeta(Meta).engine));
     const view = hostView({
       containers,
-      services: others,
+      services: currentServices(Object.values(services.data), engines),
       checks: Object.values(checks.data),
       events,
       nodeAddress,

@@ -39,12 +39,10 @@ import { DirectAddress, PermittedCallers } from '../catalog/private-ports.tsx';
 import { PairList, TagList } from '../catalog/tags-and-metadata.tsx';
 import { LogsButton } from '../host/container-logs.tsx';
 import { RemoteLogs } from '../host/remote-logs.tsx';
+import { displayedMetadata } from './displayed-metadata.ts';
 import { LocalMaintenance } from './local-maintenance.tsx';
 import { RemoteMaintenance } from './remote-drain-instructions.tsx';
 
-/** The metadata keys with which the registrator marks its services. */
-const ownershipKey =
-  /^(?:external-source|portolan-(?:engine|container|port|digest|network|project|base-name|short-name|cluster-port|private-to))$/;
 /** The length of a container ID as the Docker CLI displays it. */
 const shortIdLength = 12;
 
@@ -148,11 +146,7 @@ function Instance(props: {
           </section>
           <section>
             <h2>Metadata</h2>
-            <PairList
-              pairs={Object.entries(service.Meta ?? {}).filter(
-                ([key]) => containerId === undefined || !ownershipKey.test(key),
-              )}
-            />
+            <PairList pairs={displayedMetadata(service.Meta)} />
           </section>
         </div>
       </div>
