@@ -84,7 +84,10 @@ step_check_ports() {
     container=$(calling_container "$1" "$2") || die "$1 does not respond, so the ports of $2 were not checked"
     [ -n "$container" ] || return 0
     output=$(run_helper "$1" --network "container:$container" "$3" -- portolan deployment-probe "-declared=$5" 2>&1) || true
-    if [[ $output != *'undeclared '*'listening'* ]]; then
+    if [[ $output == *'Available commands are'* ]]; then
+      say "Warning: the ports of $2 on $1 were not checked, because its agent is too old. Run 'cluster.sh upgrade'."
+      return
+    elif [[ $output != *'undeclared '*'listening'* ]]; then
       say "Warning: the ports of $2 on $1 were not checked, because the probe did not run: ${output%%$'\n'*}"
       return
     fi

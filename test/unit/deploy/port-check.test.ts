@@ -1,0 +1,20 @@
+// Runs step_check_ports of deploy/application/connections.sh with a prepared output of the probe.
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+
+const file = join(import.meta.dirname, '../../../deploy/application/connections.sh');
+const script = `set -euo pipefail; source "$0"; probe=$1 timeout_s=0
+  say() { echo "$*"; }
+  stop_if_interrupted() { :; }
+  calling_container() { echo shop-web-1; }
+  run_helper() { echo "$probe"; return 1; }
+  step_check_ports a web portolan error 80`;
+
+test.each([
+  ["its agent is too old. Run 'cluster.sh upgrade'.", 'Usage: portolan <command>\n\nAvailable commands are:\n  agent'],
+  ['the probe did not run: no space left on device', 'no space left on device\nSee the help.'],
+])('a warning says that the ports were not checked, because %s', (reason, probe) => {
+  const output = execFileSync('bash', ['-c', script, file, probe], { encoding: 'utf8' });
+  expect(output).toBe(`Warning: the ports of web on a were not checked, because ${reason}\n`);
+});
