@@ -97,7 +97,7 @@ examine() {
 # The copies that existed before the steps are the only ones that can be unused now.
 examine_again() {
   local copies
-  copies=$(printf '%s\n' "$report" | awk '/^### / { inside = $2 == "copies" } inside')
+  copies=$(reported copies)
   report=$(set -e && in_parallel report_part "${reachable[@]}")$'\n'$copies
   complete_report -prepare -verify
 }

@@ -46,10 +46,14 @@ use_workstation() {
   planner_has -derive
 }
 
-# Succeeds if the file has the block x-portolan, or if the file or an image may have a private port.
+# Prints the report's sections of one kind, with their headings.
+reported() { printf '%s\n' "$report" | awk -v kind="$1" '/^### / { inside = $2 == kind } inside'; }
+
+# Succeeds if the file has the block x-portolan, or if the file or one of its images may have a private port. The rest of
+# the report also describes other projects.
 needs_derivation() {
   [ "$command" != removal ] || return 1
-  has_block || printf '%s\n' "$resolved" "$report" | tr '\n' ' ' |
+  has_block || printf '%s\n' "$resolved" "$(reported images)" | tr '\n' ' ' |
     grep -iE 'cluster.ports[^[:alnum:]]+[[:alnum:]/, -]*/private' >/dev/null
 }
 

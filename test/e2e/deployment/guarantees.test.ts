@@ -284,6 +284,23 @@ test.each<[object, object]>([
   expect(output).toContain('the agents are too old');
 });
 
+test.each([
+  ['its image', 1, / image inspect /, '["sha256:2",{"Labels":{"SERVICE_CLUSTER_PORTS":"80/private"}}]'],
+  ['another project', 0, / ps -format=json/, '[{"warnings":["label SERVICE_CLUSTER_PORTS: 80/private is ignored"]}]'],
+])(
+  'with a planner of 0.4.0 and a private port in %s, a dry run exits with %i',
+  { timeout },
+  async (_, code, command, response) => {
+    hostWith((call) => {
+      if (call === 'version' || call.includes('deployment-lock')) throw new Error('Available commands are:');
+      if (call.endsWith('-help')) return '-prepare';
+      return command.test(call) ? response : undefined;
+    });
+    const output = expect.stringContaining(code === 0 ? 'This is a dry run' : 'too old for private ports');
+    expect(await workstation.run('deploy --dry-run')).toEqual({ code, output });
+  },
+);
+
 // These are the forms that the manuals of 0.3.0 and 0.4.0 document.
 test.each([
   ['rollout compose/shop/compose.yaml web a', deployed],
