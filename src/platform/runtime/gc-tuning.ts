@@ -74,16 +74,21 @@ const singleMemoryReducerFlags: Readonly<Record<string, string>> = {
 };
 
 /**
- * The heap growth between two major GCs in fast mode, in percent. The value is fixed to avoid long pauses. By default,
- * V8 varies it from 100 to 300, which can lower the heap limit below the used heap. V8 then finishes marking in one
- * pause. With 80 MB, that pause takes 60 to 115 ms instead of 15 to 30 ms.
+ * The heap growth between two major GCs, in percent.
+ *
+ * In fast mode, the value is fixed to avoid long pauses. By default, V8 varies it from 100 to 300, which can lower the
+ * heap limit below the used heap. V8 then finishes marking in one pause. With 80 MB, that pause takes 60 to 115 ms
+ * instead of 15 to 30 ms.
+ *
+ * In low-memory mode, V8 varies it from 10 to 30. An idle agent would get 10, and spend a sixth of its CPU time on
+ * major GCs that free 2 MB each.
  */
-const growthPercent = 100;
+const growthPercent: Readonly<Record<HeapMode, number>> = { fast: 100, small: 30 };
 
 /** Returns the V8 flags of a mode. */
 export function flagsOf(mode: HeapMode, nodeMajor: number): readonly string[] {
   const isFast = mode === 'fast';
-  const flags = [`--${isFast ? 'no-' : ''}optimize-for-size`, `--heap-growing-percent=${isFast ? growthPercent : 0}`];
+  const flags = [`--${isFast ? 'no-' : ''}optimize-for-size`, `--heap-growing-percent=${growthPercent[mode]}`];
   // V8 runs a major GC for every 64 MB of buffers regardless of the heap size, so receiving one long list from another
   // server causes several. On Node.js 24, a flag makes it count buffers towards the heap limit instead.
   return nodeMajor === 24 ? [...flags, `--${isFast ? '' : 'no-'}external-memory-accounted-in-global-limit`] : flags;

@@ -74,6 +74,10 @@ test('buffers count towards the heap limit in fast mode, if V8 supports it', () 
   expect(flagsOf('fast', 20)).not.toContain(counted);
 });
 
+test('low-memory mode fixes the growth of the heap, so that an idle agent rarely runs a major GC', () => {
+  expect(flagsOf('small', 24)).toContain('--heap-growing-percent=30');
+});
+
 test('two major GCs in quick succession end low-memory mode at once', () => {
   const policy = new HeapPolicy();
   observe(policy, idle, 100);
