@@ -12,6 +12,7 @@ export { clusterPortsMax, shortValueLengthMax } from './per-container-limits.ts'
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';
 export { hasReusableHostPort, looksReusable } from './mapping/ports/host-port-reuse.ts';
+export { parseClusterPortEntries } from './mapping/ports/cluster-port-label.ts';
 export { parsePortList } from './mapping/ports/container-port.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {

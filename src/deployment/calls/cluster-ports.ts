@@ -1,18 +1,14 @@
 /** Lists the ports at which other hosts reach a service, whether the user has written its label or it is derived. */
-import { parsePortList } from '../../registrator/index.ts';
+import { parseClusterPortEntries } from '../../registrator/index.ts';
 import { publishedPortsOf } from '../derivation/declared-ports.ts';
 import { type ClusterPort, derivedPortsOf, derivesPorts } from '../derivation/port-labels.ts';
 import type { Service } from '../input/project.ts';
 import { settingsOf, type Site } from '../placement.ts';
 
-const privateSuffix = /\/private$/i;
-
 export function clusterPortsOf(site: Site): readonly ClusterPort[] {
   if (derivesPorts(site)) return derivedPortsOf(site).listed;
-  return (settingsOf(site).get('cluster_ports') ?? '').split(/[\s,]+/).flatMap((entry) =>
-    parsePortList([entry.replace(privateSuffix, '')])
-      .filter(({ protocol }) => protocol === 'tcp')
-      .map(({ port }) => ({ port, isPrivate: privateSuffix.test(entry) })),
+  return parseClusterPortEntries(settingsOf(site).get('cluster_ports') ?? '').flatMap(({ ports, isPrivate }) =>
+    ports.filter(({ protocol }) => protocol === 'tcp').map(({ port }) => ({ port, isPrivate })),
   );
 }
 

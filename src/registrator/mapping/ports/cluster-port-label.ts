@@ -15,6 +15,25 @@ export interface ClusterPortLabel extends Pick<Variable, 'source'> {
 /** Version 0.4.0 takes the suffix for an unknown protocol, and so opens no port. */
 const privateSuffix = /\/private$/i;
 
+interface ClusterPortEntry {
+  readonly text: string;
+  /** The ports of any protocol. A range is cut off just above the limit, and an invalid entry has none. */
+  readonly ports: readonly ContainerPort[];
+  readonly isPrivate: boolean;
+}
+
+/** Splits the label's value, such as `5432/private,9187`, into its entries. */
+export function parseClusterPortEntries(value: string): readonly ClusterPortEntry[] {
+  return value
+    .split(/[\s,]+/)
+    .filter((text) => text !== '')
+    .map((text) => ({
+      text,
+      ports: parsePortList([text.replace(privateSuffix, '')], clusterPortsMax + 1),
+      isPrivate: privateSuffix.test(text),
+    }));
+}
+
 /** Reads the label, and adds a note for each entry that is ignored. */
 export function readClusterPortLabel(variables: Variables, notes: ContainerNotes): ClusterPortLabel | undefined {
   for (const { key, scope, source } of variables.all()) {
@@ -24,15 +43,11 @@ export function readClusterPortLabel(variables: Variables, notes: ContainerNotes
   const variable = variables.for(undefined).nonEmpty('cluster_ports');
   if (variable === undefined) return undefined;
   const { source } = variable;
-  const entries = variable.value.split(/[\s,]+/).filter((entry) => entry !== '');
-  const portsOf = (entry: string): readonly ContainerPort[] => {
-    const ports = parsePortList([entry.replace(privateSuffix, '')], clusterPortsMax + 1);
+  const listed = parseClusterPortEntries(variable.value).filter(({ text, ports }) => {
     const protocol = ports[0]?.protocol;
-    if (protocol === 'tcp') return ports;
-    notes.add(`${source}: ${whyIgnored(entry, protocol)}`);
-    return [];
-  };
-  const listed = entries.map((entry) => ({ ports: portsOf(entry), isPrivate: privateSuffix.test(entry) }));
+    if (protocol !== 'tcp') notes.add(`${source}: ${whyIgnored(text, protocol)}`);
+    return protocol === 'tcp';
+  });
   const ports = sortPorts(listed.flatMap((entry) => entry.ports));
   const isPrivate = portMatcher(listed.flatMap((entry) => (entry.isPrivate ? entry.ports : [])));
   if (ports.length > clusterPortsMax) notes.add(`${source}: only the lowest ${clusterPortsMax} ports are used`);
