@@ -137,9 +137,8 @@ function isMajorGc(collection: object): boolean {
 }
 
 /**
- * Adapts the heap mode to the load until the process exits. The timer does not keep the process alive. With 30
- * containers on Node.js 24, low-memory mode reduces memory use from 149 to 91 MB. It stays off until the load is first
- * sampled, because it would slow start-up by 10%.
+ * Adapts the heap mode to the load until the process exits. The timer does not keep the process alive. Low-memory
+ * mode stays off until the load is first sampled, because it would slow start-up by 10%.
  */
 export function startGcTuning(goal: HeapGoal): void {
   const v8 = process.getBuiltinModule('node:v8');
