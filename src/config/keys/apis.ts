@@ -22,7 +22,7 @@ export const httpKeys = {
   'http_config.allowed_origins': list('http.allowedOrigins', {
     convert: (texts, key, conversions) => conversions.origins(key, texts),
     reloadable: true,
-    help: 'The web origins that may call the agent (CORS), and the host names that browsers may use for it. See [CORS](../guides/cors.md).',
+    help: 'The web origins that may call the agent (CORS), and the host names that browsers may use for it. See [CORS](../guides/web-ui.md#browser-access-and-cors).',
   }),
   'http_config.use_cache': bool('http.useCache', {
     default: true,
