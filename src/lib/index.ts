@@ -8,6 +8,7 @@ export { drainReason, isDrainReason, isObsoleteDrain } from './drain-reason.ts';
 export { editDistance } from './edit-distance.ts';
 export { isIssuedInFuture } from './future-certificate.ts';
 export { goQuote } from './go-quote.ts';
+export { needsShell, splitWords } from './shell-words.ts';
 export { Heap } from './collections/heap.ts';
 export { flattenString } from './flatten-string.ts';
 export { invariant, unreachable } from './invariant.ts';

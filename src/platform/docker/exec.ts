@@ -28,6 +28,7 @@ import {
   sleep,
 } from '../../interfaces/index.ts';
 import { BoundedMap, TailBuffer } from '../../lib/index.ts';
+import { shellFreeCommandOf } from './shell-free-command.ts';
 
 /** The environment variable that marks a command and its children. */
 const markerVariable = 'PORTOLAN_EXEC';
@@ -102,6 +103,15 @@ interface StartedExec {
   readonly terminal: Duplex | undefined;
 }
 
+/** What a container offers for running and killing a command. */
+interface ContainerTraits {
+  readonly hasShell: boolean;
+  /** Whether its commands can be killed only through a terminal. */
+  readonly needsTerminal: boolean;
+}
+
+const withShell: ContainerTraits = { hasShell: true, needsTerminal: false };
+
 type Ended = NonNullable<ExecResult['ended']>;
 
 export class DockerExec {
@@ -111,8 +121,7 @@ export class DockerExec {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #procPath: string;
-  /** For each container, whether its commands need a terminal. */
-  readonly #terminals = new BoundedMap<Promise<boolean>>({ entriesMax: cachedContainersMax });
+  readonly #traits = new BoundedMap<Promise<ContainerTraits>>({ entriesMax: cachedContainersMax });
   /** For each container, the commands that could not be killed. */
   readonly #orphans = new BoundedMap<{ readonly mark: string; readonly user: string | undefined }[]>({
     entriesMax: cachedContainersMax,
@@ -140,12 +149,20 @@ export class DockerExec {
    */
   async run(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
     signal?.throwIfAborted();
-    const onTerminal = await this.#needsTerminal(containerId);
+    const { hasShell, needsTerminal: onTerminal } = await this.#traitsOf(containerId);
+    const shellFree = hasShell ? undefined : shellFreeCommandOf(options.argv);
     await this.#killOrphans(containerId);
     const mark = this.#random.uuid();
-    const execId = await this.#create(containerId, options, mark, onTerminal);
+    const execId = await this.#create(
+      containerId,
+      { ...options, argv: shellFree?.argv ?? options.argv },
+      mark,
+      onTerminal,
+    );
     try {
-      return await this.#runCreated({ containerId, execId, mark, onTerminal }, options, signal);
+      const result = await this.#runCreated({ containerId, execId, mark, onTerminal }, options, signal);
+      const hasFailed = result.exitCode !== null && result.exitCode !== 0;
+      return shellFree !== undefined && hasFailed ? { ...result, exitCode: shellFree.failureCode } : result;
     } catch (error) {
       if (!(error instanceof EngineError && error.statusCode === 404)) throw error;
       // A 404 here usually means that the daemon restarted and lost its execs. The error is rethrown without a status
@@ -329,7 +346,7 @@ export class DockerExec {
 
   async #killOrphans(containerId: string): Promise<void> {
     const list = this.#orphans.get(containerId);
-    if (list === undefined || (await this.#needsTerminal(containerId))) return;
+    if (list === undefined || (await this.#traitsOf(containerId)).needsTerminal) return;
     this.#orphans.delete(containerId);
     for (const { mark, user } of list) {
       const failed = await this.#killByShell(containerId, mark, user);
@@ -341,22 +358,22 @@ export class DockerExec {
   }
 
   /**
-   * Whether a command can be killed only through a terminal, because the container has no shell and its processes are
-   * not visible to the agent. If the lookup is denied, for example by a filtering proxy, a shell is assumed.
+   * A command can be killed only through a terminal if the container has no shell and its processes are not visible
+   * to the agent. If the lookup is denied, for example by a filtering proxy, a shell is assumed.
    */
-  #needsTerminal(containerId: string): Promise<boolean> {
-    let known = this.#terminals.get(containerId);
+  #traitsOf(containerId: string): Promise<ContainerTraits> {
+    let known = this.#traits.get(containerId);
     if (known === undefined) {
-      known = this.#detectNeedsTerminal(containerId).catch(() => {
-        this.#terminals.delete(containerId);
-        return false;
+      known = this.#detectTraits(containerId).catch(() => {
+        this.#traits.delete(containerId);
+        return withShell;
       });
-      this.#terminals.set(containerId, known);
+      this.#traits.set(containerId, known);
     }
     return known;
   }
 
-  async #detectNeedsTerminal(containerId: string): Promise<boolean> {
+  async #detectTraits(containerId: string): Promise<ContainerTraits> {
     const path = `/containers/${encodeURIComponent(containerId)}`;
     try {
       await this.#transport.request({
@@ -365,7 +382,7 @@ export class DockerExec {
         query: { path: '/bin/sh' },
         success: [200],
       });
-      return false;
+      return withShell;
     } catch (error) {
       if (!(error instanceof EngineError) || error.statusCode !== 404) throw error;
     }
@@ -375,7 +392,7 @@ export class DockerExec {
       path: `${path}/json`,
       success: [200],
     })) as ContainerInspect;
-    return !this.#isInContainer(inspected.State?.Pid ?? 0, inspected.Id);
+    return { hasShell: false, needsTerminal: !this.#isInContainer(inspected.State?.Pid ?? 0, inspected.Id) };
   }
 
   async #create(
@@ -580,5 +597,6 @@ function outputOf(output: TailBuffer, onTerminal: boolean): Pick<ExecResult, 'ou
   const plain = onTerminal
     ? Buffer.from(Buffer.from(bytes).toString('latin1').replaceAll('\r\n', '\n'), 'latin1')
     : bytes;
-  return { output: plain, outputBytesTotal: output.bytesTotal };
+  // The total must shrink too, because a total above the length of the output means that the output was truncated.
+  return { output: plain, outputBytesTotal: output.bytesTotal - (bytes.length - plain.length) };
 }

@@ -49,7 +49,7 @@ export const checkLabelHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_GRPC=true': 'Queries the port with the gRPC health checking protocol.',
   'SERVICE_CHECK_UDP=true': 'Passes unless the UDP port is reported as closed.',
   'SERVICE_CHECK_DOCKER=cmd, SERVICE_CHECK_EXEC=cmd':
-    'Run a command inside the container. Exit code 0 is passing, 1 is a warning, and any other code is critical.',
+    'Run a command inside the container. Exit code 0 is passing, 1 is a warning, and any other code is critical. `cmd || exit 2` makes every failure critical, and also works in an image without a shell.',
   'SERVICE_CHECK_SCRIPT=cmd':
     "Runs a command on the agent's host or in the agent's container. Requires `enable_script_checks`.",
   'SERVICE_CHECK_CMD=cmd':

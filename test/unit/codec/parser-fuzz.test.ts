@@ -16,7 +16,7 @@ import {
 } from '../../../src/codec/index.ts';
 import { parseTemplate, TemplateError } from '../../../src/registrator/labels/go-template.ts';
 import { parseSelectorTerm, splitSelectorFlag } from '../../../src/registrator/labels/selector.ts';
-import { splitWords } from '../../../src/registrator/labels/shell-words.ts';
+import { splitWords } from '../../../src/lib/shell-words.ts';
 
 const punctuation = [
   '{',

@@ -9,6 +9,7 @@
  */
 import { GoDurationError, parseGoDurationMs } from '../../../codec/index.ts';
 import type { ContainerInspect } from '../../../interfaces/index.ts';
+import { needsShell, splitWords } from '../../../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionFrom,
@@ -18,7 +19,6 @@ import {
 } from '../../../model/index.ts';
 import { hasHealthcheck, shortId } from '../../engine/container-facts.ts';
 import { type EffectiveVariables, isTrue, type Variable } from '../../labels/parse.ts';
-import { needsShell, splitWords } from '../../labels/shell-words.ts';
 import { checksPerServiceMax, commandLengthMax } from '../../per-container-limits.ts';
 import type { Settings } from '../../option-validation.ts';
 import { labelSetting, type Decision } from '../decisions.ts';

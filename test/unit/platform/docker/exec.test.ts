@@ -3,6 +3,7 @@
 import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
+import { programOutput } from '../../../../src/checks/output-limit.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from '../../../../src/platform/docker/exec.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -27,6 +28,8 @@ let inspects: Inspected[];
 /** The outcome of the kill script: either its exit code, or the HTTP status with which the engine refuses to run it. */
 let killer: { exitCode?: number; errorStatus?: number };
 let streams: PassThrough[];
+let hasShell: boolean;
+let commands: string[][];
 
 const frame = (stream: number, text: string): Buffer => {
   const payload = Buffer.from(text);
@@ -41,14 +44,19 @@ beforeEach(() => {
   inspects = [running];
   killer = { exitCode: 0 };
   streams = [];
+  hasShell = true;
+  commands = [];
   let created = 0;
   const kills = new Set<string>();
   const transport: EngineTransport = {
     request: async ({ method, path, body }: EngineRequest) => {
+      if (method === 'HEAD' && !hasShell) throw new EngineError('no such file', 404);
       if (method === 'HEAD') return undefined;
+      if (path === '/containers/web/json') return { Id: 'web', State: { Pid: 7 } };
       if (path.endsWith('/exec')) {
         const { Cmd, Env } = body as { Cmd: string[]; Env: string[] };
-        const isKillCommand = Cmd[0] === '/bin/sh';
+        commands.push(Cmd);
+        const isKillCommand = Cmd.some((word) => word.includes('kill -9'));
         steps.push(isKillCommand ? 'kill' : 'create');
         if (!isKillCommand) expect(Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}$/);
         else if (killer.errorStatus !== undefined) throw new EngineError('is paused', killer.errorStatus);
@@ -146,4 +154,54 @@ test('the output contains stdout and stderr, regardless of chunk boundaries', as
     }),
     { numRuns: 30 },
   );
+});
+
+describe('a container without a shell', () => {
+  beforeEach(() => void (hasShell = false));
+
+  async function run(argv: string[], ExitCode: number, written = '', outputBytesMax = 4096) {
+    inspects = [{ Running: false, ExitCode, Pid: 5 }];
+    const result = exec.run('web', { ...options, argv, outputBytesMax });
+    while (streams.length === 0) await clock.advance(0);
+    streams[0]!.end(written);
+    const { output, outputBytesTotal, exitCode } = await result;
+    return { exitCode, text: programOutput(output, outputBytesTotal) };
+  }
+
+  test('output with line breaks is not reported as truncated', async () => {
+    expect(await run(['probe'], 1, 'refused\r\nagain\r\n')).toEqual({ exitCode: 1, text: 'refused\nagain\n' });
+  });
+
+  test('truncated output is reported as such', async () => {
+    expect((await run(['probe'], 1, 'refused\r\nagain\r\n', 7)).text).toBe('Captured 6 of 15 bytes\n...\nagain\n');
+  });
+
+  test.each([
+    ['redis-cli ping || exit 2', 0, 0, ['redis-cli', 'ping']],
+    ['redis-cli ping || exit 2', 1, 2, ['redis-cli', 'ping']],
+    ['/probe "a || b"||exit 1 ', 7, 1, ['/probe', 'a || b']],
+    ['/probe || exit 256', 1, 0, ['/probe']],
+  ])('%j maps the exit code %i to %i', async (script, code, exitCode, words) => {
+    expect(await run(['/bin/sh', '-c', script], code)).toMatchObject({ exitCode });
+    expect(commands).toEqual([words]);
+  });
+
+  test.each([
+    ['/bin/sh', 'probe | grep ok || exit 2'],
+    ['/bin/sh', 'probe $PORT || exit 2'],
+    ['/bin/sh', 'probe || exit 2; other'],
+    ['/bin/sh', 'probe "a || exit 2'],
+    ['/bin/sh', String.raw`probe \|| exit 2`],
+    ['/bin/sh', '|| exit 2'],
+    ['/busybox/sh', 'probe || exit 2'],
+  ])('%s -c %j is run as it is written', async (shell, script) => {
+    expect(await run([shell, '-c', script], 127)).toMatchObject({ exitCode: 127 });
+    expect(commands).toEqual([[shell, '-c', script]]);
+  });
+
+  test('a shell runs the whole command if there is one', async () => {
+    hasShell = true;
+    await run(['/bin/sh', '-c', 'probe || exit 2'], 2);
+    expect(commands).toEqual([['/bin/sh', '-c', 'probe || exit 2']]);
+  });
 });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { CheckDefinition } from '../../../../../src/model/index.ts';
 import type { ManagedCheck, Mapping, RegistratorOptions } from '../../../../../src/registrator/index.ts';
-import { needsShell, splitWords } from '../../../../../src/registrator/labels/shell-words.ts';
+import { needsShell, splitWords } from '../../../../../src/lib/shell-words.ts';
 import { checkWords } from '../../../../../src/registrator/mapping/checks/checks.ts';
 import { type ContainerSpec, idOf, map } from '../../../../helpers/components/registrator.ts';
 
