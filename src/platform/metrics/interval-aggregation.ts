@@ -176,6 +176,9 @@ class MetricsSink implements Metrics {
     samples: new WeakMap<readonly string[], NameCacheEntry>(),
   };
   readonly #collectors: (() => void)[] = [];
+  /** The last value of each gauge that is set only when it changes, by its dotted name. */
+  readonly #lastingGauges = new Map<string, { readonly name: readonly string[]; readonly value: number }>();
+  #isCollecting = false;
   #current: Interval;
   #complete: Interval | undefined;
   #timer: Timer | undefined;
@@ -213,22 +216,31 @@ class MetricsSink implements Metrics {
     for (const exporter of this.#exporters) exporter.count(known.full, value, labels);
   }
 
-  gauge(name: readonly string[], value: number, labels = noLabels): void {
+  gauge(name: readonly string[], value: number, labels = noLabels, options?: { readonly expires: boolean }): void {
+    const dotted = this.#fullName(name, true).join('.');
+    if (!this.#passes(dotted)) return;
+    const isLasting = labels.length === 0 && options?.expires !== true && !this.#isCollecting;
+    if (isLasting) this.#lastingGauges.set(dotted, { name, value });
+    if (!this.#recordGauge(name, value, labels)) this.#drop();
+  }
+
+  /** Returns whether the current interval had room for the series. */
+  #recordGauge(name: readonly string[], value: number, labels: MetricLabels): boolean {
     const full = this.#fullName(name, true);
     const dotted = full.join('.');
-    if (!this.#passes(dotted)) return;
     const key = seriesKey(dotted, labels);
     const gauge = this.#current.gauges.get(key);
     if (gauge) gauge.value = value;
     else if (this.#hasRoom()) this.#current.gauges.set(key, { name: dotted, labels, value });
-    else this.#drop();
     for (const exporter of this.#exporters) exporter.gauge(full, value, labels);
     // Prometheus also gets the gauge without the host name, because alert rules and dashboards need a name that is the
     // same on all hosts. Prometheus adds the host as a label.
     if (this.#hostName !== null) this.#prometheus?.gauge(this.#fullName(name, false), value, labels);
+    return this.#current.gauges.has(key);
   }
 
   resetGauge(name: readonly string[]): void {
+    this.#lastingGauges.delete(this.#fullName(name, true).join('.'));
     for (const hasHostName of [true, false]) this.#prometheus?.remove(this.#fullName(name, hasHostName));
   }
 
@@ -278,7 +290,7 @@ class MetricsSink implements Metrics {
 
   prometheus(): string | null {
     if (this.#prometheus === undefined) return null;
-    for (const collect of this.#collectors) collect();
+    this.#refreshGauges();
     return this.#prometheus.text() + this.#prometheusProcess();
   }
 
@@ -342,10 +354,21 @@ class MetricsSink implements Metrics {
     return { number, startMs, gauges: new Map(), counters: new Map(), samples: new Map() };
   }
 
+  /** Repeats the lasting gauges, and runs the collectors. A collector repeats its own gauges, so they are not stored. */
+  #refreshGauges(collectMore?: (metrics: Metrics) => void): void {
+    this.#isCollecting = true;
+    try {
+      for (const { name, value } of this.#lastingGauges.values()) this.#recordGauge(name, value, noLabels);
+      for (const collect of this.#collectors) collect();
+      collectMore?.(this);
+    } finally {
+      this.#isCollecting = false;
+    }
+  }
+
   #runCollector(): void {
     try {
-      for (const collect of this.#collectors) collect();
-      this.#collect?.(this);
+      this.#refreshGauges(this.#collect);
     } catch (error) {
       this.#logger?.warn('Failed to collect runtime metrics', { error });
     }

@@ -168,8 +168,9 @@ export class Autopilot {
       [...this.#health].every(([id, { Healthy }]) => before.get(id)?.Healthy === Healthy);
     if (!isSame) this.#healthPauseMs = this.#deps.healthIntervalMs;
     const { Healthy, FailureTolerance } = this.health;
-    metrics.gauge(healthyGauge, Healthy ? 1 : 0);
-    metrics.gauge(toleranceGauge, FailureTolerance);
+    // A former leader must not keep reporting its last poll.
+    metrics.gauge(healthyGauge, Healthy ? 1 : 0, [], { expires: true });
+    metrics.gauge(toleranceGauge, FailureTolerance, [], { expires: true });
   }
 
   #healthOf({ ID, Address, Suffrage }: RaftServer, stats: ServerStats | undefined): ServerHealth {

@@ -58,6 +58,7 @@ export class SessionTimers {
     this.#unsubscribe = undefined;
     for (const timer of this.#timers.values()) timer.cancel();
     this.#timers.clear();
+    this.#updateGauge();
   }
 
   /** Restarts the session's timer. */

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import type { MetricsSnapshot } from '../../../../src/http/agent-api.ts';
-import { prometheusHelp } from '../../../../src/platform/metrics/metric-help.ts';
+import { metricHelp, prometheusHelp } from '../../../../src/platform/metrics/metric-help.ts';
 import { prometheusName } from '../../../../src/platform/metrics/prometheus.ts';
 import { startRuntimeMetrics } from '../../../../src/platform/metrics/runtime.ts';
 import {
@@ -268,12 +268,42 @@ describe('Prometheus text', () => {
   test('a series expires after the retention time, and series with the same name but other labels remain', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['q'], 1, [{ name: 'service', value: 'gone' }]);
-    metrics.gauge(['g'], 1);
+    metrics.gauge(['g'], 1, [{ name: 'service', value: 'gone' }]);
+    metrics.gauge(['h'], 1, [], { expires: true });
     clock.advanceSync(60_000);
     metrics.count(['q'], 1, [{ name: 'service', value: 'here' }]);
     expect(prometheus()).toContain('service="gone"');
     clock.advanceSync(1);
     expect(prometheus()).toBe('# HELP consul_q consul_q\n# TYPE consul_q counter\nconsul_q{service="here"} 1\n');
+  });
+
+  // The gauges of Autopilot end when the leadership does. Its own test covers them.
+  const gaugesWithoutLabels = Object.values(metricHelp)
+    .flatMap((section) => Object.entries(section))
+    .flatMap(([name, { type, labels }]) =>
+      type === 'gauge' && labels.length === 0 && !name.startsWith('autopilot.') ? name : [],
+    );
+
+  test.each(gaugesWithoutLabels)('the gauge %s keeps its last value beyond the retention time', (name) => {
+    const { clock, metrics, prometheus, snapshot } = open({ prometheusRetentionMs: 1000, hostName: 'box' });
+    metrics.gauge(name.split('.'), 0);
+    metrics.gauge(name.split('.'), 1);
+    clock.advanceSync(65_000);
+    for (const prefix of ['consul', 'consul_box'])
+      expect(prometheus()).toContain(`\n${prometheusName([prefix, name])} 1\n`);
+    expect(snapshot().Gauges).toEqual([{ Name: `consul.box.${name}`, Value: 1, Labels: {} }]);
+  });
+
+  test('a gauge ends if its collector no longer sets it, or if it is reset', () => {
+    const { clock, metrics, prometheus, addCollector, resetGauge } = open({ prometheusRetentionMs: 1000 });
+    let isSet = true;
+    addCollector(() => void (isSet && metrics.gauge(['collected'], 1)));
+    metrics.gauge(['reset'], 1);
+    expect(prometheus()).toContain('consul_collected 1');
+    isSet = false;
+    resetGauge(['reset']);
+    clock.advanceSync(1001);
+    expect(prometheus()).toBe('');
   });
 
   test('a gauge that is reset loses its series with and without the host name, and they make room for others', () => {

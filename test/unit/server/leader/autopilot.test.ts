@@ -1,5 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { Metrics } from '../../../../src/interfaces/index.ts';
 import { autopilotDefaults, memberStatus, type ServerStats } from '../../../../src/model/index.ts';
+import { createMetrics } from '../../../../src/platform/metrics/interval-aggregation.ts';
 import { suffrage } from '../../../../src/raft/index.ts';
 import type { Consensus } from '../../../../src/server/index.ts';
 import { LanServers } from '../../../../src/server/lan-servers.ts';
@@ -22,7 +24,7 @@ let fetchStats: (name: string) => Promise<ServerStats>;
 let responding: Set<string>;
 let actions: string[];
 let autopilot: Autopilot;
-let createAutopilot: (healthIntervalMs: number, awaitsReplacements?: boolean) => Autopilot;
+let createAutopilot: (healthIntervalMs: number, awaitsReplacements?: boolean, metrics?: Metrics) => Autopilot;
 
 const healthyStats: ServerStats = { LastContact: '12.5ms', LastTerm: 3, LastIndex: 1000 };
 
@@ -56,14 +58,14 @@ beforeEach(() => {
       servers = servers.filter(({ ID }) => ID !== id);
     },
   } as unknown as Consensus;
-  createAutopilot = (healthIntervalMs, awaitsReplacements = false) =>
+  createAutopilot = (healthIntervalMs, awaitsReplacements = false, metrics = silentMetrics) =>
     new Autopilot({
       store,
       log,
       lan,
       clock,
       logger: silentLogger,
-      metrics: silentMetrics,
+      metrics,
       healthIntervalMs,
       awaitsReplacements,
       statusOf: (id, address) => (responding.has(id) ? 'running' : statusFromGossip(lan)(id, address)),
@@ -97,6 +99,21 @@ async function healthOf(number: number) {
 }
 
 describe('health', () => {
+  test('a former leader stops reporting the gauges', async () => {
+    const { metrics, prometheus, stop } = createMetrics({ clock, hostName: null, prometheusRetentionMs: 60_000 });
+    const leader = createAutopilot(healthIntervalMs, false, metrics);
+    leader.start();
+    await clock.advance(120_000);
+    expect(prometheus()!.match(/^consul.*/gm)).toEqual([
+      'consul_autopilot_failure_tolerance 1',
+      'consul_autopilot_healthy 1',
+    ]);
+    leader.stop();
+    await clock.advance(60_001);
+    expect(prometheus()).toBe('');
+    stop();
+  });
+
   test('server health is reported for all servers', async () => {
     expect(autopilot.health).toEqual({ Healthy: false, FailureTolerance: 0, Servers: [] });
     expect(await healthOf(1)).toEqual({
