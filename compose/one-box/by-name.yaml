@@ -8,6 +8,8 @@
 #
 #   DOCKER_GATEWAY      the address of the bridge docker0, if it is not 172.17.0.1
 #   DOCKER_SOCKET_DIR   the directory of docker.sock, if it is not /var/run
+#
+# The agent uses the host's network, so a host can run only one copy of this file, and no other agent on port 8500.
 name: demo
 
 services:

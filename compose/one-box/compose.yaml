@@ -9,11 +9,18 @@
 # .env contains the group ID of the Docker socket. The agent does not run as root, and this group is its only privilege.
 # Access to the socket is equivalent to root access on the host. The agent uses the socket to list and inspect
 # containers and to run checks.
+#
+# A second copy needs its own project name, /24 subnet and API port. It registers only its own containers. Set these
+# variables in its shell, or in the .env of its own checkout:
+#
+#   export COMPOSE_PROJECT_NAME=one-box-2 EXAMPLE_SUBNET=172.30.95 EXAMPLE_PORT=8510
 services:
   portolan:
     build: ../..
     image: portolan
     hostname: one-box # This is the node name and the first part of every service ID.
+    labels:
+      further-copy: ${EXAMPLE_SUBNET:+true}
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
@@ -22,10 +29,14 @@ services:
       DOCKER_HOST: unix:///host/run/docker.sock
       # `internal` registers the containers' own addresses and ports. All clients are on the same network, so the
       # services publish no ports and cannot conflict with other programs on the host.
+      # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
       PORTOLAN_BIND_INTERFACE: eth0
       PORTOLAN_LOCAL_CONFIG: |
-        registrator { internal = true }
+        registrator {
+          internal       = true
+          label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
+        }
         recursors = ["127.0.0.11"]
     command: [agent, -dev, -client, 0.0.0.0, -dns-port, "53", -log-level, info]
     healthcheck: { interval: 2s } # The services wait for the agent, so they are registered as soon as they start.
@@ -35,14 +46,15 @@ services:
       - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - data:/portolan/data
     ports:
-      - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
+      - "127.0.0.1:${EXAMPLE_PORT:-8500}:8500" # The API allows unauthenticated writes, so it is on loopback only.
     networks:
       box:
-        ipv4_address: 172.30.85.2 # The address is fixed because `dns:` below does not accept names.
+        ipv4_address: ${EXAMPLE_SUBNET:-172.30.85}.2 # The address is fixed because `dns:` below does not accept names.
 
   shop: # The agent checks this service by running a command inside its container.
     build: shop
     labels:
+      further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: shop
       SERVICE_TAGS: demo,web
       # Exit code 1 would only be a warning, and DNS responses still include instances with a warning.
@@ -50,23 +62,24 @@ services:
       SERVICE_CHECK_INTERVAL: 2s
       SERVICE_CHECK_TIMEOUT: 10s
     depends_on: &registered { portolan: { condition: service_healthy } }
-    dns: 172.30.85.2
+    dns: ${EXAMPLE_SUBNET:-172.30.85}.2
     networks: [box]
 
   stock: # The image has a HEALTHCHECK, which the agent mirrors as a check.
     build: stock
     labels:
+      further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: stock
     depends_on: *registered
-    dns: 172.30.85.2
+    dns: ${EXAMPLE_SUBNET:-172.30.85}.2
     networks: [box]
 
 networks:
   box:
     ipam:
       config:
-        - subnet: 172.30.85.0/24
-          ip_range: 172.30.85.128/25 # Other containers use this range, so they cannot take the agent's address.
+        - subnet: ${EXAMPLE_SUBNET:-172.30.85}.0/24
+          ip_range: ${EXAMPLE_SUBNET:-172.30.85}.128/25 # Other containers use this range, so they cannot take the agent's address.
 
 volumes:
   data:

@@ -7,6 +7,11 @@
 #
 # Traefik reads the catalog and needs no Docker socket. To serve containers on other hosts too, run an agent with the
 # same `registrator` block on each host and join the agents into a cluster (docs/guides/cluster.md).
+#
+# A second copy needs its own project name and ports. It registers only its own containers. Set these variables in its
+# shell, or in the .env of its own checkout:
+#
+#   export COMPOSE_PROJECT_NAME=traefik-2 EXAMPLE_PORT=8510 EXAMPLE_WEB_PORT=8090 EXAMPLE_INTRANET_PORT=8091
 services:
   portolan:
     build: ../..
@@ -21,11 +26,13 @@ services:
       # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
       # `name_from` keeps applications apart that use the same image. This one is registered as `traefik-shop`.
       # `default_check` removes an instance from Traefik when nothing listens on its port.
+      # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           tags_from_labels = ["traefik."]
           name_from        = "compose-project"
           default_check    = "tcp"
+          label_selector   = "${EXAMPLE_WEB_PORT:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_WEB_PORT:-true}"
         }
     command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
     healthcheck: { interval: 2s }
@@ -35,7 +42,7 @@ services:
       - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - data:/portolan/data
     ports:
-      - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
+      - "127.0.0.1:${EXAMPLE_PORT:-8500}:8500" # The API allows unauthenticated writes, so it is on loopback only.
 
   proxy:
     image: traefik:v3
@@ -48,7 +55,7 @@ services:
       - --global.checknewversion=false
     labels:
       SERVICE_IGNORE: "true"
-    ports: ["8080:80", "127.0.0.1:8081:81"]
+    ports: ["${EXAMPLE_WEB_PORT:-8080}:80", "127.0.0.1:${EXAMPLE_INTRANET_PORT:-8081}:81"]
     depends_on: &registered { portolan: { condition: service_healthy } }
 
   shop:
@@ -60,6 +67,7 @@ services:
     deploy: { replicas: 2 }
     ports: ["80"] # Docker chooses a free host port for each replica.
     labels:
+      further-copy: ${EXAMPLE_WEB_PORT:+true}
       traefik.enable: "true"
       traefik.http.routers.shop.rule: Host(`shop.test`)
       traefik.http.routers.shop.entrypoints: web,intranet
