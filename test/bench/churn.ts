@@ -23,6 +23,8 @@ const parallel = 4;
  * would exceed it.
  */
 const heapSlopeMax = 500;
+/** The heap spaces that hold retained data. Compiled code is in others, and grows while V8 optimizes functions. */
+const dataSpaces = ['old_space', 'large_object_space'];
 /** The time for the runtime to release pages after the forced collection (ms). */
 const settleMs = 2_000;
 /** The timeout of one registration (ms). */
@@ -36,7 +38,7 @@ interface Sample {
 
 export async function measureChurn(context: Context): Promise<Section> {
   const total = context.quick ? quickContainers : containers;
-  const heap = new HeapProbe(join(context.root, '.cache', 'bench'));
+  const heap = new HeapProbe(join(context.root, '.cache', 'bench'), dataSpaces);
   const found = await withEngine(context, ['--userland-proxy=false'], async ({ api, startAgent }) => {
     const agent = await startAgent(undefined, heap.env);
     const points: Sample[] = [];
@@ -57,7 +59,7 @@ export async function measureChurn(context: Context): Promise<Section> {
   const residentSlope = slope(half.map((point) => ({ x: point.cycles, y: point.residentBytes })));
   return {
     title: `Memory after starting and removing ${total} containers`,
-    method: `The benchmark starts and removes ${parallel} new containers at a time. It measures memory after a forced garbage collection, while no container runs. The growth is the slope of the second half.`,
+    method: `The benchmark starts and removes ${parallel} new containers at a time. It measures memory after a forced garbage collection, while no container runs. The heap is V8's old and large-object spaces, which hold retained data but no compiled code. The growth is the slope of the second half.`,
     columns: ['After', 'Heap (MB)', 'Resident (MB)'],
     rows: [
       ...found.map(({ cycles, heapBytes, residentBytes }) => ({

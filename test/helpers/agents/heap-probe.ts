@@ -11,7 +11,8 @@ export class HeapProbe {
   readonly env: Readonly<Record<string, string>>;
   readonly #result: string;
 
-  constructor(folder: string) {
+  /** @param spaces the V8 heap spaces that are measured. By default, all are. */
+  constructor(folder: string, spaces?: readonly string[]) {
     const script = join(folder, 'collect-on-signal.cjs');
     this.#result = join(folder, 'heap-after-collection');
     this.env = { NODE_OPTIONS: `--expose-gc --require=${script}` };
@@ -21,13 +22,16 @@ export class HeapProbe {
       `process.on('SIGUSR2', () => {
   globalThis.gc();
   globalThis.gc();
-  require('node:fs').writeFileSync(${JSON.stringify(this.#result)}, String(process.memoryUsage().heapUsed));
+  const names = ${JSON.stringify(spaces ?? null)};
+  const spaces = require('node:v8').getHeapSpaceStatistics().filter((space) => names?.includes(space.space_name) ?? true);
+  const bytes = spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  require('node:fs').writeFileSync(${JSON.stringify(this.#result)}, String(bytes));
 });
 `,
     );
   }
 
-  /** Returns the used heap in bytes. */
+  /** Returns the used bytes of the measured spaces. */
   measure(agent: { signal(signal: NodeJS.Signals): void }): Promise<number> {
     rmSync(this.#result, { force: true });
     agent.signal('SIGUSR2');
