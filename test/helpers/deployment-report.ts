@@ -12,6 +12,8 @@ export interface SampleContainer {
   image?: string;
   status?: string;
   exitCode?: number;
+  /** The status of its `HEALTHCHECK`. */
+  health?: string | undefined;
   restartCount?: number;
   /** The time of its creation and start, in seconds. */
   at?: number;
@@ -26,7 +28,7 @@ export interface SampleContainer {
   files?: readonly string[];
   imageId?: string;
   /** The state of its service. Without it, the container is not registered. */
-  check?: 'passing' | 'critical' | 'drained' | 'maintenance' | undefined;
+  check?: 'passing' | 'warning' | 'critical' | 'drained' | 'maintenance' | undefined;
   /** Whether Compose would recreate it. */
   isOutdated?: boolean;
 }
@@ -45,7 +47,12 @@ export function inspectedLine(container: SampleContainer): string {
     worker: container.mayBeWorker ? 'true' : '',
     created: time,
     restartCount: container.restartCount ?? 0,
-    state: { Status: status, ExitCode: container.exitCode ?? 0, StartedAt: time },
+    state: {
+      Status: status,
+      ExitCode: container.exitCode ?? 0,
+      StartedAt: time,
+      Health: container.health && { Status: container.health },
+    },
     ports: container.port === undefined ? {} : { '80/tcp': [{ HostPort: String(container.port) }] },
     dns: container.dns === undefined ? null : [container.dns],
     mounts: [

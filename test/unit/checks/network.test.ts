@@ -172,6 +172,40 @@ describe('an HTTP check', () => {
     });
   });
 
+  test.each([
+    [301, 'POST', 'GET '],
+    [302, 'PUT', 'GET '],
+    [303, 'POST', 'GET '],
+    [307, 'POST', 'POST x'],
+    [308, 'PUT', 'PUT x'],
+    [302, 'HEAD', 'HEAD '],
+    [300, 'POST', undefined],
+    [304, 'POST', undefined],
+  ])('after status %i, an HTTP check with the method %s sends %j', async (code, method, next) => {
+    const { port, seen } = await serve(({ url }, response) =>
+      response.writeHead(url === '/new?a=b' ? 200 : code, { Location: '/new?a=b' }).end(),
+    );
+    const { status } = await once(http(`http://127.0.0.1:${port}/`, { method, body: 'x' }));
+    expect(seen.map((each) => `${each.method} ${each.body}`)[1]).toBe(next);
+    expect(status).toBe(next === undefined ? 'critical' : 'passing');
+  });
+
+  test('an HTTP check sends its credentials and Host header only to the first host', async () => {
+    const other = await serve((_request, response) => response.end());
+    const { port, seen } = await serve(({ url }, response) =>
+      response.writeHead(302, { Location: url === '/' ? '/next' : `http://127.0.0.1:${other.port}/` }).end(),
+    );
+    const header = { Authorization: ['a'], Cookie: ['b'], 'WWW-Authenticate': ['c'], Host: ['shop.test'] };
+    await once(http(`http://127.0.0.1:${port}/`, { header }));
+    const sent = [seen[1]!, other.seen[0]!].map(({ headers }) =>
+      Object.keys(header).map((name) => headers[name.toLowerCase()]),
+    );
+    expect(sent).toEqual([
+      ['a', 'b', 'c', 'shop.test'],
+      [undefined, undefined, undefined, `127.0.0.1:${other.port}`],
+    ]);
+  });
+
   test('an HTTP check does not send the Authorization header after a redirect to another host', async () => {
     const other = await serve((_request, response) => response.end());
     const { port } = await serve((_request, response) => {

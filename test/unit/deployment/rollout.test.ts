@@ -89,3 +89,39 @@ test('an unchanged service with a bind mount is replaced by a rollout, but not b
   expect(plan({ ...sample, rollout: 'web' }).actions).toEqual(['web a replace without downtime']);
   expect(plan(sample).actions).toEqual(['web a unchanged']);
 });
+
+describe('a rollout without hosts', () => {
+  const hostsOf = (sample: Sample) =>
+    plan({ ...sample, rollout: 'web' })
+      .rows.map(([, host]) => host)
+      .sort();
+  const exited = (exitCode: number) => ({ ...web, status: 'exited', exitCode });
+
+  test.each([0, 137, 143])('does not start a copy that was stopped with the exit code %i', (exitCode) => {
+    const sample = { services: { web: called }, running: { a: [web], b: [exited(exitCode)] } };
+    expect(hostsOf(sample)).toEqual(['a']);
+    expect(plan({ ...sample, rollout: 'web' }).warning).toContain('web is stopped on b');
+  });
+
+  test.each([
+    ['has crashed', [exited(1)], ['a', 'b']],
+    ['is in a restart loop', [{ ...web, status: 'restarting' }], ['a', 'b']],
+    ['was only created', [{ ...web, status: 'created' }], ['a', 'b']],
+    ['an interrupted rollout has left', [exited(0), { ...exited(0), name: 'shop-web-2' }], ['a', 'b']],
+    ['is dead', [{ ...web, status: 'dead' }], ['a']],
+    ['is a one-off container', [{ ...web, isOneOff: true }], ['a']],
+    ['belongs to another project', [{ ...web, project: 'site' }], ['a']],
+  ])('decides about a copy that %s', (_, b, hosts) => {
+    expect(hostsOf({ services: { web: called }, running: { a: [web], b } })).toEqual(hosts);
+  });
+
+  test('does not start a crashed copy that has data', () => {
+    const mounts = db.mounts!;
+    const running = { a: [{ ...web, mounts }], b: [{ ...exited(1), mounts }] };
+    expect(hostsOf({ services: { web: database }, running })).toEqual(['a']);
+  });
+
+  test('starts all copies if all are stopped', () => {
+    expect(hostsOf({ services: { web: called }, running: { a: [exited(0)], b: [exited(137)] } })).toEqual(['a', 'b']);
+  });
+});

@@ -1,7 +1,7 @@
 // Tests the probe of `doctor NAME`, and the container in which it runs.
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { nodeSystem, probeCall, type ProbeRequest } from '../../../../src/cli/diagnosis/index.ts';
 import { losesLargePackets } from '../../../../src/cli/diagnosis/probe/packet-size.ts';
 import { probeInContainer } from '../../../../src/cli/diagnosis/probe/probe-container.ts';
@@ -49,6 +49,67 @@ describe('the call', () => {
     ['10.0.0.9 db-1 # db', false],
   ])('finds the name in the hosts file %j: %s', async (text, isInHostsFile) => {
     expect(await probe({ readFile: async () => text })).toMatchObject({ isInHostsFile });
+  });
+
+  test.each([
+    ['nameserver 127.0.0.11\nnameserver 10.0.0.53', { usesDockerResolver: true, isResolvConfDenied: false }],
+    ['nameserver 10.0.0.53\nnameserver 127.0.0.11', { usesDockerResolver: false }],
+    [undefined, { usesDockerResolver: false, isResolvConfDenied: true, resolvers: [] }],
+  ])('reads the resolver settings %j', async (text, expected) => {
+    expect(await probe({ readFile: async () => text })).toMatchObject(expected);
+  });
+
+  test.each<[Connection, number]>([
+    ['connected', 1],
+    ['closed', 1],
+    ['refused', 3],
+    ['timed out', 3],
+  ])('tries a connection with the result "%s" %i times', async (result, times) => {
+    const connect = vi.fn<ProbeSystem['connect']>(async (endpoint) => ({ ...endpoint, result }));
+    await probe({ resolve: inTurn(found), connect });
+    expect(connect).toHaveBeenCalledTimes(times);
+  });
+
+  test('dials at most eight addresses, and tests the paths to at most eight hosts', async () => {
+    const addresses = Array.from({ length: 9 }, (_, at) => `10.0.0.${at + 1}`);
+    const system = emptySystem({ resolve: inTurn({ addresses }), isDatagramRefused: async (_, bytes) => bytes === 1 });
+    const { attempts, hostsWithoutLargePackets } = await probeCall(system, { ...request, hosts: addresses });
+    expect(attempts.map(({ host }) => host)).toEqual(addresses.slice(0, 8));
+    expect(hostsWithoutLargePackets).toEqual(addresses.slice(0, 8));
+  });
+
+  test.each([
+    ['has addresses', found, [80], ['10.0.0.9']],
+    ['gives no destination', found, [], ['10.0.0.7']],
+    ['does not resolve', failed, [80], []],
+  ])('selects the destinations if the name %s', async (_, lookup, ports, hosts) => {
+    const targets = [{ host: '10.0.0.7', port: 81 }];
+    const { attempts } = await probeCall(emptySystem({ resolve: inTurn(lookup) }), { ...request, ports, targets });
+    expect(attempts.map(({ host }) => host)).toEqual(hosts);
+  });
+
+  const silent: Lookup = { addresses: [], error: 'no response' };
+  test.each([
+    ['neither query', [silent, silent], { isAgentSilent: true, isKnownToAgent: false }],
+    ['only the query for its own name', [silent, found], { isAgentSilent: false, isKnownToAgent: false }],
+    ['both queries', [found, found], { isAgentSilent: false, isKnownToAgent: true, lookup: failed }],
+  ])('reports an agent that is not the resolver and responds to %s', async (_, replies, expected) => {
+    expect(await probe({ resolve: inTurn(failed, failed, failed, found), query: inTurn(...replies) })).toMatchObject(
+      expected,
+    );
+  });
+
+  test.each<[Connection, string[]]>([
+    ['connected', []],
+    ['refused', ['good']],
+  ])('if one of two ports has the result "%s", recommends %j', async (result, usableNames) => {
+    const system = emptySystem({
+      resolve: inTurn(found),
+      connect: async (endpoint) => ({ ...endpoint, result: endpoint.port === 80 ? 'connected' : result }),
+      query: async (name) => (name === 'good' ? found : failed),
+    });
+    const outcome = await probeCall(system, { ...request, ports: [80, 81], alternatives: ['bad', 'good'] });
+    expect(outcome).toMatchObject({ usableNames, isAgentSilent: false, isKnownToAgent: false });
   });
 
   test('repeats a failed lookup and a failed connection', async () => {
@@ -124,6 +185,13 @@ describe("the probe's container", () => {
 
   test('runs again if the caller has restarted meanwhile', async () => {
     expect(await helpersFor('running', (state) => (state.StartedAt = 'later'))).toMatchObject([joined, copied]);
+  });
+
+  test('runs again if the caller has entered a restart loop meanwhile', async () => {
+    expect(await helpersFor('running', (state) => Object.assign(state, { Restarting: true }))).toMatchObject([
+      joined,
+      copied,
+    ]);
   });
 
   test('runs again if it could not join a caller that has just exited', async () => {
