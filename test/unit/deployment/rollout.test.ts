@@ -93,7 +93,7 @@ test('an unchanged service with a bind mount is replaced by a rollout, but not b
 describe('a rollout without hosts', () => {
   const hostsOf = (sample: Sample) =>
     plan({ ...sample, rollout: 'web' })
-      .rows.map(([, host]) => host)
+      .rows.map(([, host]) => host!)
       .sort();
   const exited = (exitCode: number) => ({ ...web, status: 'exited', exitCode });
 
