@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154,SC2034
 # The commands `deploy`, `rollout`, `remove` and `config` of cluster.sh, which sources this file.
-# docs/guides/deployments.md describes them.
+# docs/reference/deployments.md describes them.
 #
 # The script reports the resolved Compose file and the state of the hosts to `portolan deployment-plan`, which makes all
 # decisions (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the

@@ -109,7 +109,9 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     [a, b, c] = cluster.hosts;
     for (const [, text = '', project = ''] of guide.matchAll(/^```yaml\n(name: (\w+)\n[^]*?)^```$/gm)) {
       const common = { image: 'busybox', volumes, stop_signal: 'SIGKILL', restart: 'unless-stopped' };
-      const services = Object.entries(overrides[project]!).map(([name, own]) => [name, { ...common, ...own }]);
+      // cluster.sh would derive the resolver. The project shop gets it from the guide's settings below.
+      const defaults = project === 'shop' ? common : { ...common, dns: '172.17.0.1' };
+      const services = Object.entries(overrides[project]!).map(([name, own]) => [name, { ...defaults, ...own }]);
       writeFileSync(join(cluster.directory, `${project}.yaml`), text);
       writeFileSync(
         join(cluster.directory, `${project}.override.yaml`),
