@@ -1,0 +1,66 @@
+// Checks that the planner of `cluster.sh deploy` accepts the manual's Compose files as they are printed.
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { exposing, planDerived } from '../deployment/derived-sample.ts';
+
+interface PrintedService {
+  readonly command?: string | readonly string[];
+  readonly healthcheck?: { readonly test: string | readonly string[] };
+  readonly volumes?: readonly string[];
+}
+
+interface PrintedFile {
+  readonly name: string;
+  readonly 'x-portolan': unknown;
+  readonly services: Readonly<Record<string, PrintedService>>;
+  readonly volumes?: object;
+}
+
+/** Returns a page's complete Compose files, with the sample's hosts a, b and c in place of their addresses. */
+function filesOf(page: string): PrintedFile[] {
+  const text = readFileSync(resolve(import.meta.dirname, '../../..', page), 'utf8')
+    .replaceAll('10.0.0.11', 'a')
+    .replaceAll('10.0.0.12', 'b')
+    .replaceAll('10.0.0.13', 'c');
+  return [...text.matchAll(/^```yaml\n(name: [^]*?)^```$/gm)].map(
+    ([, code = '']) => parse(code, { merge: true }) as PrintedFile,
+  );
+}
+
+/** Expands the short forms as `docker compose config` does, and selects the sample's image. */
+function resolved({ command, healthcheck, volumes = [], ...others }: PrintedService): object {
+  const mounts = volumes.map((each) => each.split(':')).map(([source, target]) => ({ type: 'volume', source, target }));
+  return {
+    ...others,
+    image: 'app:2',
+    command: typeof command === 'string' ? command.split(' ') : command,
+    healthcheck: typeof healthcheck?.test === 'string' ? { test: ['CMD-SHELL', healthcheck.test] } : healthcheck,
+    volumes: mounts,
+  };
+}
+
+const examples = [
+  { page: 'README.md', name: 'shop', containers: 3 },
+  { page: 'docs/guides/split-compose.md', name: 'shop', containers: 5 },
+  { page: 'docs/guides/split-compose.md', name: 'etcd', containers: 3 },
+  { page: 'docs/guides/split-compose.md', name: 'cache', containers: 5 },
+];
+
+test.each(examples)('the planner accepts the project $name of $page', ({ page, name, containers }) => {
+  const file = filesOf(page).find((each) => each.name === name)!;
+  const services = Object.entries(file.services).map(([key, service]) => [key, resolved(service)]);
+  const volumes = Object.keys(file.volumes ?? {}).map((key) => [key, { name: `${name}_${key}` }]);
+  const { refusal, rows } = planDerived(
+    {
+      services: Object.fromEntries(services),
+      topLevel: { name, volumes: Object.fromEntries(volumes) },
+      imageConfig: exposing('80/tcp', '4222/tcp', '5432/tcp', '6379/tcp'),
+    },
+    file['x-portolan'],
+  );
+  expect(refusal).toBe('');
+  expect(rows).toHaveLength(containers);
+  expect(new Set(rows.map(([, host]) => host))).toEqual(new Set(['a', 'b', 'c']));
+});
