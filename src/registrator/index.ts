@@ -27,6 +27,7 @@ export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
 export { leftoverContainer, ownershipOf, parseDefaultId } from './reconcile/ownership-metadata.ts';
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
 export type { HostPorts } from './reconcile/port-translations.ts';
+export { EngineGauges } from './reconcile/engine-gauges.ts';
 export { createRegistrator } from './reconcile/reconciler.ts';
 export type { Registrator, RegistratorDeps, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';

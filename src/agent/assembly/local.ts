@@ -7,6 +7,7 @@ import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
 import {
   createRegistrator,
+  EngineGauges,
   type HostPorts,
   ownershipOf,
   type RegistrationBackend,
@@ -222,6 +223,7 @@ function createRegistrators(
     hostAddress: () => hostAddress.current.ipv4,
   });
   const clusterPortAccess = clusterPortAccessOf(settings.config);
+  const gauges = new EngineGauges(metrics);
   const registrators: Registrator[] = [];
   for (const [index, engine] of engines.entries()) {
     const problem = new DockerConnectionProblem(
@@ -242,7 +244,7 @@ function createRegistrators(
       clock,
       random,
       logger: logger.named('registrator'),
-      metrics,
+      metrics: gauges.add(),
       onEngineEvent: (event) => {
         timeline.recordEngineEvent(event);
         exits.record(event);

@@ -59,7 +59,7 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     ),
   },
   'Containers and health checks': {
-    'registrator.engine_up': gauge('', '1 if the Docker daemon is reachable, otherwise 0.'),
+    'registrator.engine_up': gauge('', '1 if every configured Docker daemon is reachable, otherwise 0.'),
     'registrator.backend_up': gauge('', '1 if the agent that receives the registrations is reachable, otherwise 0.'),
     'registrator.containers': gauge('containers', 'Number of containers that the registrator tracks.'),
     'registrator.event': counter('events', 'Container events received from the Docker daemon.', 'action'),
