@@ -35,6 +35,8 @@ export interface DoctorSettings {
   };
   /** The agent that has responded, with the URL of its API. `self` is undefined if it has not described itself. */
   readonly agent?: { readonly endpoint: string; readonly self: RunningAgent | undefined };
+  /** Whether the agent itself reports that it cannot reach Docker, so that a warning would repeat its problem. */
+  readonly hasDockerProblem?: boolean;
   readonly metadata: 'auto' | 'always' | 'never';
   /** The member addresses that the local agent reports. Omitted if no local agent responds. */
   readonly pool?: { readonly agent: string; readonly members: readonly string[] };
@@ -139,7 +141,7 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
       ...advertise.warnings.filter(({ forOthers }) => !forOthers || mayHaveOtherHosts),
       ...(advertise.error === null ? [] : [{ text: advertise.error, fix: 'set -advertise, or -bind to one address' }]),
       ...(isTaskSidecar ? await taskWarnings(deps) : usesHostAddress ? missingWarnings(hostAddress) : []),
-      ...(agent?.self?.usesDocker === false ? [] : engineWarnings(facts)),
+      ...(agent?.self?.usesDocker === false || settings.hasDockerProblem === true ? [] : engineWarnings(facts)),
       // A running agent has already bound its ports.
       ...(agent === undefined ? dnsWarnings(dns.nameservers, network) : []),
       ...descriptorWarnings(fileDescriptors.soft, facts),

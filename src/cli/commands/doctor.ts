@@ -144,6 +144,7 @@ export const doctor = command({
         ports: { serfLan: values['serf-lan-port'], serfWan: values['serf-wan-port'], server: values['server-port'] },
       },
       ...(state !== 'unreachable' && { agent: { endpoint, self } }),
+      hasDockerProblem: problems.some(({ code }) => code === 'docker_unreachable'),
       metadata: oneOf('metadata', values.metadata, metadataModes) ?? 'auto',
       ...(alive.length > 0 && { pool: { agent: endpoint, members: alive.map(({ Addr }) => Addr) } }),
       versions: [

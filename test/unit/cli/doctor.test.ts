@@ -51,6 +51,20 @@ test('the verdict comes first, and warnings about the host do not change the exi
   expect(await doctor({})).toMatchObject({ exit: 0, stdout: expect.stringMatching(pattern) });
 });
 
+test('an unreachable Docker daemon is listed once if the agent reports it too', async () => {
+  const problem = {
+    code: 'docker_unreachable',
+    severity: 'critical',
+    title: 'Docker daemon is unreachable',
+    cause: 'Container changes are not registered.',
+    remedy: 'Start Docker.',
+    subject: '',
+    since: new Date().toISOString(),
+  };
+  const { exit, stdout } = await doctor({ problems: { json: { problems: [problem] } } });
+  expect([exit, stdout.match(/Docker daemon is un\w+/g)]).toEqual([1, [problem.title]]);
+});
+
 test('doctor fails if no agent listens, also as JSON', async () => {
   const options = { env: { ...env, CONSUL_HTTP_ADDR: 'unix:///nonexistent/agent.sock' } };
   const verdict = 'No agent responds at unix:///nonexistent/agent.sock.';
