@@ -23,7 +23,7 @@ describe.skipIf(skip)('host page with containers', () => {
   let base: string;
 
   beforeAll(async () => {
-    build = await BuildEngine.start();
+    build = await BuildEngine.start({ agentImage: 'cached' });
     engine = build.engine;
     const ports = { http: await freePort(), dns: await freePort() };
     agent = new AgentProcess({ ports, env: { DOCKER_HOST: engine.host }, args: [`-advertise=${engine.hostAddress}`] });

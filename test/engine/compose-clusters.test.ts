@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { isSoak } from '../helpers/settings.ts';
 import { pollCommand } from './support/poll-command.ts';
 import { importPrograms, realConsul } from '../helpers/engine/images/program-image.ts';
 
@@ -17,12 +18,15 @@ const settleMs = 90_000;
 /** The timeout of each test and of the setup on a busy machine, in ms. */
 const limitMs = 240_000;
 
-/** All clusters run on one engine, so that only the first one has to build the images. */
+/** Ordinary runs reuse the agent's image, because compose.test.ts builds it from the same context. */
+const buildOptions = isSoak ? ['--build'] : [];
+
+/** All clusters run on one engine, so that it needs the images only once. */
 let build: BuildEngine;
 
 beforeAll(async () => {
   if (noEngine !== undefined) return;
-  build = await BuildEngine.start();
+  build = await BuildEngine.start(isSoak ? {} : { agentImage: 'cached' });
   if ('binary' in consul) {
     await importPrograms(build.engine, consulImage, {
       programs: [consul.binary],
@@ -63,7 +67,7 @@ describe.each([
       };
       // Run the commands from the Compose file's header comment with no delay between them, as a user who pastes them
       // would.
-      await compose('up', '-d', '--build', '--wait');
+      await compose('up', '-d', ...buildOptions, '--wait');
       await inside('client', 'portolan', 'wait', 'shop');
       firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
       if (isSecure) token = (await compose('run', '--rm', '-T', 'init', 'cat', '/secrets/admin.token')).trim();

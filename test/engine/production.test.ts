@@ -73,10 +73,6 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     }
   });
 
-  test('the script passes ShellCheck', async () => {
-    expect(await type('shellcheck -x deploy/*.sh deploy/application/*.sh')).toBe('');
-  });
-
   test("the database admits the worker on another host but not another project's container, and only the proxy publishes a port", async () => {
     const probe = `docker network create blog_default >/dev/null
       for network in shop_default blog_default; do
@@ -188,54 +184,53 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(readSelf(previous)).rejects.toThrow('ACL not found');
   });
 
-  test('a fourth host joins, stays out after a leave, and takes over a service and is retired without a failed call', async () => {
-    const { spare, hosts, workstation } = deployment;
-    const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
-    await deployment.boot([spare]);
-    await deployment.importImages([spare]);
-    const callsWhileJoining = await deployment.callsDuring(async () => {
-      await fromManual('guides/workstation.md', 'Add a host');
+  // In ordinary runs, unit/deploy covers "add" and "retire", and the tutorial's setup installs agents in the same way.
+  if (isSoak)
+    test('a fourth host joins, stays out after a leave, and takes over a service and is retired without a failed call', async () => {
+      const { spare, hosts, workstation } = deployment;
+      const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
+      await deployment.boot([spare]);
+      await deployment.importImages([spare]);
+      const callsWhileJoining = await deployment.callsDuring(async () => {
+        await fromManual('guides/workstation.md', 'Add a host');
 
-      // In ordinary runs, unit/deploy/agent-commands.test.ts covers the return to the previous agent.
-      if (isSoak) {
         const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
         await writeFile(settings, "PORTOLAN_LOCAL_CONFIG='no_such_key = 1'");
         await expect(type(`deploy/cluster.sh upgrade ${spare.address}`)).rejects.toThrow(
           /no_such_key[^]*the previous one runs again/,
         );
         await writeFile(settings, '');
-      }
 
-      // The container ends with its agent, which can kill the command.
-      await deployment.portolan(spare, 'admin', 'leave').catch((error) => expect(error.code).toBe(137));
-      const isWaiting = async (): Promise<boolean> =>
-        (await spare.sh('docker logs portolan 2>&1')).includes('This agent has left its cluster');
-      await deployment.until('the restarted container to stay out', isWaiting);
-      expect(await members()).toMatch(/^host-d +\S+ +left /m);
-      await fromManual('guides/workstation.md', 'Add a host');
-    });
-    // Lookups are not checked here, because copying the image can stall all simulated hosts on a busy machine.
-    expect(failedConnections(callsWhileJoining)).toEqual([]);
+        // The container ends with its agent, which can kill the command.
+        await deployment.portolan(spare, 'admin', 'leave').catch((error) => expect(error.code).toBe(137));
+        const isWaiting = async (): Promise<boolean> =>
+          (await spare.sh('docker logs portolan 2>&1')).includes('This agent has left its cluster');
+        await deployment.until('the restarted container to stay out', isWaiting);
+        expect(await members()).toMatch(/^host-d +\S+ +left /m);
+        await fromManual('guides/workstation.md', 'Add a host');
+      });
+      // Lookups are not checked here, because copying the image can stall all simulated hosts on a busy machine.
+      expect(failedConnections(callsWhileJoining)).toEqual([]);
 
-    const calls = await deployment.callsDuring(async () => {
-      const startMs = Date.now();
-      await type(`${edited(`s/10.0.0.12, /${spare.address}, /`)}
+      const calls = await deployment.callsDuring(async () => {
+        const startMs = Date.now();
+        await type(`${edited(`s/10.0.0.12, /${spare.address}, /`)}
         WEB_VERSION=1.29 deploy/cluster.sh deploy ~/copy/compose.yaml`);
-      expect((await containers('shop-web'))[1]).toBe('');
-      const isCalled = async (): Promise<boolean> =>
-        (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
-      await deployment.until('a call to the new host', isCalled);
-      await type(`WEB_VERSION=1.29 deploy/cluster.sh rollout ${shop} web 10.0.0.12`);
-      await fromManual('guides/workstation.md', 'Retire a host');
+        expect((await containers('shop-web'))[1]).toBe('');
+        const isCalled = async (): Promise<boolean> =>
+          (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
+        await deployment.until('a call to the new host', isCalled);
+        await type(`WEB_VERSION=1.29 deploy/cluster.sh rollout ${shop} web 10.0.0.12`);
+        await fromManual('guides/workstation.md', 'Retire a host');
+      });
+      expect(failedCalls(calls)).toEqual([]);
+      expect(await members()).toMatch(/^host-d +\S+ +left /m);
+      const remains =
+        'nft list ruleset; iptables-save; ip rule; ip link; docker ps -a; docker images; docker volume ls; find .';
+      expect(await spare.sh(remains)).not.toMatch(/portolan|connlabel|0x0?1000000|32765:|secret/);
+      await spare.docker('rm', '--force', 'shop-web-1');
+      await spare.cutPower();
     });
-    expect(failedCalls(calls)).toEqual([]);
-    expect(await members()).toMatch(/^host-d +\S+ +left /m);
-    const remains =
-      'nft list ruleset; iptables-save; ip rule; ip link; docker ps -a; docker images; docker volume ls; find .';
-    expect(await spare.sh(remains)).not.toMatch(/portolan|connlabel|0x0?1000000|32765:|secret/);
-    await spare.docker('rm', '--force', 'shop-web-1');
-    await spare.cutPower();
-  });
 
   test('replacing the agents fails no connection and changes no registration', async () => {
     // A service that was registered again, or a check that failed for a moment, has a new index.

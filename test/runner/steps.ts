@@ -12,7 +12,7 @@ export interface Step {
   readonly env?: Environment;
   /** The folder of `test/` that the step belongs to. */
   readonly suite: string;
-  /** The value of a `@schedule` comment. An `alone` file runs beside only `light` ones, which mostly wait. */
+  /** The value of a `@schedule` comment. An `alone` file runs beside only `light` ones, which need at most one core. */
   readonly schedule?: 'alone' | 'light' | undefined;
   /** It determines only the order of the steps, and which files share a process. */
   readonly expectedSeconds: number;

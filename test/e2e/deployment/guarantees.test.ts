@@ -1,4 +1,5 @@
 // Runs cluster.sh against a simulated host, and checks its one input, its lock and the verification of its result.
+// @schedule light
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';

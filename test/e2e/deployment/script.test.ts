@@ -1,4 +1,5 @@
 // Runs `cluster.sh deploy` and `rollout` against a simulated host, and interrupts them at every step.
+// @schedule light
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

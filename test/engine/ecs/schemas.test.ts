@@ -1,4 +1,5 @@
 // Validates the files in ecs/ against the schemas that AWS publishes, and checks the user data script with ShellCheck.
+// @schedule light
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
