@@ -1,5 +1,6 @@
 // Simulates clients that follow the lists of services and members on three servers, under random faults, restores and
-// changes of their tokens. PORTOLAN_SEEDS=1000 runs that many seeds, and PORTOLAN_SEED=n replays one.
+// changes of their tokens. Each client's copies must end equal to the catalog.
+// PORTOLAN_SEEDS=1000 runs that many seeds, and PORTOLAN_SEED=n replays one.
 import { expect, test } from 'vitest';
 import { seedsOf } from '../helpers/settings.ts';
 import { ListSimulation } from './support/list-simulation.ts';

@@ -1,5 +1,14 @@
-// Runs a whole host with seeded faults: Docker, the registrator, container DNS, the table and the catalog. A failure
-// reports its seed and history, and `PORTOLAN_SEED=n` replays it.
+// Runs the agent's own assembly and lifecycle against a simulated Docker, kernel and disk, and a real server. Containers
+// start, stop, take each other's addresses and get new networks. Each seed adds some of these faults: late, lost and
+// reordered events, a hung Docker or inspection, failed writes of the table, a flushed firewall, unreachable servers,
+// changed permissions, and restarts of the agent, Docker and the host. These properties must hold:
+// - An answered name works for its caller, at each response and after each write of the table.
+// - A passing cluster port has its rule, after each write of the catalog or the table.
+// - No call reaches another service, through any address or cluster port that has existed.
+// - A query is answered within the four seconds that Docker's resolver waits, unless a starting agent holds it.
+// - A service is found unless a fault prevents it. support/host/expectations.ts states what each fault excuses.
+// The simulation omits gossip, health checks, outside names and DNS over TCP. A failure reports its seed and history,
+// and `PORTOLAN_SEED=n` replays it.
 import { expect, test } from 'vitest';
 import { seedsOf } from '../helpers/settings.ts';
 import { HostSimulation } from './support/host/host-simulation.ts';

@@ -1,4 +1,10 @@
-// Simulates random histories of growing, shrinking, replacing, renaming and restarting servers.
+// Simulates random histories of growing, shrinking, replacing, renaming and restarting one to five servers.
+// - No running client may lose a service or a session.
+// - A client that dies with the servers may stay healthy for at most 14 s of leadership.
+// - No dead voter may outlast its replacement.
+// - If the network to the clients is late after a restart, a sole server must keep their sessions. Several servers may
+//   end them, but must restore a client within 3.5 s of its return.
+// Gossip is replaced by member lists that a restarted server learns late.
 import { expect, test } from 'vitest';
 import { isOneSeed, seedsOf } from '../helpers/settings.ts';
 import { changeKinds, MembershipSimulation } from './support/membership/membership-simulation.ts';

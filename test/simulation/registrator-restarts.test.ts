@@ -1,5 +1,6 @@
-// Restarts Docker, which gives the containers' ports to each other, while inspections hang or fail. A failure reports
-// its seed, and `PORTOLAN_SEED=n` replays it.
+// Restarts Docker, which gives the containers' ports to each other, while inspections hang or fail. No service may be
+// healthy on another's port, and no container may delay another.
+// A failure reports its seed, and `PORTOLAN_SEED=n` replays it.
 import { expect, test } from 'vitest';
 import { seedsOf } from '../helpers/settings.ts';
 import { RestartingHost } from './support/restarting-host.ts';

@@ -1,11 +1,11 @@
-/** Measures what each event in a cluster of three hosts costs a caller, beside the last release and beside HAProxy. */
+/** Measures what each event in a cluster of three hosts costs a caller, beside HAProxy. */
 import { writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Call, serve } from '../../engine/calls-by-name/checked-calls.ts';
 import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
-import { currentRelease, earlierRelease, type Release } from '../../engine/calls-by-name/releases.ts';
+import { currentRelease, type Release } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { debianClient } from '../../helpers/programs/clients.ts';
@@ -140,12 +140,12 @@ async function measure(release: Release): Promise<Measurement> {
     await cluster.startCaller(callers[0]!, release, intervalMs, [byName, byProxy]);
     await cluster.untilAnswered(responses, callers);
     const lookups = await measureLookups(cluster, () => replaceAgents(cluster));
-    progress(`${release.image}: failed lookups: ${lookups.join(', ')}`);
+    progress(`failed lookups: ${lookups.join(', ')}`);
     const results = [];
     for (const event of events) {
       await cluster.untilAnswered(responses, callers);
       const calls = await cluster.callsDuring(() => event.run(cluster), callers);
-      progress(`${release.image}: ${event.name}: ${summarize(calls, byName)}`);
+      progress(`${event.name}: ${summarize(calls, byName)}`);
       results.push(calls);
       await event.repair?.(cluster);
     }
@@ -157,21 +157,16 @@ async function measure(release: Release): Promise<Measurement> {
 
 const reason = await buildSkipReason();
 if (reason !== undefined) throw new Error(reason);
-const releases = [await currentRelease(), await earlierRelease('0.2.0')] as const;
+const release = await currentRelease();
 const loadAtStart = loadavg()[0]!;
-const [current, last] = [await measure(releases[0]), await measure(releases[1])];
+const current = await measure(release);
 const rows = events.map(({ name, hasProxyResult }, at) => ({
-  cells: [
-    name,
-    summarize(current.calls[at]!, byName),
-    summarize(last.calls[at]!, byName),
-    hasProxyResult ? summarize(current.calls[at]!, byProxy) : '',
-  ],
+  cells: [name, summarize(current.calls[at]!, byName), hasProxyResult ? summarize(current.calls[at]!, byProxy) : ''],
 }));
-const table = markdownTable({ columns: ['Event', 'Portolan', 'Version 0.2.0', 'HAProxy with retries'], rows });
+const table = markdownTable({ columns: ['Event', 'Portolan', 'HAProxy with retries'], rows });
 const lookupTable = markdownTable({
-  columns: ['Failed lookups while all agents are replaced', 'Portolan', 'Version 0.2.0'],
-  rows: lookupCallers.map(({ title }, at) => ({ cells: [title, current.lookups[at]!, last.lookups[at]!] })),
+  columns: ['Caller', 'Failed lookups while all agents are replaced'],
+  rows: lookupCallers.map(({ title }, at) => ({ cells: [title, current.lookups[at]!] })),
 });
 const tables = `${table}\n\n${lookupTable}`;
 console.log(tables);

@@ -64,7 +64,7 @@ printSection(section);
 if (isPublished) {
   const machine = { ...describeMachine(loadAtStart), node };
   writeReport(join(root, 'test', 'bench', 'results'), 'lookups', machine, [section], command);
-  publishLookups(root, results, scale, machineText(machine, command));
+  publishLookups(root, results, machineText(machine, command));
   progress('updated README.md, docs/reference/benchmarks.md and test/bench/results/lookups.md');
 }
 // The regression thresholds are not checked in a quick run, because it ends before the agents have warmed up.

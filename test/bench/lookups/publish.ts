@@ -57,16 +57,24 @@ export function sectionOf(results: Results, scale: Scale): Section {
   };
 }
 
+function targetText(results: Results, row: RowName): string {
+  const { target } = rows[row];
+  if (target === undefined) return '';
+  return `${showRatio(target)}${results.ratio(row, 'Consul') <= target ? '' : ' (missed)'}`;
+}
+
 /** @param machine the sentences that describe the hardware. */
-export function publishLookups(root: string, results: Results, scale: Scale, machine: string): void {
+export function publishLookups(root: string, results: Results, machine: string): void {
   const columns = ['Relative to Consul', 'Relative to Consul with cache'];
   const table = markdownTable({
-    columns: ['CPU time or memory', ...columns],
-    rows: results.selected.map((row) => ({ cells: [rows[row].label, ...ratiosOf(results, row)] })),
+    columns: ['CPU time or memory', ...columns, 'Target for the first ratio'],
+    rows: results.selected.map((row) => ({
+      cells: [rows[row].label, ...ratiosOf(results, row), targetText(results, row)],
+    })),
   });
-  const link = 'The [report](../../test/bench/results/lookups.md) has the absolute values and the range of the rounds.';
+  const link = 'The [report](../../test/bench/results/lookups.md) has the method and the absolute values.';
   fillPage(join(root, 'docs/reference/benchmarks.md'), {
-    lookups: [table, `${machine} ${link}`, methodOf(scale)].join('\n\n'),
+    lookups: `${table}\n\n${machine} ${link}`,
   });
   const headlines = results.selected.flatMap((row) => {
     const { headline } = rows[row];

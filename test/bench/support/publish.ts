@@ -32,8 +32,10 @@ export function publishSections({ report, command, loadAtStart }: Run, placement
   const machine = describeMachine(loadAtStart);
   const sections = placements.map(({ section }) => section);
   writeReport(join(root, 'test/bench/results'), report, machine, sections, command);
-  for (const { section, page, marker, headline } of placements) {
-    const text = [markdownTable(section), section.method, machineText(machine, command)].join('\n\n');
+  for (const [index, { section, page, marker, headline }] of placements.entries()) {
+    // Consecutive sections of one page share the description of the machine.
+    const origin = placements[index + 1]?.page === page ? [] : [machineText(machine, command)];
+    const text = [markdownTable(section), section.method, ...origin].join('\n\n');
     fillPage(join(root, page), { [marker]: text });
     if (headline !== undefined) fillPage(join(root, 'README.md'), { [marker]: headline });
     progress(`updated ${page}${headline === undefined ? '' : ' and README.md'}`);
