@@ -106,7 +106,7 @@ const manualStep: Step = {
   name: 'manual',
   command: [process.execPath, 'test/manual/run.mjs'],
   suite: 'manual',
-  expectedSeconds: 150,
+  expectedSeconds: 200,
 };
 
 interface Batch {

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Machine, type MachineOptions, Switch } from '../production/machine.ts';
 import { repository } from '../../helpers/engine/images/base-images.ts';
+import { failingProblems } from '../production/agent-problems.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { type Call, loggedCalls, startCaller } from './checked-calls.ts';
 import { preinstallImage, type Release } from './releases.ts';
@@ -151,7 +152,8 @@ export class ComposeCluster {
   async untilHealthy(hosts: readonly Machine[] = this.hosts): Promise<void> {
     for (const host of hosts) {
       let output = '';
-      const isHealthy = (): Promise<boolean> =>
+      const isHealthy = async (): Promise<boolean> =>
+        (output = await failingProblems(host, this.#token())) === '' &&
         this.portolan(host, 'doctor').then(Boolean, ({ stdout, stderr }) => ((output = stdout + stderr), false));
       await this.until(() => `doctor on ${host.name}:\n${output}`, isHealthy);
     }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loggedCalls } from '../calls-by-name/checked-calls.ts';
+import { failingProblems } from './agent-problems.ts';
 import { buildArchives, importArguments, webVersions } from './images.ts';
 import type { Machine, Switch } from './machine.ts';
 import { SshMachine, Workstation } from './workstation.ts';
@@ -165,7 +166,13 @@ export class Deployment {
 
   /** Waits until `doctor` reports no problem on any host. */
   async untilHealthy(): Promise<void> {
-    for (const host of this.runningHosts) await this.untilDoctorSays(host, /^No problems found/, 0);
+    for (const host of this.runningHosts) {
+      let problems = '';
+      const hasNone = async (): Promise<boolean> =>
+        (problems = await failingProblems(host, this.token('viewer'))) === '';
+      await this.until(() => `the end of the problems on ${host.name}:\n${problems}`, hasNone);
+      await this.untilDoctorSays(host, /^No problems found/, 0);
+    }
   }
 
   async untilDoctorSays(host: Machine, text: RegExp, exitCode = 1): Promise<void> {
