@@ -252,3 +252,123 @@ describe('what works only on one host is named', () => {
     expect(planDerived({ services, running: { a: [web, { name: 'shop-db-1' }] } }).steps[0]).toBe(check);
   });
 });
+
+describe('the derived labels', () => {
+  test.each<[object, string | undefined]>([
+    [{ labels: { 'SERVICE_81-82_IGNORE': '1' } }, '80/private,83/private'],
+    [{ labels: { SERVICE_81_IGNORE: '' } }, '80-83/private'],
+    [{ labels: { 'portolan.ignore': 'false' } }, '80-83/private'],
+    [{ labels: { SERVICE_NAME: 'site' } }, '80-83/private'],
+    [{ labels: { SERVICE_INTERNAL: 'true' } }, undefined],
+    [{ labels: { SERVICE_ID: 'site' }, ports: [publish('80', 80)] }, undefined],
+    [{ network_mode: 'bridge' }, '80-83/private'],
+    [{ ports: [publish('80', 80)] }, '80,81-83/private'],
+    [{ ports: [publish('', 80)] }, '80,81-83/private'],
+    [{ ports: [publish('8000-8010', 80)] }, '80,81-83/private'],
+    [{ ports: [publish('80', 80, { protocol: 'udp' })] }, '80-83/private'],
+    [{ ports: [publish('90', 90)], labels: { SERVICE_90_IGNORE: '1' } }, '80-83/private'],
+  ])('of %j with the exposed ports 80 to 83 list %s', (service, value) => {
+    expect(labelsOf({ expose: ['80-83'], ...service })['SERVICE_CLUSTER_PORTS']).toBe(value);
+  });
+
+  test.each<[string[], object, string | undefined]>([
+    [['lan'], { driver: 'macvlan' }, undefined],
+    [['lan', 'default'], { driver: 'macvlan' }, '80'],
+    [['lan'], { internal: true }, '80/private'],
+  ])('of a published port on %j, where lan is %j, list %s', (names, lan, value) => {
+    const networks = Object.fromEntries(names.map((name) => [name, null]));
+    const sample = { services: { web: { networks, ports: [publish('80', 80)] } }, topLevel: { networks: { lan } } };
+    expect(additions(sample)['a']!.services['web']!.labels?.['SERVICE_CLUSTER_PORTS']).toBe(value);
+  });
+
+  test('give a job no port', () => {
+    const web = { depends_on: { migrate: { condition: 'service_completed_successfully' } } };
+    const { a } = additions({ services: { web, migrate: { restart: 'no', expose: ['80'] } } });
+    expect(a!.services['migrate']).toEqual({ dns: ['172.17.0.1'] });
+  });
+
+  test.each<[object, object]>([
+    [{ ports: [publish('80', 80)] }, { SERVICE_81_CHECK_TCP: 'false' }],
+    [{ labels: { SERVICE_81_CHECK_TCP: 'true' } }, { SERVICE_80_CHECK_TCP: 'false' }],
+    [{}, { 'SERVICE_80-81_CHECK_TCP': 'false', 'portolan-may-be-worker': 'true' }],
+  ])('of %j exempt only the unpublished ports without a check', (service, labels) => {
+    expect(labelsOf(service, exposing('80/tcp', '81/tcp'))).toEqual({
+      ...labels,
+      SERVICE_CLUSTER_PORTS: expect.any(String),
+    });
+  });
+
+  test.each<[object, string]>([
+    [{}, 'registered 5'],
+    [{ restart: 'no' }, 'running-or-completed 5'],
+    [{ restart: 'no', healthcheck: { test: ['CMD', 'true'] } }, 'registered 0'],
+    [{ restart: 'no', labels: { SERVICE_CHECK_TCP: 'true' } }, 'registered 0'],
+  ])('make the deployment of %j wait for "%s"', (service, condition) => {
+    expect(planDerived({ services: { web: { expose: ['80'], ...service } } }).steps).toContain(`await ${condition}`);
+  });
+});
+
+test("no resolver is added if the Docker daemon's first one is the agent", () => {
+  const sections = { 'resolver a': 'nameserver 172.17.0.1\neth0\t00000000\t010011AC\t0003\n' };
+  expect(additions({ services: { web: {} }, sections })['a']!.services['web']).toEqual({});
+});
+
+test('the block is refused in a service', () => {
+  expect(planDerived({ services: { web: { 'x-portolan': {} } } }).refusal).toContain('belongs at the top level');
+});
+
+test('a file is not copied to a host whose copies are unknown, or without its digest', () => {
+  const sample = derived({ services: { web: readOnly('./conf') } });
+  const unlisted = { ...sample, sections: { ...sample.sections, 'copies a': '' } };
+  expect(plan(unlisted, planDerivation)).toMatchObject({
+    refusal: expect.stringContaining('could not read the copied files on a'),
+    steps: [],
+  });
+  expect(() => planDerivation(reportOf(sample).replace(digests[0], 'x'), requestOf(sample))).toThrow(
+    'lacks the digest',
+  );
+});
+
+test('the preparation describes the files, lists the copies of all hosts, and reads the resolvers in use', () => {
+  expect(prepare(derived({ services: { web: readOnly('./conf') } }))).toEqual([
+    'describe_file - 0 /home/me/shop/conf 64 10000',
+    'try_pull a app:2 web',
+    'inspect_images a app:2',
+    ...['a', 'b', 'c'].map((host) => `list_copies ${host} portolan`),
+    'read_resolver a portolan',
+    'list_services a',
+  ]);
+});
+
+test.each<[Partial<Sample>, string[]]>([
+  [{ running: { b: [{ ...web, files: [`${directory}/${digests[0]}`] }] } }, ['b']],
+  [{ removal: 'application' }, ['a', 'b', 'c']],
+])('without the block, %j lists the copies on %j', (sample, hosts) => {
+  const steps = prepare({ services: { web: at('a') }, ...sample });
+  expect(steps.filter((each) => each.startsWith('list_copies'))).toEqual(
+    hosts.map((host) => `list_copies ${host} portolan`),
+  );
+});
+
+test.each<[string, object, Partial<Sample>, string[]]>([
+  ['a required dependency', { depends_on: { db: {} } }, {}, ['error']],
+  ['an optional dependency', { depends_on: { db: { required: false } } }, {}, ['warning']],
+  ['a rollout', { depends_on: { db: {} } }, { rollout: 'db a', running: { b: [web] } }, ['warning']],
+  ['a caller on the same host', { ...at('a'), depends_on: { db: {} } }, {}, []],
+  ['a service on another network', { networks: { front: null } }, {}, []],
+])('the check of the derived ports with %s', (_, caller, rest, failures) => {
+  const { steps } = planDerived({ services: { web: { ...at('b'), ...caller }, db: { expose: ['5432'] } }, ...rest });
+  expect(steps.filter((each) => each.startsWith('check_ports a db'))).toEqual(
+    failures.map((failure) => `check_ports a db portolan ${failure} 5432`),
+  );
+});
+
+test.each<[object, object]>([
+  [{ environment: { DB_HOST: 'db' } }, {}],
+  [{}, { labels: { SERVICE_CHECK_TCP: 'true' } }],
+  [{}, { labels: { SERVICE_CLUSTER_PORTS: '5432' } }],
+])('a refused connection from %j to %j fails the deployment', (caller, callee) => {
+  const services = { web: { depends_on: { db: {} }, ...caller }, db: { ...at('b'), expose: ['5432'], ...callee } };
+  const running = { a: [web], b: [{ ...web, name: 'shop-db-1' }] };
+  expect(verify(derived({ services, running })).connections).toEqual(['a web portolan error db:5432']);
+});

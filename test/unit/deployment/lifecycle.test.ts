@@ -104,3 +104,33 @@ describe('a dead host', () => {
     expect(plan({ services: moved, sections: { 'skipped c': '' } }).refusal).toContain('its data may be on c');
   });
 });
+
+describe('a leaving service keeps running until a new one works', () => {
+  test.each<[string, object, object]>([
+    ['another port', site, { ...web, port: 81 }],
+    ['the same port for UDP', { ...site, ports: [{ published: '80', protocol: 'udp' }] }, { ...web, port: 80 }],
+    ['the same port on another host', { ...site, ...on('b') }, { ...web, port: 80 }],
+    ['the port of a stopped container', site, { ...web, port: 80, status: 'exited' }],
+    ['another volume', { ...on('a'), ...database }, { mounts: { '/data': 'shop_other' } }],
+  ])('if that has %s', (_, service, container) => {
+    const running = { a: [{ name: web.name, ...container }] };
+    expect(plan({ services: { site: service }, running, removal: 'orphans' }).actions).toEqual([
+      expect.stringMatching(/^site . create$/),
+      expect.stringMatching(/^web a remove/),
+    ]);
+  });
+});
+
+test('a container in a restart loop keeps its port until it is stopped', () => {
+  const running = { a: [{ ...web, port: 80, status: 'restarting' }] };
+  expect(plan({ services: { site }, running, removal: 'orphans' }).steps.slice(0, 3)).toEqual([
+    'keep a shop-web-1',
+    'stop a shop-web-1',
+    'up',
+  ]);
+});
+
+test('a store is removed after the other services, although the file has no dependencies', () => {
+  const { actions } = plan({ services: { web: {}, db: {} }, running: { a: [web, db] }, removal: 'application' });
+  expect(actions).toEqual(['web a remove', 'db a remove, and keep its volumes']);
+});

@@ -385,3 +385,85 @@ test('a host that is listed under two names is refused, and a cloned one is not'
     refusalOf({ services: { web: on('a') }, running: { a: [agent], b: [{ ...agent, ...other }] } });
   expect([refusalWith({}), refusalWith({ at: 1 })]).toEqual([expect.stringContaining('a and b are the same host'), '']);
 });
+
+describe("the changes in Compose's dry run", () => {
+  const services = { web: { ...on('a'), ...called, networks: { default: null } } };
+  const planWith = (line: string, status = 'running') =>
+    plan({
+      services,
+      running: { a: [{ ...web, status }] },
+      sections: { 'dry-run a': `${line}\n Container shop-web-1 ${status === 'running' ? 'Running' : 'Starting'}` },
+    });
+
+  test('a changed network is refused with the commands that remove it', () => {
+    expect(planWith(' Network shop_default Removing').refusal).toMatch(
+      /\n {2}docker -H ssh:\/\/a compose -p shop stop && .* network rm shop_default$/,
+    );
+  });
+
+  test('a missing network replaces only a stopped container', () => {
+    const line = ' Network shop_default Creating';
+    expect(planWith(line).actions).toEqual(['web a unchanged']);
+    expect(planWith(line, 'exited')).toMatchObject({
+      actions: ['web a recreate in place'],
+      steps: expect.arrayContaining(['up --force-recreate']),
+    });
+  });
+
+  test('a changed volume gets a warning', () => {
+    expect(planWith(`Volume "shop_data" exists but doesn't match configuration`)).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('The volume shop_data on a keeps its previous settings'),
+    });
+  });
+});
+
+test.each<[string, Sample]>([
+  [
+    'a path with a trailing slash',
+    {
+      services: { db: { ...on('a'), ...volume('/srv/db/') } },
+      running: { a: [{ ...db, mounts: { '/data': '/srv/db' } }] },
+    },
+  ],
+  [
+    'a volume at another target',
+    { services: { db: { ...on('a'), ...volume('data', '/var/db') } }, running: { a: [db] } },
+  ],
+  [
+    'an anonymous volume that the file declares',
+    {
+      services: { db: { ...on('a'), volumes: [{ type: 'volume', target: '/data' }] } },
+      running: { a: [{ ...db, mounts: { '/data': anonymous } }] },
+    },
+  ],
+  [
+    "another project's container with the same volume",
+    { services: { postgres: { ...on('a'), ...database } }, running: { a: [{ ...db, project: 'blog' }] } },
+  ],
+  [
+    'a former service with another volume',
+    { services: { postgres: { ...on('a'), ...volume('other') } }, running: { a: [db] } },
+  ],
+  [
+    "another project's container with the same port",
+    {
+      services: { site: { ...on('a'), ports: [{ published: '80' }] } },
+      running: { a: [{ ...web, project: 'blog', port: 80 }] },
+    },
+  ],
+  [
+    'two services with anonymous volumes on different hosts',
+    {
+      services: Object.fromEntries(
+        ['a', 'b'].map((host) => [`app${host}`, { ...on(host), volumes: [{ type: 'volume', target: '/data' }] }]),
+      ),
+    },
+  ],
+  [
+    'the removal of a project without a name',
+    { services: {}, running: { a: [web] }, isNamed: false, removal: 'application' },
+  ],
+])('%s is accepted', (_, sample) => {
+  expect(refusalOf(sample)).toBe('');
+});

@@ -334,3 +334,191 @@ describe('the preparation', () => {
     },
   );
 });
+
+const healthcheck = { test: ['CMD', 'true'] };
+const second = { ...web, name: 'shop-web-2', at: 1 };
+const exited = { name: 'shop-web-1', status: 'exited' };
+const deployWeb = (service: object, ...containers: SampleContainer[]) =>
+  plan({ services: { web: { ...on('a'), ...service } }, running: { a: containers } });
+
+describe('the wait for new containers', () => {
+  const unchecked = { labels: { SERVICE_CLUSTER_PORTS: '80' } };
+
+  test.each<[object, SampleContainer[], string]>([
+    [{ restart: 'on-failure' }, [], 'running-or-completed 5'],
+    [{ restart: 'always', healthcheck }, [], 'running 5'],
+    [{ ports: [{ target: 80 }] }, [], 'running 5'],
+    [unchecked, [], 'registered 5'],
+    [{ ...unchecked, healthcheck }, [], 'registered 0'],
+    [{ ...unchecked, healthcheck: { ...healthcheck, disable: true } }, [], 'registered 5'],
+    [{ ...unchecked, healthcheck: { test: ['NONE'] } }, [], 'registered 5'],
+    [{ labels: { ...called.labels, SERVICE_IGNORE: '1' } }, [], 'running 5'],
+    [{ restart: 'always', labels: { SERVICE_NAME: 'site' } }, [], 'running 5'],
+    [{ labels: { SERVICE_NAME: 'site' } }, [outdated], 'registered 5'],
+    [{ labels: { SERVICE_CHECK_TCP: 'true' } }, [outdated], 'registered 0'],
+    [{}, [outdated], 'running 5'],
+  ])('of %j after %j is "%s"', (service, containers, condition) => {
+    const { steps } = deployWeb(service, ...containers);
+    expect(steps.filter((each) => each.startsWith('await'))).toEqual([`await ${condition}`]);
+  });
+});
+
+describe('the existing containers', () => {
+  test.each<[string, object, SampleContainer[], string]>([
+    ['too few replicas', { ...called, scale: 2 }, [web], 'add replicas'],
+    [
+      'one outdated replica',
+      { ...called, scale: 2 },
+      [web, { ...second, isOutdated: true }],
+      'replace without downtime',
+    ],
+    ['one stopped replica', { ...called, scale: 2 }, [web, { ...second, status: 'exited' }], 'start'],
+    [
+      'one failing replica',
+      { ...called, scale: 2 },
+      [web, { ...second, check: 'critical' }],
+      'unchanged, wait until it is healthy',
+    ],
+    [
+      'one unregistered replica',
+      { ...called, scale: 2 },
+      [web, { ...second, check: undefined }],
+      'unchanged, wait until it is healthy',
+    ],
+    [
+      'one replica in maintenance mode',
+      { ...called, scale: 2 },
+      [web, { ...second, check: 'maintenance' }],
+      'unchanged, in maintenance mode',
+    ],
+    ['a restart loop', called, [{ ...web, status: 'restarting' }], 'unchanged, wait until it is healthy'],
+    [
+      'a restarted worker',
+      { restart: 'always' },
+      [{ name: web.name, restartCount: 1 }],
+      'unchanged, wait until it is healthy',
+    ],
+    ['a restarted server that passes its check', called, [{ ...web, restartCount: 1 }], 'unchanged'],
+    ['a completed task', {}, [exited], 'run again'],
+    ['a failed task', {}, [{ ...exited, exitCode: 1 }], 'start'],
+    ['a task that has never started', {}, [{ ...exited, status: 'created' }], 'start'],
+    ['a stopped server', called, [exited], 'start'],
+    ['a changed task that has completed', {}, [{ ...exited, isOutdated: true }], 'recreate in place'],
+    ['a changed server that is stopped', called, [{ ...exited, isOutdated: true }], 'stop, then replace'],
+    ['a server that becomes ignored', { labels: { SERVICE_IGNORE: '1' } }, [outdated], 'stop, then replace'],
+    [
+      'a fixed IPv6 address',
+      { ...called, networks: { lan: { ipv6_address: 'fd00::5' } } },
+      [outdated],
+      'stop, then replace',
+    ],
+    [
+      'one fixed port among others',
+      { ...called, ports: [{ target: 81 }, { published: '80' }] },
+      [outdated],
+      'stop, then replace',
+    ],
+  ])('with %s', (_, service, containers, action) => {
+    expect(deployWeb(service, ...containers).actions).toEqual([`web a ${action}`]);
+  });
+
+  test('stop for a trial, which must work before Compose removes them', () => {
+    expect(deployWeb({ ...called, container_name: 'web' }, outdated).steps).toEqual([
+      'keep a shop-web-1',
+      'drain a 1 shop-web-1',
+      'stop a shop-web-1',
+      'trial shop-web-trial',
+      'await registered 0',
+      'drain a 1 shop-web-trial',
+      'remove a shop-web-trial',
+      'commit',
+      'up',
+      'await registered 0',
+    ]);
+  });
+
+  test('are not kept for a return if they are stopped beside a running one', () => {
+    const { steps } = deployWeb({ ...called, scale: 2 }, outdated, { ...second, status: 'exited' });
+    expect(steps.slice(0, 3)).toEqual(['remove a shop-web-2', 'keep a shop-web-1', 'up --no-recreate --scale=web=3']);
+  });
+
+  test.each<[SampleContainer, string[]]>([
+    [{ ...outdated, check: undefined }, ['on_return await_previous a running shop-web-1']],
+    [{ ...outdated, check: 'critical' }, []],
+  ])('must be as healthy after a return as before: %j', (container, steps) => {
+    expect(deployWeb(called, container).allSteps.filter((each) => each.startsWith('on_return'))).toEqual(steps);
+  });
+
+  test.each([
+    [called, 'The pre_stop hooks of web do not run, because Docker stops its previous containers.'],
+    [database, ''],
+  ])('run their pre_stop hooks only if Compose stops them: %j', (service, warning) => {
+    expect(deployWeb({ ...service, pre_stop: [{}] }, outdated).warning).toBe(warning);
+  });
+
+  test.each([
+    [{ restart: true }, 'replace without downtime'],
+    [{}, 'unchanged'],
+  ])('follow an update of the dependency %j: %s', (options, action) => {
+    const services = { web: { ...on('a'), ...called, ...needs('db', options) }, db: { ...on('b'), ...database } };
+    const { actions } = plan({ services, running: { a: [web], b: [{ ...db, isOutdated: true }] } });
+    expect(actions).toEqual(['db b recreate in place', `web a ${action}`]);
+  });
+
+  test('must be healthy first if another service waits for that', () => {
+    const services = {
+      web: { ...on('a'), ...called },
+      api: { ...on('a'), ...needs('web', { condition: 'service_healthy' }) },
+    };
+    expect(plan({ services, running: { a: [{ ...web, check: 'critical' }] } }).actions).toEqual([
+      'web a unchanged, wait until it is healthy',
+      'api a create',
+    ]);
+  });
+});
+
+describe('an interrupted deployment', () => {
+  const created = { ...second, status: 'created' };
+  const mounts = db.mounts!;
+
+  test.each<[string, object, SampleContainer[], string[]]>([
+    [
+      'a trial container',
+      called,
+      [exited, { name: 'shop-web-trial', isOneOff: true }],
+      ['remove a shop-web-trial', 'resume a shop-web-1'],
+    ],
+    ["a user's one-off container", called, [web, { name: 'shop-web-run-1', isOneOff: true }], []],
+    ['a successor that has not started', called, [exited, created], ['remove a shop-web-2', 'resume a shop-web-1']],
+    ['a failing successor', called, [web, { ...second, check: 'critical' }], ['remove a shop-web-2']],
+    ['a working successor', called, [exited, second], ['remove a shop-web-1']],
+    [
+      'a temporary name',
+      called,
+      [{ ...web, name: '0123456789ab_shop-web-1' }],
+      ['rename a 0123456789ab_shop-web-1 shop-web-1'],
+    ],
+    [
+      'a stopped store and its successor',
+      database,
+      [
+        { ...exited, mounts },
+        { ...created, mounts },
+      ],
+      ['remove a shop-web-2'],
+    ],
+    [
+      'two stores that have not started',
+      database,
+      [
+        { ...exited, status: 'created', mounts },
+        { ...created, mounts },
+      ],
+      ['remove a shop-web-2'],
+    ],
+  ])('has left %s', (_, service, containers, expected) => {
+    const { steps } = deployWeb(service, ...containers);
+    const end = steps.findIndex((each) => !/^(?:remove|resume|rename) /.test(each));
+    expect(end < 0 ? steps : steps.slice(0, end)).toEqual(expected);
+  });
+});

@@ -1,6 +1,6 @@
 // What a deployment must show before it exits with code 0.
 import { describe, expect, test } from 'vitest';
-import { planDeployment, planVerificationPreparation } from '../../../src/deployment/index.ts';
+import { planDeployment, planVerification, planVerificationPreparation } from '../../../src/deployment/index.ts';
 import { called, db, needs, on, plan, reportOf, requestOf, type Sample, verify, web } from './sample.ts';
 
 const store = { ...db, mounts: {} };
@@ -170,4 +170,33 @@ describe('the images of a service', () => {
       warning: expect.stringContaining('do not all have the same image'),
     });
   });
+});
+
+test('the verification fails if an agent does not list its services', () => {
+  const sample = split();
+  const report = reportOf(sample).replace('### services b', '### services x');
+  expect(planVerification(report, requestOf(sample))).toMatchObject({
+    refusals: [expect.stringContaining('The agent on b does not list its services')],
+    steps: [],
+  });
+});
+
+test('a service is dialed while one of its instances is not in maintenance mode', () => {
+  const running = { a: [web], b: [{ ...store, check: 'maintenance' as const }], c: [store] };
+  expect(verify({ ...split({}, on('b', 'c')), running }).connections).toEqual(['a web portolan error db:80']);
+});
+
+test('a rollout makes no connection that could reject its containers, or that is known to fail', () => {
+  const running = { a: [{ ...web, isOutdated: true }], b: [store] };
+  expect(plan({ ...split(), running, rollout: 'web' }).connections).toEqual([]);
+  expect(verify({ ...split({ dns: ['8.8.8.8'] }), rollout: 'web' }).connections).toEqual([]);
+});
+
+test('each replaced caller connects from its own host, also to a service that has just been replaced', () => {
+  const [caller, callee] = [web, store].map((each) => [{ ...each, isOutdated: true }]);
+  expect(plan({ ...split(on('a', 'c')), running: { a: caller!, b: callee!, c: caller! } }).connections).toEqual([
+    'b db portolan error :80',
+    'a web portolan error db:80',
+    'c web portolan error db:80',
+  ]);
 });
