@@ -167,3 +167,23 @@ describe('reservations', () => {
     }
   });
 });
+
+test('a port that Docker publishes is taken from its container, and is not assigned until Docker releases it', async () => {
+  const events: string[] = [];
+  const network = new FakeLoopback();
+  const ports = clusterPortsOf(undefined, {
+    range: { min: 56_000, max: 56_001 },
+    network,
+    registrations: { scanned: Promise.resolve(), removeClusterPort: (port) => void events.push(`removed ${port}`) },
+    onPortLost: () => void events.push('lost'),
+  });
+  const port = await portOf(ports, 'a', 'web');
+  expect(await ports.setPublished('b', [80, port])).toBe(true);
+  expect([events, [...network.listening]]).toEqual([[`removed ${port}`, 'lost'], []]);
+  expect(await ports.setPublished('b', [80, port])).toBe(false);
+  expect(await grant(ports, 'a', 'web', port)).toEqual({ port: port === 56_000 ? 56_001 : 56_000, movedFrom: port });
+  await ports.setPublished('other', []);
+  expect(await grant(ports, 'c', 'web')).toHaveProperty('reason');
+  await ports.setPublished('b', []);
+  expect(await portOf(ports, 'c', 'web')).toBe(port);
+});

@@ -467,3 +467,44 @@ test.each<[string, Sample]>([
 ])('%s is accepted', (_, sample) => {
   expect(refusalOf(sample)).toBe('');
 });
+
+describe('the obstacles of a call between hosts', () => {
+  const calling = (caller: object, callee: object = {}) =>
+    refusalOf({
+      services: { web: { ...on('a'), ...needs('db'), ...caller }, db: { ...on('b'), ...called, ...callee } },
+    });
+  const named = (address: string) => ({ environment: { DB_HOST: address } });
+
+  test.each<[string, object, object]>([
+    ['any port of a service with one cluster port', named('db:5432'), {}],
+    [
+      'a published port beside several cluster ports',
+      named('db:5432'),
+      { labels: { SERVICE_CLUSTER_PORTS: '80,81' }, ports: [{ target: 5432, published: '5432' }] },
+    ],
+    ["a full name from the host's network", { ...named('shop-db.virtual.consul'), network_mode: 'host' }, {}],
+    ['a service with its own name that is only a dependency', {}, { labels: { ...called.labels, SERVICE_NAME: 'pg' } }],
+    ['a service whose container has the same name', named('db'), { container_name: 'db' }],
+  ])('do not include %s', (_, caller, callee) => {
+    expect(calling(caller, callee)).toBe('');
+  });
+
+  test.each<[string, object, object, string]>([
+    [
+      'a short name of a port that is only published',
+      named('db'),
+      { labels: {}, ports: [{ published: '5432' }] },
+      'db has no cluster port',
+    ],
+    [
+      'a full name of a service without ports',
+      named('shop-db.virtual.consul'),
+      { labels: {} },
+      'db has no cluster port',
+    ],
+    ["the service's hostname", named('pg'), { hostname: 'pg' }, 'the name pg resolves only on its own host'],
+    ['a public resolver before the agent', { dns: ['8.8.8.8', '172.17.0.1'] }, {}, 'does not use the agent'],
+  ])('include %s', (_, caller, callee, text) => {
+    expect(calling(caller, callee)).toContain(text);
+  });
+});

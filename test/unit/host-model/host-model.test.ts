@@ -155,3 +155,35 @@ test('containers that start together share the lists', async () => {
   expect(await settled(Promise.all(addresses.map((each) => model.projectOf(each))), 20)).toEqual(addresses);
   expect(engine.listContainers.mock.calls.length).toBeLessThanOrEqual(2);
 });
+
+test.each<[string, NetworkInspect, boolean, boolean]>([
+  ['an ordinary network', newNetwork, false, true],
+  ['an internal network', { ...newNetwork, Internal: true }, false, false],
+  ["a network on the bridge of the host's LAN", newNetwork, true, false],
+])('decides whether a container on %s is local', async (_, network, isUplink, isLocal) => {
+  const { host, model, idle, settled } = await setUp();
+  host.routes.push([newBridge, '172.18.0.0/16'], ...(isUplink ? [[newBridge, '0.0.0.0/0'] as const] : []));
+  host.indexes.push(3);
+  host.networks = [network];
+  await idle(4000);
+  expect(await settled(model.networks.isLocal('172.18.0.2'), 10)).toBe(isLocal);
+});
+
+test('of two running containers that show one address, the later start has it', async () => {
+  const { host, model, inspect } = await setUp();
+  const networks = { bridge: { IPAddress: '172.17.0.2' } };
+  host.containers = [
+    container('shop', '2026-01-01T00:00:00Z', networks),
+    container('blog', '2026-01-01T00:01:00Z', networks),
+  ];
+  for (const id of ['shop', 'blog', 'shop']) await inspect(id);
+  expect(await model.projectOf('172.17.0.2')).toBe('blog');
+});
+
+test('a container of a remote or rootless engine has no address on this host', async () => {
+  const { host, engine, model, inspect } = await setUp();
+  host.containers = [container('shop', '', { bridge: { IPAddress: '172.17.0.2' } })];
+  model.containers.foreignEngines.add(engine as unknown as DockerEngine);
+  await inspect('shop');
+  expect(model.snapshot.containers.size).toBe(0);
+});

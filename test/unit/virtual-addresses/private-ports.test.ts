@@ -197,6 +197,35 @@ describe("a caller's host", () => {
     expect(permitted()).toEqual(['br-back']);
   });
 
+  test('ends all grants of a name whose instance becomes ordinary', async () => {
+    await host.register('db', '10.0.0.1', { Port: 55_432, Meta: containerMeta('db', 5432) });
+    expect([permitted(), host.kernel.keys('private_names')]).toEqual([[], []]);
+  });
+
+  test("moves the grants when the instance's networks change", async () => {
+    await host.register('db', '10.0.0.1', { Port: 55_432, Meta: privateMeta('front') });
+    expect(permitted()).toEqual(['veth3edge']);
+  });
+
+  test('lets a caller without a tag pass a private instance to reach an ordinary one', async () => {
+    await host.register('db', '10.0.0.2', { Port: 5432, Meta: containerMeta('ordinary', 5432) });
+    expect(host.kernel.keys('unsuitable')).toEqual([`${host.kernel.numberOf('10.0.0.1:55432')} . 0`]);
+  });
+
+  test("does not delay the lookups of the host's own programs", () => {
+    expect(host.virtual.prepareFor('172.20.0.1')).toBeUndefined();
+  });
+
+  test('finds the containers with several networks after Docker has failed to list them', async () => {
+    const { networks } = host;
+    host.networks = undefined;
+    await host.restart();
+    startContainer(4, 'edge', 'back');
+    host.networks = networks;
+    await host.clock.advance(12_000);
+    expect(permitted()).toEqual(['br-back', 'veth2edge', 'veth4edge']);
+  });
+
   test('has both tables again after a flush', async () => {
     Object.assign(host.kernel, { sets: undefined, bridgeTable: '' });
     await host.clock.advance(2000);

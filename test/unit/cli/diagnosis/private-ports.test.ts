@@ -133,6 +133,12 @@ describe('a denied call', () => {
     });
   });
 
+  test('is not reported for an instance that receives no calls', async () => {
+    const failing = privateTo('other', { service: { ID: 'second', Port: 56_001 }, check: { Status: 'critical' } });
+    const instances = [privateTo('apps'), failing];
+    expect(await summary(web, { ...working, instances })).toMatchObject({ hasFailed: false, codes: [] });
+  });
+
   test('concerns only the private port of a name that also has an ordinary one', async () => {
     const instances = [privateTo('apps'), instance('web', { port: 9187, service: { Port: 56_001 } })];
     const scene = { ...denied, instances };
@@ -198,6 +204,18 @@ describe('a failing instance', () => {
       /listens on port 80 of all its addresses.*alter the mark.*0\.4\.0.*gossip keys.*WireGuard/,
     ],
     ['an invalid mark, by the check', { ...refused, instances: checked }, 'marked_syn_refused', /Its TCP check passes/],
+    [
+      'both causes of a refusal if only another kind of check passes',
+      { ...refused, instances: [privateTo('apps', { check: { Type: 'docker' } })] },
+      'connection_refused',
+      /alters the marked SYN/,
+    ],
+    [
+      'a program on another port, even if its check has passed',
+      { ...refused, instances: checked, listens: ['0.0.0.0:81'] },
+      'connection_refused',
+      /0\.0\.0\.0:81/,
+    ],
     [
       'a program on loopback, even if its check has passed',
       { ...refused, instances: checked, listens: ['127.0.0.1:80'] },
