@@ -372,3 +372,40 @@ test.each<[object, object]>([
   const running = { a: [web], b: [{ ...web, name: 'shop-db-1' }] };
   expect(verify(derived({ services, running })).connections).toEqual(['a web portolan error db:5432']);
 });
+
+describe('the separation of two services', () => {
+  const udp = { expose: ['53/udp'] };
+  const both = { expose: ['53', '53/udp'] };
+  const named = (DB_HOST: string) => ({ environment: { DB_HOST } });
+  const split = (caller: object, callee: object, running: Sample['running'] = {}) =>
+    planDerived({ services: { web: caller, db: { ...at('b'), expose: ['5432'], ...callee } }, running });
+
+  test.each<[string, object, object, Sample['running']?]>([
+    ['a TCP port', named('db'), {}],
+    ['the agent as the first resolver', { ...named('db'), dns: ['172.17.0.1'] }, {}],
+    ['an alias on each host of the caller', named('pg'), { ...at('a,b'), container_name: 'pg' }],
+    ['an alias on another network', named('pg'), { container_name: 'pg', networks: { back: null } }],
+    [
+      'a UDP port and an alias that were already apart',
+      {},
+      { ...udp, container_name: 'pg' },
+      { a: [web], b: [{ ...web, name: 'shop-db-1' }] },
+    ],
+  ])('is not reported for %s', (_, caller, callee, running) => {
+    expect(split(caller, callee, running)).toMatchObject({ refusal: '', warning: '' });
+  });
+
+  test.each<[object, object, string, Sample['running']?]>([
+    [named('db'), both, 'UDP port 53'],
+    [named('db:53'), both, 'UDP port 53'],
+    [{}, udp, 'UDP port 53', { a: [web] }],
+    [{ ...named('pg'), depends_on: { db: { required: false } } }, { container_name: 'pg' }, 'calls pg'],
+    [{ depends_on: { db: {} } }, { labels: { SERVICE_NAME: 'pg' } }, 'SERVICE_ALIAS: pg'],
+  ])('of %j and %j gets only a warning', (caller, callee, text, running) => {
+    expect(split(caller, callee, running)).toMatchObject({ refusal: '', warning: expect.stringContaining(text) });
+  });
+
+  test('is refused if the called one has only UDP ports', () => {
+    expect(split(named('db'), udp).refusal).toContain('sends UDP to db');
+  });
+});

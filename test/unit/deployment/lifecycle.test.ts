@@ -1,6 +1,6 @@
 // Renames and removes services, removes the application, and deploys beside a dead host.
 import { describe, expect, test } from 'vitest';
-import { called, database, db, needs, on, plan, verify, web } from './sample.ts';
+import { called, database, db, needs, on, plan, type Sample, verify, web } from './sample.ts';
 
 const site = { ...on('a'), ...called, ports: [{ published: '80' }] };
 const withPort = { a: [{ ...web, port: 80 }] };
@@ -133,4 +133,47 @@ test('a container in a restart loop keeps its port until it is stopped', () => {
 test('a store is removed after the other services, although the file has no dependencies', () => {
   const { actions } = plan({ services: { web: {}, db: {} }, running: { a: [web, db] }, removal: 'application' });
   expect(actions).toEqual(['web a remove', 'db a remove, and keep its volumes']);
+});
+
+describe('a leaving worker', () => {
+  const worker = { restart: 'always' };
+  const cron = { name: 'shop-cron-1' };
+
+  test.each<[string, Record<string, object>, Sample['running'], string[]]>([
+    [
+      'is not replaced by an existing service',
+      { web: { ...on('a'), ...called }, cron: { scale: 0 } },
+      { a: [web, cron] },
+      ['web a unchanged', 'cron a remove'],
+    ],
+    [
+      'is not replaced by a new service if it only moves',
+      { api: on('a'), cron: { ...on('b'), ...worker } },
+      { a: [cron] },
+      ['api a create', 'cron b move from a'],
+    ],
+    [
+      'moves to only one of two new hosts',
+      { cron: { ...on('b', 'c'), ...worker } },
+      { a: [cron] },
+      ['cron b move from a', 'cron c create'],
+    ],
+    [
+      'does not move to a host that already has it',
+      { cron: { ...on('b'), ...worker } },
+      { a: [cron], b: [cron] },
+      ['cron b unchanged', 'cron a remove'],
+    ],
+  ])('%s', (_, services, running, actions) => {
+    expect(plan({ services, running: running! }).actions).toEqual(actions);
+  });
+});
+
+test('a renamed store starts after its former self is removed, also if it has a further volume', () => {
+  const volumes = [...database.volumes, { type: 'volume', source: 'other', target: '/backup' }];
+  const services = { postgres: { ...on('a'), ...database, volumes } };
+  expect(plan({ services, running: { a: [db] }, removal: 'orphans' }).actions).toEqual([
+    'db a remove, and keep its volumes',
+    'postgres a create',
+  ]);
 });

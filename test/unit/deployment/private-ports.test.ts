@@ -74,3 +74,22 @@ test('a service on an internal network needs no other one for a private port', (
   expect(plan({ ...sample(caller, {}, '5432'), topLevel }).refusal).toContain('all networks of db are internal');
   expect(plan({ ...sample(), topLevel }).refusal).toContain('all networks of web are internal');
 });
+
+test('an ordinary port beside a private one may be published, and the advice changes only the published one', () => {
+  const ports = [{ target: 9187, published: '9187' }];
+  expect(plan(sample({}, { ports }, '5432/private,9187')).refusal).toBe('');
+  expect(plan(sample({}, { ports }, '80,5432/private,9187/private')).refusal).toMatch(/ "80,5432\/private,9187"$/);
+});
+
+test.each<[object, string]>([
+  [{ depends_on: {} }, ''],
+  [{ depends_on: {}, environment: { DB_HOST: 'db' } }, expect.stringContaining('share no network')],
+  [{ ...at('b'), network_mode: 'host', networks: {} }, ''],
+])('a service with %j outside the network of a private port is not refused', (caller, warning) => {
+  expect(plan(sample({ networks: { front: null }, ...caller }))).toMatchObject({ refusal: '', warning });
+});
+
+test("a rollout of a private port also asks the agents of its callers' hosts", () => {
+  const rollout = { ...sample(), running: { a: [web] }, rollout: 'db b' };
+  expect(plan(rollout, planDerivation).steps).toEqual(['read_capabilities b', 'read_capabilities a']);
+});

@@ -508,3 +508,47 @@ describe('the obstacles of a call between hosts', () => {
     expect(calling(caller, callee)).toContain(text);
   });
 });
+
+describe('the volumes of several services', () => {
+  const writer = (host: string, source = 'data') => ({ ...on(host), ...volume(source) });
+  const reader = { ...on('b'), volumes: [{ type: 'volume', source: 'data', target: '/data', read_only: true }] };
+  const holding = (name: string) => [{ name: `shop-${name}-1`, mounts: db.mounts! }];
+
+  test.each<[string, Sample]>([
+    ['are different ones', { services: { app: writer('a'), worker: writer('b', 'other') } }],
+    [
+      'are declared separate',
+      {
+        services: { app: { ...writer('a'), labels: { SERVICE_SEPARATE_VOLUMES: 'true' } }, worker: writer('b') },
+        running: { b: holding('worker') },
+      },
+    ],
+    [
+      'were already apart',
+      { services: { app: writer('a'), worker: writer('b') }, running: { a: holding('app'), b: holding('worker') } },
+    ],
+    [
+      'were already shared with a former service',
+      { services: { app: writer('a') }, running: { a: [...holding('app'), ...holding('former')] } },
+    ],
+  ])('are accepted if they %s', (_, sample) => {
+    expect(refusalOf(sample)).toBe('');
+  });
+
+  test('are refused if a new writer is apart from an existing reader', () => {
+    const sample = { services: { app: writer('a'), proxy: reader }, running: { b: [{ name: 'shop-proxy-1' }] } };
+    expect(refusalOf(sample)).toContain('app on a would not see the files that proxy has on b');
+  });
+});
+
+test('a service that swaps the targets of its two volumes needs a confirmation', () => {
+  const volumes = [...volume('other', '/data').volumes, ...volume('data', '/backup').volumes];
+  expect(refusalOf({ services: { db: { ...on('a'), volumes } }, running: { a: [db] } })).toContain(
+    'would get shop_other',
+  );
+});
+
+test("a named volume is not replaced by the image's anonymous one without a confirmation", () => {
+  const sample = { services: { db: on('a') }, running: { a: [db] }, imageVolumes: ['/data'] };
+  expect(refusalOf(sample)).toContain('keeps /data in shop_data, and would no longer mount it');
+});

@@ -125,3 +125,53 @@ describe('a rollout without hosts', () => {
     expect(hostsOf({ services: { web: called }, running: { a: [exited(0)], b: [exited(137)] } })).toEqual(['a', 'b']);
   });
 });
+
+describe('a rollout of a store to a further host', () => {
+  const unregistered = { ...db, check: undefined };
+  const cache = { type: 'volume', source: 'other', target: '/cache' };
+
+  test.each<[string, object, Sample['running'], Record<string, string>, boolean]>([
+    ['is registered without a label', volume('data'), { a: [db] }, sizes('1MB'), true],
+    ['publishes a port', { ...volume('data'), ports: [{ target: 80 }] }, { a: [unregistered] }, sizes('1MB'), true],
+    ["uses the host's network", { ...volume('data'), network_mode: 'host' }, { a: [unregistered] }, sizes('1MB'), true],
+    [
+      'has a directory, which is never measured',
+      { ...called, ...volume('/srv/db') },
+      { a: [{ ...db, mounts: { '/data': '/srv/db' } }] },
+      sizes('0B'),
+      true,
+    ],
+    ['has left data without a container', { ...called, volumes: [...database.volumes, cache] }, {}, sizes('1MB'), true],
+    [
+      'has data beside a cache',
+      { ...called, volumes: [...database.volumes, cache] },
+      { a: [{ ...db, mounts: { '/data': 'shop_data', '/cache': 'shop_other' } }] },
+      sizes('1MB'),
+      true,
+    ],
+    [
+      'may have data beside a cache on an unreachable host',
+      { ...called, volumes: [...database.volumes, cache] },
+      {},
+      { 'unreachable a': '' },
+      true,
+    ],
+    [
+      'has only a cache',
+      { ...called, volumes: [cache] },
+      { a: [{ ...db, mounts: { '/cache': 'shop_other' } }] },
+      sizes('1MB', 'shop_other'),
+      false,
+    ],
+    [
+      'may have only a cache on an unreachable host',
+      { ...called, volumes: [cache] },
+      {},
+      { 'unreachable a': '' },
+      false,
+    ],
+  ])('that %s', (_, service, running, sections, isRefused) => {
+    const { refusal } = plan({ services: { db: service }, running: running!, sections, rollout: 'db b' });
+    expect(refusal).toEqual(isRefused ? expect.stringContaining('--confirm-volumes=db') : '');
+  });
+});

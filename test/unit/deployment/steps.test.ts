@@ -522,3 +522,82 @@ describe('an interrupted deployment', () => {
     expect(end < 0 ? steps : steps.slice(0, end)).toEqual(expected);
   });
 });
+
+describe('the actions for several services', () => {
+  const waiting = { ...on('a'), ...called, ...needs('migrate', completed) };
+  const job = { name: 'shop-migrate-1', status: 'exited', isOutdated: true };
+
+  test.each<[string, Record<string, object>, SampleContainer[], string[]]>([
+    [
+      'restart a service only if they concern its dependency',
+      { api: on('a'), db: on('a'), web: { ...on('a'), ...called, ...needs('db', { restart: true }) } },
+      [web, { name: 'shop-db-1' }],
+      ['api a create', 'db a unchanged', 'web a unchanged'],
+    ],
+    [
+      'restart a service also if another one is unchanged',
+      { api: on('a'), db: on('a'), web: { ...on('a'), ...called, ...needs('db', { restart: true }) } },
+      [web, { name: 'shop-api-1' }],
+      ['api a unchanged', 'db a create', 'web a replace without downtime'],
+    ],
+    [
+      'may overlap although two other services share a network',
+      {
+        web: { ...on('a'), ...called },
+        vpn: on('a'),
+        client: { ...on('a'), ...needs('vpn'), network_mode: 'service:vpn' },
+      },
+      [outdated],
+      ['web a replace without downtime', 'vpn a create', 'client a create'],
+    ],
+    [
+      'do not wait for an outdated job that still runs',
+      { web: waiting, migrate: on('a') },
+      [web, { ...job, status: 'running' }],
+      ['migrate a run', 'web a unchanged'],
+    ],
+    [
+      'do not move a job like a worker',
+      { web: waiting, migrate: on('b') },
+      [web, { ...job, status: 'running' }],
+      ['migrate b run', 'web a unchanged', 'migrate a remove'],
+    ],
+    [
+      'do not wait for a failing service that only orders the start',
+      { web: { ...on('a'), ...called }, api: { ...on('a'), ...needs('web') } },
+      [{ ...web, check: 'critical' }],
+      ['api a create', 'web a unchanged, wait until it is healthy'],
+    ],
+  ])('%s', (_, services, containers, actions) => {
+    expect(plan({ services, running: { a: containers } }).actions).toEqual(actions);
+  });
+
+  test.each([
+    [false, 'up'],
+    [true, 'up --force-recreate'],
+  ])('a job with a network reloads no proxy (forced: %s)', (force, up) => {
+    const services = { web: waiting, migrate: { networks: { default: null } } };
+    expect(plan({ services, running: { a: [job] }, rollout: 'migrate a', force }).steps).toEqual([
+      up,
+      'await completed 0',
+    ]);
+  });
+});
+
+test('a store that is replaced by force is drained first', () => {
+  const { steps } = plan({ services: { db: database }, running: { a: [db] }, rollout: 'db', force: true });
+  expect(steps).toEqual(['drain a 1 shop-db-1', 'up --force-recreate', 'await registered 0']);
+});
+
+test('a container with a temporary name is replaced under its final one', () => {
+  const { steps, warning } = deployWeb(called, { ...outdated, name: '0123456789ab_shop-web-1' });
+  expect([steps[1], steps.at(-1), warning]).toEqual(['keep a shop-web-1', 'remove a shop-web-1', '']);
+});
+
+test('a resumed container is drained again before its successor starts', () => {
+  const { steps } = deployWeb(fixedPort, { ...outdated, check: 'drained' });
+  expect(steps.filter((each) => /^(?:resume|drain)/.test(each))).toEqual([
+    'resume a shop-web-1',
+    'drain a 1 shop-web-1',
+  ]);
+});
