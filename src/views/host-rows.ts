@@ -37,7 +37,12 @@ export interface HostRow {
 export interface HostView {
   readonly rows: readonly HostRow[];
   /** The containers that are intentionally not registered. */
-  readonly excluded: readonly { readonly name: string; readonly reason: string; readonly hint: string }[];
+  readonly excluded: readonly {
+    readonly name: string;
+    readonly reason: string;
+    readonly hint: string;
+    readonly warnings?: readonly string[];
+  }[];
   /** The number of containers that are not running. */
   readonly stoppedCount: number;
 }
@@ -130,7 +135,7 @@ export function hostView(input: {
     if (own.length === 0) {
       const { reason = '', hint = '' } = container.skipped[0] ?? {};
       if (container.startedAt === '') stoppedCount++;
-      else excluded.push({ name: container.name, reason, hint });
+      else excluded.push({ name: container.name, reason, hint, ...(warnings.length > 0 && { warnings }) });
     }
     return { own, startedMs: startedMs ?? 0 };
   });

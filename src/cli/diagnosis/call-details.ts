@@ -68,7 +68,7 @@ function describeNextSteps({ target, instances, attempts, caller }: CallTrace, s
   const mayBeInternal = target.kind === 'cluster' && instances.some((it) => it.isUsed && isPrivate(it));
   const local = new Set([target.container?.name, caller?.name].flatMap((name) => name ?? []));
   return [
-    'No request was sent. The program may reject the caller, or the caller may dial another or an outdated address.',
+    'The test has only opened a connection. The program may reject the caller, or the caller may dial another or an outdated address.',
     ...(greeting === undefined ? [] : [`The server sent: ${greeting}`]),
     `The source address that the server sees is ${formatList(sources) || 'unknown'}${nat}. Its access rules must admit it.`,
     ...(mayBeInternal ? ["A server with only internal networks sees its network's gateway instead."] : []),

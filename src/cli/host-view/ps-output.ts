@@ -27,6 +27,12 @@ const footerGap = 6;
 const paragraph = (text: string, width: number): Line[] =>
   wrapText(printable(text), Math.min(width, textWidthMax)).map((part) => [styled(part)]);
 
+/** An ignored container has no row, and a misspelled label may be the reason why it is ignored. */
+const warningsOfIgnored = ({ view }: Host, width: number): Line[] =>
+  view.excluded.flatMap(({ name, warnings = [] }) =>
+    warnings.flatMap((text) => paragraph(`Warning for ${name}: ${text}`, width)),
+  );
+
 /**
  * Renders the output of `ps` without an argument: a health summary, the table and example commands.
  * @param flags The connection flags to include in example commands, so that they reach the same agent.
@@ -35,6 +41,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const { view, isRegistratorEnabled, engineErrors } = host;
   const summary: Line = [styled(`${host.name}: `), ...healthSummary(host, isWide(renderOptions.width))];
   const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
+  const warnings = warningsOfIgnored(host, renderOptions.width);
   const [first] = view.rows;
   if (first === undefined) {
     if (engineErrors.length > 0) return [summary, ...engines];
@@ -51,7 +58,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
           ),
         ];
     const ignored = `Ignored: ${formatList(view.excluded.map(({ name }) => name))}. For the reason, run "portolan ps CONTAINER".`;
-    return view.excluded.length === 0 ? start : [...start, [], ...paragraph(ignored, renderOptions.width)];
+    return view.excluded.length === 0 ? start : [...start, [], ...paragraph(ignored, renderOptions.width), ...warnings];
   }
   const { head, rows } = drawHostTable(view, renderOptions);
   const detailsHint = `Details: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
@@ -66,6 +73,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
     head,
     ...rows.map(({ line }) => line),
     [],
+    ...(warnings.length > 0 ? [...warnings, []] : []),
     ...(isShort ? [singleLine] : footer).map((text) => [styled(text)]),
   ];
 }
@@ -111,7 +119,8 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
     const [excluded, ended] = [host.view.excluded.find(hasName), host.stoppedContainers.find(hasName)];
     if (excluded !== undefined) {
       const advice = excluded.hint === '' ? [] : [`Hint: ${excluded.hint}.`];
-      return [`${target} is ignored: ${excluded.reason}.`, ...advice].flatMap((text) =>
+      const warnings = (excluded.warnings ?? []).map((text) => `Warning: ${text}`);
+      return [`${target} is ignored: ${excluded.reason}.`, ...warnings, ...advice].flatMap((text) =>
         paragraph(text, renderOptions.width),
       );
     }

@@ -190,7 +190,7 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   );
   const skipped = [...found.excluded, ...unreachable, ...unwanted, ...unlocated];
   if (candidates.length === 0 && builder.services.length === 0 && skipped.length === 0) {
-    skipped.push(withoutPorts(facts, internalOf(general, settings).value));
+    skipped.push(withoutPorts(facts, internalOf(general, settings).value, portSettings.hasClusterPorts));
   }
   const joined = yield* mergeRangesSliced(skipped);
   if (joined.length > skippedMax)
@@ -261,7 +261,7 @@ function portSkipReason(
 }
 
 /** Explains that a container has no exposed or published ports, with advice for its network mode. */
-function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Skipped {
+function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean, hasClusterPorts: boolean): Skipped {
   const skipped = (hint: string, ...set: readonly Setting[]): Skipped => ({
     port: '',
     reason: 'no exposed or published ports',
@@ -297,6 +297,11 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
   }
   if (internal || networkModeOf(owner ?? inspect) === 'host') {
     return skipped('set SERVICE_PORT to the port it listens on', labelSetting('SERVICE_PORT'));
+  }
+  if (hasClusterPorts) {
+    return skipped(
+      'list its port in SERVICE_CLUSTER_PORTS (with x-portolan, in "expose"), publish it with -p, or set SERVICE_REGISTER=true',
+    );
   }
   return skipped('publish a port with -p, add EXPOSE to the image, or set SERVICE_REGISTER=true');
 }

@@ -297,6 +297,18 @@ All instances of web: unknown
     });
   });
 
+  test("an ignored container's warning appears in its details and below the table, and ps still succeeds", async () => {
+    const skipped = [{ port: '', reason: 'no ports', hint: '', set: [], meant: true }];
+    const typo = { name: 'typo', skipped, warnings: ['did you mean SERVICE_CLUSTER_PORTS?'] };
+    expect(await ps(of(typo), ['typo'])).toMatchObject({
+      exit: 0,
+      stdout: 'typo is ignored: no ports.\nWarning: did you mean SERVICE_CLUSTER_PORTS?\n',
+    });
+    const line = '\nWarning for typo: did you mean SERVICE_CLUSTER_PORTS?\n';
+    for (const routes of [of(typo), of(typo, { name: 'shop', services: [{ name: 'web' }] })])
+      expect(await ps(routes)).toMatchObject({ exit: 0, stdout: expect.stringContaining(line) });
+  });
+
   test('for a container that has exited, ps shows its exit status and exits with code 1', async () => {
     const reason = 'the container is exited (exit code 3)';
     const ended = { name: 'job', ageMs: Infinity, skipped: [{ port: '', reason, hint: '', set: [], meant: true }] };

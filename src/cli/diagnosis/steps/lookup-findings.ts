@@ -116,7 +116,12 @@ function namesakeFinding(trace: CallTrace, caller: LocalContainer, namesake: Loc
   );
   if (shared.length === 0) {
     const cause = `Docker resolves a container's name only on a shared user-defined network. ${networksOf(namesake)}, and ${networksOf(caller)}.`;
-    const remedy = 'Attach both containers to one user-defined network. The default bridge has no names.';
+    const isOwnProject = caller.project !== undefined && caller.project === namesake.project;
+    const byAgent =
+      isOwnProject && trace.access?.agentResolver !== undefined
+        ? ` Or let the agent connect them, which also works across hosts: ${shortNameRemedy}`
+        : '';
+    const remedy = `Attach both containers to one user-defined network. The default bridge has no names.${byAgent}`;
     return { code, cause, remedy };
   }
   const aliases = shared.flatMap((network) => owner.NetworkSettings?.Networks?.[network]?.Aliases ?? []);

@@ -161,6 +161,13 @@ describe('a failed lookup', () => {
       /db is attached to other, and app is attached to apps/,
     ],
     [
+      "such a container of the caller's project",
+      'db:80',
+      { caller: inShop, neighbors: [container('db', { project: 'shop', networks: { other: '172.19.0.2' } })] },
+      'caller_isolated',
+      /\nAttach both containers .* the label SERVICE_CLUSTER_PORTS/,
+    ],
+    [
       'such a container without a port',
       'db',
       { neighbors: [container('db', { networks: { other: '172.19.0.2' } })], report: { containers: [reported('db')] } },
@@ -839,7 +846,7 @@ describe('success', () => {
     const { output, details } = await diagnose(web, {
       callerSystem: { connect: async (endpoint) => ({ ...endpoint, result: 'connected', greeting: '-DENIED' }) },
     });
-    expect(output).toMatch(/No request was sent.*\n.*sent: -DENIED\n.* sees is 10\.0\.0\.1\./);
+    expect(output).toMatch(/only opened a connection.*\n.*sent: -DENIED\n.* sees is 10\.0\.0\.1\./);
     expect(output).toMatch(/On h2: docker logs --tail 50 web-1\n +On this host: docker logs --tail 50 app\n/);
     expect(output).not.toContain('No problems found');
     expect(details).toMatchObject({

@@ -169,8 +169,13 @@ describe('advice', () => {
   test.each<Parameters<typeof mapped>>([
     [{ expose: ['53/udp'] }],
     [{ expose: ['80'] }, { clusterPortAccess: undefined }],
+    [{}, { clusterPortAccess: undefined }],
   ])('the label is not suggested where it cannot work: %j', (...input) => {
     expect(JSON.stringify(mapped(...input).skipped)).not.toContain('CLUSTER');
+  });
+
+  test('the label is suggested first for a container without any port', () => {
+    expect(mapped({}).skipped[0]!.hint).toMatch(/^list its port in SERVICE_CLUSTER_PORTS/);
   });
 
   test('a note says that SERVICE_NAME keeps the short name on this host', () => {
