@@ -3,11 +3,17 @@
 
 image_format='[{{json .Id}},{{json .Config}},"{{.Os}}/{{.Architecture}}",{{json .Created}},{{json .RootFS.Layers}}]'
 
-# Usage of the next four: step_NAME HOST IMAGES SERVICE...
-step_pull() {
+image_advice() {
+  echo "Push it to a registry, give the service \"build:\", or copy it: docker save IMAGE | ssh $1 docker load"
+}
+
+# Usage of the next five: NAME HOST IMAGES SERVICE...
+pull_images() {
   say "$1: pulling $2"
   compose_on "$1" pull --quiet "${@:3}" >&2
 }
+
+step_pull() { pull_images "$@" || die "$1 cannot pull $2, so $outcome. $(image_advice "$1")"; }
 
 step_try_pull() {
   local output service
@@ -22,7 +28,7 @@ step_try_pull() {
 }
 
 step_pull_or_build() {
-  if step_pull "$@" 2>/dev/null; then return; fi
+  if pull_images "$@" 2>/dev/null; then return; fi
   section "failed-pull $1 $3"
   step_build "$@"
 }
@@ -38,15 +44,17 @@ step_build() {
 
 step_inspect_images() {
   local images
-  images=$(on "$1" image inspect --format "$image_format" "${@:2}") || die "$1 lacks an image, so $outcome"
+  images=$(on "$1" image inspect --format "$image_format" "${@:2}") ||
+    die "$1 lacks an image, so $outcome. $(image_advice "$1")"
   section "images $*" "$images"
 }
 
-# The exit code of `ps` is 1 if a service is unhealthy. On an overloaded host, a request can time out.
+# The exit code of `ps` is 1 if a service is unhealthy. On an overloaded host, a request can time out. Its messages are
+# omitted, because they list the problems of all projects.
 step_list_services() {
   local services
   for _ in 1 2 3; do
-    services=$(agent "$1" deploy ps -format=json) || true
+    services=$(agent "$1" deploy ps -format=json 2>/dev/null) || true
     [[ $services != '['*']' ]] || { section "services $1" "$services" && return; }
   done
 }

@@ -154,7 +154,7 @@ function placeByFile(situation: Situation, service: Service): Placement {
     return unplaced;
   }
   const refusalCount = situation.refusals.length;
-  const origin = service.definition['x-hosts'] ? `The x-hosts of ${service.name}` : `The hosts of ${blockKey}`;
+  const origin = service.definition['x-hosts'] ? `the x-hosts of the service ${service.name}` : blockKey;
   const targets = select(situation, sites, names, origin);
   // A service whose hosts are all skipped keeps the containers that it has elsewhere.
   if (situation.refusals.length > refusalCount || targets.length === 0) return { ...unplaced, targets };
@@ -178,7 +178,7 @@ function placeRollout(situation: Situation, service: Service): Placement {
   const { request, refusals, warnings } = situation;
   const sites = sitesOf(situation, service);
   if (request.hosts.length > 0) {
-    return { service, sites, targets: select(situation, sites, request.hosts, 'The arguments'), leaving: [] };
+    return { service, sites, targets: select(situation, sites, request.hosts, 'the arguments'), leaving: [] };
   }
   const occupied = sites.filter(({ containers }) => containers.length > 0);
   const hasFailed = (site: Site): boolean =>
@@ -203,10 +203,15 @@ function select(situation: Situation, sites: readonly Site[], names: readonly st
     const site = sites.find(({ host }) => [host.name, ...host.aliases].some((each) => isSameHost(each, name)));
     if (site !== undefined) return site;
     const cause = unknownHosts.find((host) => isSameHost(host.name, name))?.cause;
-    if (cause === 'skipped') warnings.push(`${origin} name ${name}, which is skipped. Deploy again when it is back.`);
+    const subject = `The host ${name} in ${origin}`;
+    if (cause === 'skipped') warnings.push(`${subject} is skipped. Deploy again when it is back.`);
     else if (cause === 'unreachable')
-      refusals.push(`${origin} name ${name}, which does not respond. To leave it out, add --skip-host=${name}`);
-    else refusals.push(`${origin} name ${name}, which the file "hosts" does not list. It lists ${hostNames(sites)}.`);
+      refusals.push(`${subject} does not respond. To leave it out, add --skip-host=${name}`);
+    else {
+      refusals.push(
+        `${subject} is not in the cluster's file "hosts". Write one of ${hostNames(sites)}, or add the host first with "cluster.sh add".`,
+      );
+    }
     return [];
   });
   return [...new Set(selected)];

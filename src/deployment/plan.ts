@@ -16,6 +16,7 @@ import {
   checkUnknownHosts,
   warnOfEmptyRemoval,
 } from './checks/project-checks.ts';
+import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.ts';
 import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
 import { additionsOf } from './derivation/additions.ts';
 import { cleaningSteps, copyingOf, readCopies } from './derivation/copies.ts';
@@ -174,10 +175,14 @@ function check({ situation, placements, calls }: Examination): void {
   checkUnknownHosts(situation, placements);
   for (const placement of placements) {
     if (situation.request.service === undefined) checkAppendedHosts(situation, placement);
+    checkHostsKey(situation, placement);
+    warnOfMisspelledLabels(situation, placement);
     checkJob(situation, placement);
-    checkRelativePaths(situation, placement);
     warnOfHomeDirectory(situation, placement);
-    checkVolumes(situation, placement, placements);
+    const refusalCount = situation.refusals.length;
+    checkRelativePaths(situation, placement);
+    // The correction of a path, such as ":ro", decides whether the service has data at all.
+    if (situation.refusals.length === refusalCount) checkVolumes(situation, placement, placements);
   }
   checkDependencies(situation, calls);
   checkPrivatePorts(situation, placements);

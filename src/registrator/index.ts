@@ -6,6 +6,7 @@ export { type ContainerExplanation, type Explanation, formatExplanation, type Se
 export { readListeningSockets } from './engine/listening-sockets.ts';
 export type { OpenConnections } from './engine/open-connections.ts';
 export { type ContainerFacts, shortId } from './engine/container-facts.ts';
+export { describeMisspelling } from './labels/lint.ts';
 export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';
 export { clusterPortsMax, shortValueLengthMax } from './per-container-limits.ts';

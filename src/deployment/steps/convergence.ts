@@ -5,6 +5,7 @@ import { type Action, action, type Effect } from './action.ts';
 import { recover } from './leftovers.ts';
 import {
   awaitStep,
+  hasAvoidableDowntime,
   hasLostNetwork,
   mayComplete,
   methodDescriptions,
@@ -49,6 +50,11 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
     if (method !== 'recreate' && service.definition.pre_stop !== undefined) {
       situation.warnings.push(
         `The pre_stop hooks of ${service.name} do not run, because Docker stops its previous containers.`,
+      );
+    }
+    if (hasAvoidableDowntime(situation.project, site, method)) {
+      situation.warnings.push(
+        `${service.name} stops before its new version starts, because it may be a worker that must not run twice. If it is a server, this label replaces it without downtime:\n  SERVICE_CHECK_TCP: "true"`,
       );
     }
     const steps = replacementSteps(site, method, mustRecreate, probes);

@@ -36,31 +36,43 @@ export const methodDescriptions: Readonly<Record<Method, string>> = {
  * - `recreate` is plain `docker compose up`, which cannot return to the old containers.
  */
 export function methodOf(project: Project, site: Site): Method {
-  const { service, containers } = site;
-  const {
-    container_name: containerName,
-    post_start: hooks,
-    network_mode: mode,
-    ports = [],
-    networks = {},
-  } = service.definition;
+  const { service } = site;
+  const { container_name: containerName, post_start: hooks } = service.definition;
   const isAttached = [...project.services.values()].some((each) =>
     each.dependencies.some((other) => other.isAttached && (each === service || other.name === service.name)),
   );
   if (isStateful(site) || isAttached || hasLostNetwork(site) || previousOf(site).length === 0) return 'recreate';
+  if (canOverlap(site) && !mayBeWorker(site)) return 'overlap';
+  // `docker compose run` does not run hooks reliably.
+  if (hooks !== undefined) return 'recreate';
+  return containerName === undefined && service.copiedFiles.length === 0 ? 'swap' : 'trial';
+}
+
+/** Whether two versions can run at once, and a drain can move the calls from one to the other. */
+function canOverlap(site: Site): boolean {
+  const { container_name: containerName, network_mode: mode, ports = [], networks = {} } = site.service.definition;
   const isExclusive =
     containerName !== undefined ||
     mode === 'host' ||
     ports.some(({ published }) => isFixedPort(published)) ||
     Object.values(networks).some((each) => each?.ipv4_address ?? each?.ipv6_address);
   const isRegistered =
-    containers.some((each) => each.isRegistered && each.status === 'running') && !settingsOf(site).has('ignore');
-  // A scheduler must not run twice, and a derived port registers it like a server.
-  const mayBeWorker = !isServer(site) && (service.block !== undefined || containers.some((each) => each.mayBeWorker));
-  if (isRegistered && !isExclusive && !mayBeWorker) return 'overlap';
-  // `docker compose run` does not run hooks reliably.
-  if (hooks !== undefined) return 'recreate';
-  return containerName === undefined && service.copiedFiles.length === 0 ? 'swap' : 'trial';
+    site.containers.some((each) => each.isRegistered && each.status === 'running') && !settingsOf(site).has('ignore');
+  return isRegistered && !isExclusive;
+}
+
+/** A scheduler must not run twice, and a derived port registers it like a server. */
+function mayBeWorker(site: Site): boolean {
+  return !isServer(site) && (site.service.block !== undefined || site.containers.some((each) => each.mayBeWorker));
+}
+
+/** Whether a service that looks like a server is stopped first only because no setting shows that it is one. */
+export function hasAvoidableDowntime({ services }: Project, site: Site, method: Method): boolean {
+  const { name, definition } = site.service;
+  const looksLikeServer =
+    definition.expose !== undefined ||
+    [...services.values()].some(({ dependencies }) => dependencies.some((each) => each.name === name));
+  return (method === 'swap' || method === 'trial') && canOverlap(site) && looksLikeServer;
 }
 
 /** A stopped container cannot start again after its network was removed, and Compose does not notice that. */

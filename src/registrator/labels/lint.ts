@@ -85,11 +85,11 @@ export function* lintTyposSliced(
   for (const variable of variables.all()) {
     yield;
     const { key, source, scope } = variable;
-    const near = isMetadataKey(key) ? nearestKey(key) : undefined;
     if (key === 'tags' && variable.value.includes('{{')) {
       notes.add(`${source} is not a template; for a template, use ${renamed(variable, key, 'template_tags')}`);
     }
-    if (near !== undefined) notes.add(`${source} becomes metadata; ${labelSuggestion(renamed(variable, key, near))}`);
+    const misspelling = describeMisspelling(variable);
+    if (misspelling !== undefined) notes.add(misspelling);
     if (scope.kind !== 'port' || key === 'ignore' || ports.length === 0) continue;
     if (byPort.has(scope.port)) continue;
     const intended = byHostPort.get(Number(scope.port));
@@ -99,6 +99,13 @@ export function* lintTyposSliced(
         : `${source}: ${scope.port} is the host port; use the container port ${intended.port}`,
     );
   }
+}
+
+/** Returns a message with the correct name, if a metadata variable is probably a misspelled registrator key. */
+export function describeMisspelling(variable: Variable): string | undefined {
+  const { key, source } = variable;
+  const near = isMetadataKey(key) ? nearestKey(key) : undefined;
+  return near && `${source} becomes metadata; ${labelSuggestion(renamed(variable, key, near))}`;
 }
 
 /** Returns the variable's name with its trailing `part` replaced by `word`. */

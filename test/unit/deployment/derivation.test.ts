@@ -23,11 +23,52 @@ describe('the block', () => {
     [{ hosts: '' }, 'must name at least one host'],
     [{ hosts: 'a', ports: 'open' }, 'must be "private" or "ordinary"'],
     ['a', 'must be a mapping'],
-    [{ hosts: 'z' }, 'The hosts of x-portolan name z'],
+    [{ hosts: 'z' }, 'The host z in x-portolan'],
     [{}, 'x-portolan: { hosts: "a" }'],
   ])('%j is refused', (block, text) => {
     expect(planDerived({ services: { web: {} } }, block).refusal).toContain(text);
   });
+
+  test.each(['x-host', 'x-Hosts', 'x-hsots', 'x-hostss'])('does not give its hosts to a service with %s', (key) => {
+    expect(planDerived({ services: { web: { [key]: 'b' } } }).refusal).toContain(`has the key "${key}"`);
+    expect(planDerived({ services: { web: { [key]: 'b', ...at('c') } } }).actions).toEqual(['web c create']);
+  });
+
+  test('leaves other extensions alone', () => {
+    expect(planDerived({ services: { web: { 'x-ports': ['80'], 'x-aws-hosts': 'b' } } }).refusal).toBe('');
+  });
+
+  test('a misspelled label gets one warning for all hosts', () => {
+    const services = { web: { ...at('a, b'), labels: { SERVICE_CHEK_TCP: 'true', SERVICE_OWNER: 'sales' } } };
+    expect(planDerived({ services })).toMatchObject({
+      refusal: '',
+      warning: 'web: label SERVICE_CHEK_TCP becomes metadata; did you mean SERVICE_CHECK_TCP?',
+    });
+  });
+
+  test('a writable relative path on two hosts has only the refusal of the path', () => {
+    const services = { web: { ...at('a, b'), volumes: [{ type: 'bind', source: './app', target: '/app' }] } };
+    const { refusal } = planDerived({ services });
+    expect([refusal.includes('add ":ro"'), refusal.includes('--confirm-volumes')]).toEqual([true, false]);
+  });
+
+  test.each<[string, object, object, boolean]>([
+    ['an exposed port', { expose: ['80'] }, {}, true],
+    ['a dependent service', {}, { proxy: { depends_on: { web: {} } } }, true],
+    ['no sign of a server', {}, {}, false],
+    ['a check of its port', { expose: ['80'], labels: { SERVICE_CHECK_TCP: 'true' } }, {}, false],
+    ['a fixed name', { expose: ['80'], container_name: 'web' }, {}, false],
+  ])(
+    'the plan advises a check of the port only if that avoids downtime: a service with %s',
+    (_, definition, others, isAdvised) => {
+      const { warning } = planDerived({
+        services: { web: { restart: 'always', ...definition }, ...others },
+        imageConfig: exposing('80/tcp'),
+        running: { a: [{ ...web, isOutdated: true }] },
+      });
+      expect(warning.includes('replaces it without downtime')).toBe(isAdvised);
+    },
+  );
 
   test('is needed for any addition', () => {
     const sample = { services: { web: { ...at('a'), expose: ['80'] } } };

@@ -331,7 +331,9 @@ describe('the project and its hosts', () => {
 
   test('a host may be one string, and may name a user, but must be listed', () => {
     expect(plan({ services: { web: { 'x-hosts': 'admin@b' } } }).actions).toEqual(['web b create']);
-    expect(refusalOf({ services: { web: on('d') } })).toContain('name d, which the file "hosts" does not list');
+    expect(refusalOf({ services: { web: on('d') } })).toContain(
+      'The host d in the x-hosts of the service web is not in',
+    );
   });
 
   test('a migration with a restart policy is refused', () => {

@@ -1,0 +1,22 @@
+/** Finds misspelled settings, which Compose accepts because it allows any extension and any label. */
+import { editDistance } from '../../lib/index.ts';
+import { describeMisspelling } from '../../registrator/index.ts';
+import { type Placement, type Situation, variablesAt } from '../placement.ts';
+
+const hostsKey = 'x-hosts';
+
+/** The service would otherwise run on the default hosts, without a message. */
+export function checkHostsKey(situation: Situation, { service }: Placement): void {
+  if (service.block === undefined || hostsKey in service.definition || situation.request.service !== undefined) return;
+  const isSimilar = (key: string): boolean => editDistance(key.toLowerCase(), hostsKey, 1) <= 1;
+  for (const key of Object.keys(service.definition).filter(isSimilar)) {
+    situation.refusals.push(
+      `${service.name} has the key ${JSON.stringify(key)}, which does not choose its hosts. Rename it to "${hostsKey}", or add that key too.`,
+    );
+  }
+}
+
+export function warnOfMisspelledLabels({ warnings }: Situation, { service, targets }: Placement): void {
+  const messages = targets.flatMap(variablesAt).flatMap((variable) => describeMisspelling(variable) ?? []);
+  warnings.push(...messages.map((message) => `${service.name}: ${message}`));
+}
