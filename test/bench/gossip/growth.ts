@@ -179,7 +179,8 @@ function sectionOf(results: readonly Result[]): Section {
       `${metaText} and no compression. Traffic is the mean per member over ${quietMs / 1_000} s. The busy columns apply while ` +
       `${eventsEach} members join, ${eventsEach} leave and ${eventsEach} crash. Times are medians of ${eventsEach} events, until the last member has ` +
       'learned of the event. Stream traffic is the periodic exchange of the full state (push/pull). Its size grows ' +
-      'linearly with the cluster, and its interval logarithmically.',
+      'linearly with the cluster, and its interval logarithmically. Only the first exchange of a member comes within 30 s in ' +
+      'any cluster. The measured period includes most of those, so a cluster that has run for longer has less stream traffic.',
     columns: [
       'Members',
       'Packets/s',
