@@ -29,6 +29,13 @@ export function cellsOf({ figure, portolan, consul }: Comparison): string[] {
   return [`${figure.name} (${figure.unit})`, ...values, Number.isFinite(ratio) ? ratio.toFixed(2) : ''];
 }
 
+/** Returns undefined for a figure without a threshold. */
+export function isWithinThreshold({ figure, portolan, consul }: Comparison): boolean | undefined {
+  const { lowerIsBetter = false, threshold } = figure;
+  if (threshold === undefined) return undefined;
+  return lowerIsBetter ? portolan / consul <= threshold : portolan / consul >= threshold;
+}
+
 /** Records one measurement of a figure. */
 export type Recorder = (figure: Figure, subject: string, value: number) => void;
 
@@ -58,11 +65,9 @@ export class Measurements {
     const [first = '', ...others] = builds;
     const otherColumns = others.map((build) => this.compare(build, consul).map(cellsOf));
     const rows = this.compare(first, consul).map((comparison, at): Row => {
-      const { lowerIsBetter = false, threshold } = comparison.figure;
-      const ratio = comparison.portolan / comparison.consul;
       const cells = [...cellsOf(comparison), ...otherColumns.flatMap((column) => [column[at]![1]!, column[at]![3]!])];
-      if (threshold === undefined) return { cells };
-      return { cells, withinThreshold: lowerIsBetter ? ratio <= threshold : ratio >= threshold };
+      const withinThreshold = isWithinThreshold(comparison);
+      return withinThreshold === undefined ? { cells } : { cells, withinThreshold };
     });
     return {
       title,
