@@ -11,6 +11,8 @@ export default defineConfig({
   test: {
     isolate: false,
     include: ['test/**/*.test.ts'],
+    // These tags move a case to a later tier than that of its file (test/runner/tiers.ts).
+    tags: [{ name: 'ci' }, { name: 'release' }],
     setupFiles: ['test/helpers/seed-properties.ts', 'test/helpers/byte-equality.ts'],
     env: {
       DOCKER_HOST: noEngine,
@@ -18,6 +20,8 @@ export default defineConfig({
       PORTOLAN_TEST_ENGINE: process.env['DOCKER_HOST'] ?? '',
       // Node.js 20 parses these certificates in every process, which adds about 0.1 s to each command that a test runs.
       NODE_EXTRA_CA_CERTS: '',
+      // npm needs them for a registry with a private CA (test/helpers/releases.ts).
+      PORTOLAN_TEST_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'] ?? '',
     },
     // The timeouts, in ms, are sized for suites that use a real engine. Unit tests finish much sooner.
     testTimeout: 60_000,

@@ -1,5 +1,7 @@
 // Prepares a release: node .ci/release.mjs 0.2.0
 //
+// All tiers of the tests must have passed on the commit, in this checkout. They can run in parts (docs/testing.md).
+//
 // The script sets the version and adds the changes since the last tag to CHANGELOG.md. It writes the npm package, the
 // images for amd64 and arm64 (if Docker is installed), the SBOM and checksums to release/. It does not commit, tag, push
 // or publish, but prints the commands for those steps. Arguments after the version are passed to `docker buildx build`,
@@ -40,6 +42,16 @@ if (!/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version)) fail('Name the version: node .ci
 if (run('git', 'status', '--porcelain') !== '') fail('There are changes that are not committed: git status');
 const tag = `v${version}`;
 if (run('git', 'tag', '--list', tag) !== '') fail(`${tag} exists already`);
+
+runWithOutput(process.execPath, 'deploy/build/setup.mjs');
+const missingRuns = run(process.execPath, 'test/run.mjs', '--missing');
+if (missingRuns !== '') {
+  fail(`These tests have not passed on this commit. Run them without any PORTOLAN_ variable:
+${missingRuns
+  .split(' ')
+  .map((name) => `      .ci/run ${name}`)
+  .join('\n')}`);
+}
 
 /** Returns the commit subjects since the last tag. The maintainer reduces them to the user-visible changes. */
 function changes() {

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -28,6 +29,8 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm test
+        env:
+          PORTOLAN_TEST_NODE: current
 
   check:
     name: Static checks
@@ -42,36 +45,10 @@ jobs:
       - run: npm run check
 
   system:
-    name: System tests (${{ matrix.suites }})
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        suites: [engine, interop, chaos, e2e golden browser tools manual]
-    # The tests take their peers from Debian, start Docker daemons and create network namespaces.
-    container:
-      image: node:24-bookworm
-      options: --privileged --init --volume /tmp
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          # The upgrade tests build earlier releases from the history.
-          fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
-        with:
-          path: |
-            .cache/base-images
-            .cache/clients
-            .cache/engines
-            .cache/nftables
-            .cache/peer
-            .cache/tools
-          # Each job installs only what its suites need, so each has its own cache.
-          key: system-${{ matrix.suites }}-${{ hashFiles('test/**/*.sh') }}
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run ${{ matrix.suites }}
+    name: Tier ci
+    uses: ./.github/workflows/tier.yml
+    with:
+      tier: ci
 
   audit:
     name: Audit runtime dependencies

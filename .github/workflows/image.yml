@@ -8,11 +8,24 @@ on:
 
 permissions:
   contents: read
-  packages: write
 
 jobs:
+  ci:
+    name: CI
+    uses: ./.github/workflows/ci.yml
+
+  release:
+    name: Tier release
+    uses: ./.github/workflows/tier.yml
+    with:
+      tier: release
+
   publish:
     name: Publish the images
+    needs: [ci, release]
+    permissions:
+      contents: read
+      packages: write
     runs-on: ubuntu-latest
     timeout-minutes: 60
     env:
@@ -28,8 +41,8 @@ jobs:
         with:
           node-version: 24
           cache: npm
-      # This also builds the bundle, which is the same for all platforms, so that it is not built under emulation.
-      - run: npm test
+      # The bundle is the same for all platforms, and would otherwise be built under emulation.
+      - run: npm run build
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
       - name: Log in

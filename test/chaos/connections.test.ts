@@ -3,7 +3,6 @@
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
-import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { expectHealthy, HeapGauge, residentBytes } from '../helpers/fuzz/fuzz.ts';
 
@@ -130,11 +129,8 @@ test('an address at the connection limit is refused another connection until one
 test(
   'requests with endless headers time out and do not block other clients',
   async () => {
-    // A soak run waits for the real header timeout of 60 s. In other runs, this hook shortens it to 6 s.
-    const hook = new URL('support/short-headers-timeout.mjs', import.meta.url).href;
     const target = new AgentProcess({
       ports: slowHeadersPorts,
-      env: isSoak ? {} : { NODE_OPTIONS: `--import=${hook}` },
       args: ['-registrator=false', '-log-level=err'],
     });
     onTestFinished(() => target.close());

@@ -13,12 +13,10 @@ import { createSession, recordHistory } from './support/kv-clients.ts';
 import { kvModel, type KvOperation } from './support/kv-model.ts';
 import { checkHistory } from './support/linearizability.ts';
 
-/** An ordinary run has one round for each fault. */
 const histories = countFrom('PORTOLAN_HISTORIES', sizeOf({ quick: 40, soak: 200 }));
 /** The number of concurrent histories, each with its own keys. */
 const concurrency = 5;
 const clients = 4;
-const rounds = Math.ceil(histories / concurrency);
 /**
  * The timing of a test round (ms): the delay before the fault, the duration of the fault, and the duration of the
  * client load.
@@ -155,6 +153,8 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
   });
 
   const names = Object.keys(faults);
+  // Each fault occurs at least once.
+  const rounds = Math.max(names.length, Math.ceil(histories / concurrency));
   const schedule = Array.from({ length: rounds }, (_, round) => ({ round, fault: names[round % names.length]! }));
 
   /**
@@ -208,7 +208,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
     },
   );
 
-  test.runIf(rounds >= names.length)('at least one server ran out of disk space', () => {
+  test('at least one server ran out of disk space', () => {
     expect(scenario.cluster.servers.some(({ log }) => log.includes(diskFullMessage))).toBe(true);
   });
 });

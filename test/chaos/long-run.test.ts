@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { manage, managementToken, primaryAcl, type Token, waitForAcls } from '../helpers/agents/acl.ts';
 import { ContainerHost } from '../helpers/agents/container-host.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
-import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { HeapGauge } from '../helpers/fuzz/fuzz.ts';
 
@@ -118,32 +117,31 @@ async function runRound(): Promise<void> {
   await host.settle();
 }
 
-if (isSoak)
-  test('memory levels off during containers, lookups, key reads, logins, reloads and reconnects with unique names', async () => {
-    const JWTValidationPubKeys = [createPublicKey(privateKey).export({ type: 'spki', format: 'pem' })];
-    const Config = { JWTValidationPubKeys, ClaimMappings: { sub: 'name' } };
-    await manage(server, 'PUT', '/v1/acl/auth-method', { Name: 'jwt', Type: 'jwt', Config });
-    const rule = { AuthMethod: 'jwt', BindType: 'service', BindName: '${value.name}' };
-    await manage(server, 'PUT', '/v1/acl/binding-rule', rule);
-    const acl = { ...primaryAcl, tokens: { agent: managementToken, default: managementToken } };
-    const config = { acl, log_level: 'warn', retry_join: [`127.0.0.1:${server.ports.serf_lan}`] };
-    host = await ContainerHost.start({ mode: 'client', env: gauge.env, config });
+test('memory levels off during containers, lookups, key reads, logins, reloads and reconnects with unique names', async () => {
+  const JWTValidationPubKeys = [createPublicKey(privateKey).export({ type: 'spki', format: 'pem' })];
+  const Config = { JWTValidationPubKeys, ClaimMappings: { sub: 'name' } };
+  await manage(server, 'PUT', '/v1/acl/auth-method', { Name: 'jwt', Type: 'jwt', Config });
+  const rule = { AuthMethod: 'jwt', BindType: 'service', BindName: '${value.name}' };
+  await manage(server, 'PUT', '/v1/acl/binding-rule', rule);
+  const acl = { ...primaryAcl, tokens: { agent: managementToken, default: managementToken } };
+  const config = { acl, log_level: 'warn', retry_join: [`127.0.0.1:${server.ports.serf_lan}`] };
+  host = await ContainerHost.start({ mode: 'client', env: gauge.env, config });
 
-    await repeat(serverCacheNames, async () => void (await server.dns(`${uniqueName()}.service.consul`, 'A')));
+  await repeat(serverCacheNames, async () => void (await server.dns(`${uniqueName()}.service.consul`, 'A')));
 
-    const samples = { server: [] as number[], client: [] as number[] };
-    for (let round = 0; round < warmUpRounds + measuredRounds; round++) {
-      await runRound();
-      for (const [name, agent] of [['server', server] as const, ['client', host.agent] as const]) {
-        const { heapUsed, external } = await gauge.usage(agent);
-        samples[name].push(heapUsed + external);
-      }
+  const samples = { server: [] as number[], client: [] as number[] };
+  for (let round = 0; round < warmUpRounds + measuredRounds; round++) {
+    await runRound();
+    for (const [name, agent] of [['server', server] as const, ['client', host.agent] as const]) {
+      const { heapUsed, external } = await gauge.usage(agent);
+      samples[name].push(heapUsed + external);
     }
-    for (const [name, bytes] of Object.entries(samples)) {
-      const report = `${name}, MB after each round: ${bytes.map((each) => (each / 1e6).toFixed(1)).join(' ')}`;
-      console.log(report);
-      // The lowest of three samples is used, because hash tables and metric windows grow and shrink periodically.
-      const growth = Math.min(...bytes.slice(-3)) - Math.min(...bytes.slice(warmUpRounds, warmUpRounds + 3));
-      expect.soft(growth, report).toBeLessThan(growthBytesMax);
-    }
-  }, 3_600_000);
+  }
+  for (const [name, bytes] of Object.entries(samples)) {
+    const report = `${name}, MB after each round: ${bytes.map((each) => (each / 1e6).toFixed(1)).join(' ')}`;
+    console.log(report);
+    // The lowest of three samples is used, because hash tables and metric windows grow and shrink periodically.
+    const growth = Math.min(...bytes.slice(-3)) - Math.min(...bytes.slice(warmUpRounds, warmUpRounds + 3));
+    expect.soft(growth, report).toBeLessThan(growthBytesMax);
+  }
+}, 3_600_000);

@@ -6,7 +6,7 @@ import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { Cluster, type Kind, type Member, ports } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
-import { countFrom, isSoak, runSeed as seed, sizeOf } from '../helpers/settings.ts';
+import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { recordsOfServer, saveSnapshot } from '../helpers/snapshot-records.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -155,71 +155,67 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
     },
   );
 
-  // e2e/routine-server-events replaces dead servers in ordinary runs.
-  if (isSoak)
-    test('a server at another address replaces a permanently failed server', { timeout: 180_000 }, async () => {
-      const [s1, s2, gone] = cluster.servers as [Member, Member, Member];
-      await untilWritten(s1, 'before', 'kept');
-      await gone.kill();
-      // Both statuses are accepted, because autopilot can change the status from failed to left between two polls.
-      await waitUntil(
-        'the failure to be detected',
-        async () => ['failed', 'left'].includes((await memberStatus(s1, gone.name)) ?? ''),
-        changeLimitMs,
-      );
-      const forced = await cluster.cli(s1, kind, ['force-leave', gone.name]);
-      expect(forced).toMatchObject({ code: 0, stderr: '' });
-      await waitUntil(
-        'the server to have left',
-        async () => (await memberStatus(s1, gone.name)) === 'left',
-        changeLimitMs,
-      );
-      await untilVoters([s1, s2]);
-      const replacement = cluster.add({ name: 's4', kind, server: true });
-      replacement.start();
-      const now = [s1, s2, replacement];
-      await untilVoters(now);
-      const infos = await waitUntil(
-        'all servers to report the same Raft state',
-        async () => {
-          const found = await Promise.all(now.map(raftInfo));
-          return new Set(found.map((info) => `${info['num_peers']} ${info['last_log_index']}`)).size === 1 && found;
-        },
-        changeLimitMs,
-      );
-      expect(infos[0]!['num_peers']).toBe('2');
-      const info = await cluster.cli(replacement, kind, ['info']);
-      expect(info.stdout).toMatch(/^raft:$/m);
-      expect(info.stdout).toMatch(/^\tnum_peers = 2$/m);
-      expect(await replacement.get('/v1/kv/before?raw&stale').catch(String)).toContain('kept');
-      await untilEqual(now);
-    });
+  test('a server at another address replaces a permanently failed server', { timeout: 180_000 }, async () => {
+    const [s1, s2, gone] = cluster.servers as [Member, Member, Member];
+    await untilWritten(s1, 'before', 'kept');
+    await gone.kill();
+    // Both statuses are accepted, because autopilot can change the status from failed to left between two polls.
+    await waitUntil(
+      'the failure to be detected',
+      async () => ['failed', 'left'].includes((await memberStatus(s1, gone.name)) ?? ''),
+      changeLimitMs,
+    );
+    const forced = await cluster.cli(s1, kind, ['force-leave', gone.name]);
+    expect(forced).toMatchObject({ code: 0, stderr: '' });
+    await waitUntil(
+      'the server to have left',
+      async () => (await memberStatus(s1, gone.name)) === 'left',
+      changeLimitMs,
+    );
+    await untilVoters([s1, s2]);
+    const replacement = cluster.add({ name: 's4', kind, server: true });
+    replacement.start();
+    const now = [s1, s2, replacement];
+    await untilVoters(now);
+    const infos = await waitUntil(
+      'all servers to report the same Raft state',
+      async () => {
+        const found = await Promise.all(now.map(raftInfo));
+        return new Set(found.map((info) => `${info['num_peers']} ${info['last_log_index']}`)).size === 1 && found;
+      },
+      changeLimitMs,
+    );
+    expect(infos[0]!['num_peers']).toBe('2');
+    const info = await cluster.cli(replacement, kind, ['info']);
+    expect(info.stdout).toMatch(/^raft:$/m);
+    expect(info.stdout).toMatch(/^\tnum_peers = 2$/m);
+    expect(await replacement.get('/v1/kv/before?raw&stale').catch(String)).toContain('kept');
+    await untilEqual(now);
+  });
 
-  // incidents/peers-json and outdated-servers recover with this file in ordinary runs.
-  if (isSoak)
-    test('peers.json recovers the cluster from a lost quorum', { timeout: 180_000 }, async () => {
-      const [s1, s2, s3] = cluster.servers as [Member, Member, Member];
-      const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load' });
-      await waitUntil('some writes', () => load.acknowledged > 200);
-      await load.stop();
-      await untilEqual(cluster.servers);
-      for (const server of cluster.servers) await server.kill();
-      const peers = [{ id: s1.nodeId, address: `${s1.address}:${ports.server}`, non_voter: false }];
-      writeFileSync(join(s1.dataDir, 'raft/peers.json'), JSON.stringify(peers));
-      s1.start();
-      await untilResponds(s1);
-      expect(await voters(s1)).toEqual([s1.nodeId]);
-      expect(await load.missingAt(s1)).toEqual([]);
-      expect(readdirSync(join(s1.dataDir, 'raft'))).not.toContain('peers.json');
-      await s1.put('/v1/kv/after', 'written');
-      // The other servers' disks are lost, so servers with new names replace them.
-      const others = ['s4', 's5'].map((name) => cluster.add({ name, kind, server: true }));
-      for (const other of others) other.start();
-      await untilVoters([s1, ...others]);
-      await untilEqual([s1, ...others]);
-      for (const other of others) expect(await load.missingAt(other)).toEqual([]);
-      expect([s2.running, s3.running]).toEqual([false, false]);
-    });
+  test('peers.json recovers the cluster from a lost quorum', { timeout: 180_000 }, async () => {
+    const [s1, s2, s3] = cluster.servers as [Member, Member, Member];
+    const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load' });
+    await waitUntil('some writes', () => load.acknowledged > 200);
+    await load.stop();
+    await untilEqual(cluster.servers);
+    for (const server of cluster.servers) await server.kill();
+    const peers = [{ id: s1.nodeId, address: `${s1.address}:${ports.server}`, non_voter: false }];
+    writeFileSync(join(s1.dataDir, 'raft/peers.json'), JSON.stringify(peers));
+    s1.start();
+    await untilResponds(s1);
+    expect(await voters(s1)).toEqual([s1.nodeId]);
+    expect(await load.missingAt(s1)).toEqual([]);
+    expect(readdirSync(join(s1.dataDir, 'raft'))).not.toContain('peers.json');
+    await s1.put('/v1/kv/after', 'written');
+    // The other servers' disks are lost, so servers with new names replace them.
+    const others = ['s4', 's5'].map((name) => cluster.add({ name, kind, server: true }));
+    for (const other of others) other.start();
+    await untilVoters([s1, ...others]);
+    await untilEqual([s1, ...others]);
+    for (const other of others) expect(await load.missingAt(other)).toEqual([]);
+    expect([s2.running, s3.running]).toEqual([false, false]);
+  });
 
   test.skipIf(kind === 'consul')(
     'a server reports a flipped bit in its log and never serves the corrupt data',
@@ -336,8 +332,7 @@ describe.skipIf(needs === undefined).each(migrations)(
       [1, 2, 3].map((number) => ({ kind, old: `${'ab'[way]!}${number}`, name: `${'bc'[way]!}${number}s` })),
     );
 
-    // An ordinary run ends when the first server of the original kind has joined again.
-    test.each(steps.slice(0, sizeOf({ quick: 4, soak: steps.length })))(
+    test.each(steps)(
       'the new server $name replaces the server $old',
       { timeout: 180_000 },
       async ({ kind, old, name }) => {
@@ -366,28 +361,26 @@ describe.skipIf(needs === undefined).each(migrations)(
       },
     );
 
-    // This test needs all steps. interop/snapshot and interop/versions exchange snapshots in ordinary runs.
-    if (isSoak)
-      test('snapshots can be restored across implementations in both directions', { timeout: 180_000 }, async () => {
-        const other = newCluster();
-        try {
-          // These servers use the default Raft timing. On a busy machine, a restore can outlast a leader lease of 500 ms.
-          const config = { performance: { raft_multiplier: 5 } };
-          for (const name of ['o1', 'o2', 'o3']) other.add({ name, kind: to, server: true, config });
-          await other.startAll();
-          await untilWritten(current[0]!, 'snapshot/here', 'from here');
-          await restore(current[0]!, other.servers);
-          expect(await other.servers[2]!.get('/v1/kv/snapshot/here?consistent')).toHaveLength(1);
-          await untilWritten(other.servers[1]!, 'snapshot/there', 'from there');
-          await restore(other.servers[0]!, current);
-          for (const server of current) expect(await server.get('/v1/kv/snapshot/there?consistent')).toHaveLength(1);
-        } catch (error) {
-          other.keepLogs();
-          throw error;
-        } finally {
-          await other.close();
-        }
-      });
+    test('snapshots can be restored across implementations in both directions', { timeout: 180_000 }, async () => {
+      const other = newCluster();
+      try {
+        // These servers use the default Raft timing. On a busy machine, a restore can outlast a leader lease of 500 ms.
+        const config = { performance: { raft_multiplier: 5 } };
+        for (const name of ['o1', 'o2', 'o3']) other.add({ name, kind: to, server: true, config });
+        await other.startAll();
+        await untilWritten(current[0]!, 'snapshot/here', 'from here');
+        await restore(current[0]!, other.servers);
+        expect(await other.servers[2]!.get('/v1/kv/snapshot/here?consistent')).toHaveLength(1);
+        await untilWritten(other.servers[1]!, 'snapshot/there', 'from there');
+        await restore(other.servers[0]!, current);
+        for (const server of current) expect(await server.get('/v1/kv/snapshot/there?consistent')).toHaveLength(1);
+      } catch (error) {
+        other.keepLogs();
+        throw error;
+      } finally {
+        await other.close();
+      }
+    });
   },
 );
 

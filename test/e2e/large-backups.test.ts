@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { type HttpTarget, restoreSnapshot, saveSnapshot, writeKeys } from '../helpers/agents/bulk-keys.ts';
 import { TestAgent, type TestAgentOptions } from '../helpers/agents/test-agent.ts';
-import { isSoak, sizeOf } from '../helpers/settings.ts';
+import { sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 const valueBytes = 500_000;
@@ -74,16 +74,12 @@ test('a restore that cannot fit is refused, and succeeds with the amount that it
   expect((await enough.put('/v1/kv/later', 'value')).status).toBe(200);
 }, 300_000);
 
-if (isSoak)
-  test('2 GB of overwrites neither fill the log nor cause a refusal', { timeout: 600_000 }, async () => {
-    const server = await start({ env: { NODE_OPTIONS: '--max-old-space-size=96' } });
-    for (let at = 0; at < 4_000; at++) expect((await server.put(`/v1/kv/${at % 8}`, valueOf(at))).status).toBe(200);
-    const log = join(server.dataDir, 'raft/log');
-    const logBytes = (): number =>
-      readdirSync(log).reduce(
-        (sum, name) => sum + (statSync(join(log, name), { throwIfNoEntry: false })?.size ?? 0),
-        0,
-      );
-    await expect.poll(() => readdirSync(join(server.dataDir, 'raft/snapshots')), { timeout: 20_000 }).not.toEqual([]);
-    await expect.poll(logBytes, { timeout: 20_000 }).toBeLessThan(600 * 1024 * 1024);
-  });
+test('2 GB of overwrites neither fill the log nor cause a refusal', { tags: 'release', timeout: 600_000 }, async () => {
+  const server = await start({ env: { NODE_OPTIONS: '--max-old-space-size=96' } });
+  for (let at = 0; at < 4_000; at++) expect((await server.put(`/v1/kv/${at % 8}`, valueOf(at))).status).toBe(200);
+  const log = join(server.dataDir, 'raft/log');
+  const logBytes = (): number =>
+    readdirSync(log).reduce((sum, name) => sum + (statSync(join(log, name), { throwIfNoEntry: false })?.size ?? 0), 0);
+  await expect.poll(() => readdirSync(join(server.dataDir, 'raft/snapshots')), { timeout: 20_000 }).not.toEqual([]);
+  await expect.poll(logBytes, { timeout: 20_000 }).toBeLessThan(600 * 1024 * 1024);
+});

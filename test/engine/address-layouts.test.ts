@@ -5,7 +5,6 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
-import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { Host } from './connect-by-name/host.ts';
 
@@ -113,12 +112,13 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('the address of a
   });
 });
 
-// These cases mostly wait for the refresh of the address. In ordinary runs, unit/agent/startup/addresses.test.ts covers them.
-if (isSoak) {
-  const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
-  const recoveryMsMax = 240_000;
+const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+const recoveryMsMax = 240_000;
 
-  describe.skipIf(skipReason !== undefined)('a Docker host without other members', { timeout: 900_000 }, () => {
+describe.skipIf(skipReason !== undefined)(
+  'a Docker host without other members',
+  { tags: 'release', timeout: 900_000 },
+  () => {
     /** Replaces the host's only network, which leads to no other machine. */
     const connect = (host: Host, name: string, prefix: string, last = 5): Promise<string> =>
       host.run(
@@ -171,5 +171,5 @@ if (isSoak) {
       await connect(host, 'eth0', '10.20.0');
       await expectServiceAt(host, '10.20.0.5');
     });
-  });
-}
+  },
+);

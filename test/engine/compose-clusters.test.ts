@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
-import { isSoak } from '../helpers/settings.ts';
 import { pollCommand } from './support/poll-command.ts';
 import { importPrograms, realConsul } from '../helpers/engine/images/program-image.ts';
 
@@ -18,15 +17,12 @@ const settleMs = 90_000;
 /** The timeout of each test and of the setup on a busy machine, in ms. */
 const limitMs = 240_000;
 
-/** Ordinary runs reuse the agent's image, because compose.test.ts builds it from the same context. */
-const buildOptions = isSoak ? ['--build'] : [];
-
 /** All clusters run on one engine, so that it needs the images only once. */
 let build: BuildEngine;
 
 beforeAll(async () => {
   if (noEngine !== undefined) return;
-  build = await BuildEngine.start(isSoak ? {} : { agentImage: 'cached' });
+  build = await BuildEngine.start({ agentImage: 'cached' });
   if ('binary' in consul) {
     await importPrograms(build.engine, consulImage, {
       programs: [consul.binary],
@@ -39,11 +35,17 @@ afterAll(async () => {
   await build?.engine.close();
 });
 
-describe.each([
-  { folder: 'cluster', files: 'compose.yaml', program: 'portolan', skip: noEngine !== undefined },
-  { folder: 'cluster', files: 'compose.yaml:secure.yaml', program: 'portolan', skip: noEngine !== undefined },
-  { folder: 'consul-servers', files: 'compose.yaml', program: 'consul', skip: 'reason' in consul },
-])('compose/$folder with $files', ({ folder, files, program, skip }) => {
+const plain = { folder: 'cluster', files: 'compose.yaml', program: 'portolan', skip: noEngine !== undefined };
+const secure = { ...plain, files: 'compose.yaml:secure.yaml' };
+const withConsul = { folder: 'consul-servers', files: 'compose.yaml', program: 'consul', skip: 'reason' in consul };
+
+describe.each([plain, withConsul])('compose/$folder with $files', (variant) => describeCluster(variant, []));
+
+describe.each([plain, secure, withConsul])('compose/$folder with $files and --build', { tags: 'release' }, (variant) =>
+  describeCluster(variant, ['--build']),
+);
+
+function describeCluster({ folder, files, program, skip }: typeof plain, buildOptions: readonly string[]): void {
   const isSecure = files.includes('secure');
   describe.skipIf(skip)('after startup', { timeout: limitMs }, () => {
     let environment: Readonly<Record<string, string>>;
@@ -215,4 +217,4 @@ describe.each([
       expect(await build.engine.docker('volume', 'ls', '-q')).toBe('');
     });
   });
-});
+}

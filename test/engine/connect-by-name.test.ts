@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { isSoak, sizeOf } from '../helpers/settings.ts';
+import { sizeOf } from '../helpers/settings.ts';
 import { Host } from './connect-by-name/host.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
@@ -214,14 +214,12 @@ describe.skipIf(skipReason !== undefined)('connecting by name', { timeout }, () 
     },
   );
 
-  // In ordinary runs, simulation/host.test.ts covers this.
-  if (isSoak)
-    test('the first container of a new network can connect at once', async () => {
-      const host = hosts['docker-28'];
-      await host.docker('network', 'create', 'new');
-      const wget = ['acme/plain', 'wget', '-qO-', 'http://docker-20.virtual.consul/'];
-      expect(await host.docker('run', '--rm', '--network=new', `--dns=${host.gateway}`, ...wget)).toBe('docker-20:80');
-    });
+  test('the first container of a new network can connect at once', async () => {
+    const host = hosts['docker-28'];
+    await host.docker('network', 'create', 'new');
+    const wget = ['acme/plain', 'wget', '-qO-', 'http://docker-20.virtual.consul/'];
+    expect(await host.docker('run', '--rm', '--network=new', `--dns=${host.gateway}`, ...wget)).toBe('docker-20:80');
+  });
 
   test(
     `nginx resolves once and fails no request during ${replacements} replacements`,

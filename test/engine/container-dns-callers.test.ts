@@ -1,7 +1,6 @@
 // Tests container DNS with the resolvers of glibc, musl and nginx on one host: short names, and a restart of the agent.
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { DnsHost } from './container-dns/dns-host.ts';
 import { buildLookupPrograms, libraries } from './container-dns/lookup-programs.ts';
@@ -78,9 +77,10 @@ describe.skipIf(skipReason !== undefined).each([
     expect(await docker('exec', project, 'wget', '-qO-', 'http://127.0.0.1/')).toBe(`${project}:80`);
   });
 
-  // One network shows that the kernel reports the new interface. simulation/host.test.ts covers the order of events.
-  const networks: [string, string[]][] = [['shared', ['--network=shared', '--ip=10.250.0.200']]];
-  if (isSoak) networks.push(['default', []]);
+  const networks: [string, string[]][] = [
+    ['shared', ['--network=shared', '--ip=10.250.0.200']],
+    ['default', []],
+  ];
   test.each(networks)(
     "on the %s network, a container's first lookup uses its own project at a reused address",
     async (_name, network) => {

@@ -18,7 +18,6 @@ import { Deployment } from './production/deployment.ts';
 import { type Machine, Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
-import { isSoak } from '../helpers/settings.ts';
 
 const timeout = 900_000;
 /**
@@ -27,7 +26,6 @@ const timeout = 900_000;
  */
 const concurrencyMax = 3;
 vi.setConfig({ maxConcurrency: concurrencyMax });
-const isSelected = ({ isSoakOnly }: Cause): boolean => isSoak || !isSoakOnly;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }, () => {
@@ -212,9 +210,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
   describe('with many broken containers', () => {
     beforeAll(async () => {
       const limiter = new ConcurrencyLimiter(concurrencyMax);
-      await Promise.all(
-        separateCauses.filter(isSelected).map((cause) => limiter.run(async () => cause.inject?.(scene))),
-      );
+      await Promise.all(separateCauses.map((cause) => limiter.run(async () => cause.inject?.(scene))));
     }, timeout);
 
     test('ps shows them on another host', async () => {
@@ -224,7 +220,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
       await untilSays(['ps', 'orders'], 2, /crashed/);
     });
 
-    test.concurrent.each(separateCauses.filter(isSelected))(
+    test.concurrent.each(separateCauses)(
       'doctor names $title, and its advice repairs the call',
       expectDiagnosisAndRepair,
     );
@@ -249,7 +245,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     });
   });
 
-  test.each(hostCauses.filter(isSelected))('doctor names $title, and its advice repairs the call', async (cause) => {
+  test.each(hostCauses)('doctor names $title, and its advice repairs the call', async (cause) => {
     await cause.inject?.(scene);
     await expectDiagnosisAndRepair(cause);
   });
@@ -268,25 +264,23 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
     await untilNothingIsReported();
   });
 
-  // In ordinary runs, e2e/acl/revocation revokes a host, and the unit tests of the diagnosis cover this finding.
-  if (isSoak)
-    test("doctor names the revocation of the caller's host", async () => {
-      const { spare, workstation } = deployment;
-      await deployment.boot([spare]);
-      await workstation.type(
-        `deploy/cluster.sh cli cluster invite secrets host-d\ndeploy/cluster.sh add ${spare.address} host-d`,
-      );
-      await spare.docker('run', '-d', '--name=caller', agentDns, 'busybox', 'sleep', '100000');
-      const call = 'blog-feed.virtual.consul';
-      await deployment.until('a call from the new host', () => callWorks('caller', call, spare));
+  test("doctor names the revocation of the caller's host", async () => {
+    const { spare, workstation } = deployment;
+    await deployment.boot([spare]);
+    await workstation.type(
+      `deploy/cluster.sh cli cluster invite secrets host-d\ndeploy/cluster.sh add ${spare.address} host-d`,
+    );
+    await spare.docker('run', '-d', '--name=caller', agentDns, 'busybox', 'sleep', '100000');
+    const call = 'blog-feed.virtual.consul';
+    await deployment.until('a call from the new host', () => callWorks('caller', call, spare));
 
-      await workstation.type('deploy/cluster.sh cli cluster revoke secrets host-d');
-      await untilSays(
-        ['doctor', call, '-from=caller'],
-        1,
-        /^Calls to blog-feed fail:\n {2}! The secret of host-d was revoked/,
-        spare,
-      );
-      expect(await callWorks('caller', call, spare)).toBe(false);
-    });
+    await workstation.type('deploy/cluster.sh cli cluster revoke secrets host-d');
+    await untilSays(
+      ['doctor', call, '-from=caller'],
+      1,
+      /^Calls to blog-feed fail:\n {2}! The secret of host-d was revoked/,
+      spare,
+    );
+    expect(await callWorks('caller', call, spare)).toBe(false);
+  });
 });

@@ -17,7 +17,6 @@ import {
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
-import { isSoak } from '../helpers/settings.ts';
 
 const kind = 'docker-28';
 const skip = (engineSkipReason({ kind }) ?? (await buildSkipReason())) !== undefined;
@@ -151,14 +150,12 @@ describe.skipIf(skip)('a server in a container with 512 MB', { timeout: 300_000 
     await expect.poll(problems, { timeout: 60_000 }).toEqual([]);
   });
 
-  // In ordinary runs, the restore on the full server covers this with more data.
-  if (isSoak)
-    test('the backup is restored beside as many other keys', async () => {
-      await writeKeys(server, 'other', keysOfSizingPage());
-      expect(await restoreSnapshot(server, backup())).toEqual({ status: 200, text: '' });
-      expect((await send('GET', '/v1/kv/?keys&separator=/')).json).toEqual(['app/']);
-      const folders = (await send('GET', '/v1/kv/app/?keys&separator=/')).json;
-      expect(folders).toHaveLength(Math.ceil(keysOfSizingPage() / keysPerBatch));
-      expect((await send('PUT', '/v1/kv/after', 'restore')).status).toBe(200);
-    });
+  test('the backup is restored beside as many other keys', async () => {
+    await writeKeys(server, 'other', keysOfSizingPage());
+    expect(await restoreSnapshot(server, backup())).toEqual({ status: 200, text: '' });
+    expect((await send('GET', '/v1/kv/?keys&separator=/')).json).toEqual(['app/']);
+    const folders = (await send('GET', '/v1/kv/app/?keys&separator=/')).json;
+    expect(folders).toHaveLength(Math.ceil(keysOfSizingPage() / keysPerBatch));
+    expect((await send('PUT', '/v1/kv/after', 'restore')).status).toBe(200);
+  });
 });

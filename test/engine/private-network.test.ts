@@ -5,10 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
-import { isSoak } from '../helpers/settings.ts';
 import { Capture } from './private-network/capture.ts';
 import { Mesh } from './private-network/mesh.ts';
-import { describeRandomEvents } from './private-network/random-events.ts';
 import {
   allStream,
   type CallerEvent,
@@ -131,16 +129,14 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     await expectPrivateCallsOnly();
   });
 
-  // In ordinary runs, the unit tests of the address watch and the address monitor cover this on the virtual clock.
-  if (isSoak)
-    test('an outage of over a minute moves no service, leaks no data and leaves no connection hanging', async () => {
-      const host = mesh.hosts[2];
-      await tunnel.stop(host);
-      await sleep(outageMs);
-      expect(await cli(host, 'doctor')).toContain("The agent's address 10.8.0.13 on wg0 is missing");
-      await tunnel.start(host);
-      await expectPrivateCallsOnly();
-    });
+  test('an outage of over a minute moves no service, leaks no data and leaves no connection hanging', async () => {
+    const host = mesh.hosts[2];
+    await tunnel.stop(host);
+    await sleep(outageMs);
+    expect(await cli(host, 'doctor')).toContain("The agent's address 10.8.0.13 on wg0 is missing");
+    await tunnel.start(host);
+    await expectPrivateCallsOnly();
+  });
 
   test('after a reboot with a late tunnel, the agent waits, says why, and resolves outside names', async () => {
     const host = mesh.hosts[0];
@@ -178,6 +174,3 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
     await expectPrivateCallsOnly();
   });
 });
-
-// In ordinary runs, this file and production.test.ts apply most of the events once.
-if (isSoak) describeRandomEvents(skipReason);

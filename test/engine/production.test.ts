@@ -6,7 +6,6 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { isSoak } from '../helpers/settings.ts';
 import { Deployment, type Call } from './production/deployment.ts';
 import * as events from './production/events.ts';
 import { Switch } from './production/machine.ts';
@@ -184,9 +183,10 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     await expect(readSelf(previous)).rejects.toThrow('ACL not found');
   });
 
-  // In ordinary runs, unit/deploy covers "add" and "retire", and the tutorial's setup installs agents in the same way.
-  if (isSoak)
-    test('a fourth host joins, stays out after a leave, and takes over a service and is retired without a failed call', async () => {
+  test(
+    'a fourth host joins, stays out after a leave, and takes over a service and is retired without a failed call',
+    { tags: 'release' },
+    async () => {
       const { spare, hosts, workstation } = deployment;
       const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
       await deployment.boot([spare]);
@@ -230,7 +230,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       expect(await spare.sh(remains)).not.toMatch(/portolan|connlabel|0x0?1000000|32765:|secret/);
       await spare.docker('rm', '--force', 'shop-web-1');
       await spare.cutPower();
-    });
+    },
+  );
 
   test('replacing the agents fails no connection and changes no registration', async () => {
     // A service that was registered again, or a check that failed for a moment, has a new index.
@@ -278,19 +279,15 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await type('deploy/cluster.sh cli doctor')).toMatch(/^No problems found/);
   });
 
-  // In ordinary runs, calls-by-name/cluster cuts the power of a server under load, and the simulations kill leaders.
-  if (isSoak)
-    test('the cluster recovers from a power cut of its leader', async () => {
-      const order = await deployment.leaderFirst();
-      const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
-      expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
-    });
+  test('the cluster recovers from a power cut of its leader', { tags: 'release' }, async () => {
+    const order = await deployment.leaderFirst();
+    const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
+    expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
+  });
 
-  // This case mostly waits. In ordinary runs, the membership simulation restarts all servers.
-  if (isSoak)
-    test('after a shutdown of all hosts, any two elect a leader and serve calls', async () => {
-      await expect(events.shutDownAndStartTwo(deployment, deployment.hosts)).resolves.toBeUndefined();
-    });
+  test('after a shutdown of all hosts, any two elect a leader and serve calls', { tags: 'release' }, async () => {
+    await expect(events.shutDownAndStartTwo(deployment, deployment.hosts)).resolves.toBeUndefined();
+  });
 
   test('a backup restores into a new cluster', async () => {
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();

@@ -4,15 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
-import { isSoak } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 
 const run = promisify(execFile);
 /** This address is from a documentation range and exists only in the engine's network namespace. */
 const publicAddress = '198.51.100.10';
-/** How long the running agent is observed, in ms. The soak test covers four of its periodic address detections. */
-const observationMs = isSoak ? 125_000 : 0;
+/** How long the running agent is observed, in ms. This covers four of its periodic address detections. */
+const observationMs = 125_000;
 
 describe.skipIf(engineSkipReason({ own: true }) !== undefined)('a host whose only address is public', () => {
   let engine: TestEngine;
@@ -65,13 +64,20 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('a host whose onl
     await expectReachableServices();
   });
 
-  test('the address does not change while the agent keeps running', { timeout: observationMs + 60_000 }, async () => {
-    const endMs = performance.now() + observationMs;
-    do {
-      await sleep(1000);
-      await expectReachableServices();
-    } while (performance.now() < endMs);
-  });
+  test(
+    'the address does not change while the agent keeps running',
+    { tags: 'release', timeout: observationMs + 60_000 },
+    async () => {
+      await engine.docker('network', 'create', '--opt=com.docker.network.bridge.name=late', 'late');
+      await engine.run('--network=late', '-p', '8084:80', 'acme/one');
+      ports.push(8084);
+      const endMs = performance.now() + observationMs;
+      do {
+        await sleep(1000);
+        await expectReachableServices();
+      } while (performance.now() < endMs);
+    },
+  );
 
   test('the agent selects the public address if it starts while all bridges are up', async () => {
     await agent.end('SIGTERM');

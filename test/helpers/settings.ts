@@ -5,8 +5,8 @@
  */
 const { env } = process;
 
-/** True if the tests run at their full size. */
-export const isSoak = env['PORTOLAN_SOAK'] === 'true';
+/** It is not exported, because a soak run must not define or omit a test. Slow tests go into a later tier. */
+const isSoak = env['PORTOLAN_SOAK'] === 'true';
 
 /**
  * Reads a non-negative integer from the environment.

@@ -7,7 +7,7 @@ import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 import { Cluster, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { RpcCounter } from '../helpers/rpc-counter.ts';
-import { isSoak, sizeOf } from '../helpers/settings.ts';
+import { sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {
   aclSettings,
@@ -44,10 +44,7 @@ type Counts = Readonly<Record<string, number>>;
 
 const needs = clusterPrerequisites('interop: sidecar-calls');
 
-/** The calls that are compared do not depend on the kind of servers, so an ordinary run uses only the last kind. */
-const cases = isSoak ? sidecarCases : sidecarCases.slice(-1);
-
-describe.skipIf(needs === undefined).each(cases)(
+describe.skipIf(needs === undefined).each(sidecarCases)(
   '$clients client next to a Consul client, with $servers servers',
   (kinds) => {
     const counters: RpcCounter[] = [];

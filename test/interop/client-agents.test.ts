@@ -7,10 +7,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
-import { Cluster, type CommandResult, type Kind, type Member } from '../helpers/agents/cluster.ts';
+import { Cluster, type CommandResult, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { isSoak } from '../helpers/settings.ts';
 import {
   type CatalogService,
   pause,
@@ -438,29 +437,27 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
       });
 
-      // The coordinates take up to 35 s. interop/agents runs `rtt` in ordinary runs.
-      if (isSoak)
-        describe('once the servers have the coordinates of the clients', () => {
-          const distances = [line('rtt p1 r1'), line('rtt p1 unknown'), line('rtt -wan s1.dc1 s2.dc1')];
+      describe('once the servers have the coordinates of the clients', () => {
+        const distances = [line('rtt p1 r1'), line('rtt p1 unknown'), line('rtt -wan s1.dc1 s2.dc1')];
 
-          beforeAll(async () => {
-            await waitUntil(
-              'coordinates of the clients',
-              async () => {
-                const found = await p1.get<{ Node: string }[]>('/v1/coordinate/nodes');
-                const known = new Set(found.map(({ Node }) => Node));
-                return known.has('p1') && known.has('r1');
-              },
-              coordinateLimitMs,
-            );
-          });
-
-          test.each(distances)(
-            'consul $words gives the same output on both clients',
-            { timeout: commandLimitMs },
-            compare,
+        beforeAll(async () => {
+          await waitUntil(
+            'coordinates of the clients',
+            async () => {
+              const found = await p1.get<{ Node: string }[]>('/v1/coordinate/nodes');
+              const known = new Set(found.map(({ Node }) => Node));
+              return known.has('p1') && known.has('r1');
+            },
+            coordinateLimitMs,
           );
         });
+
+        test.each(distances)(
+          'consul $words gives the same output on both clients',
+          { timeout: commandLimitMs },
+          compare,
+        );
+      });
     });
 
     test('docker rm -f removes a container from the DNS of another host', async ({ skip }) => {
@@ -546,8 +543,6 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         readonly hasLiveServer: boolean;
         /** True if a Consul client gets an error promptly instead of hanging. */
         readonly failsFast: boolean;
-        /** The servers on which an ordinary run causes the outage. A soak run causes it on all. */
-        readonly quickOn: readonly Kind[];
       }
       const killed = async (victims: readonly Member[]): Promise<() => void> => {
         await Promise.all(victims.map((victim) => victim.kill()));
@@ -560,17 +555,14 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           leader: true,
           hasLiveServer: true,
           failsFast: true,
-          // engine/compose-clusters kills the leader of both kinds of servers.
-          quickOn: [],
         },
+        // The following outages need the lookups of this one as last known results.
         {
           name: 'a majority is killed',
           begin: async () => killed(cluster.servers.slice(0, majority)),
           leader: false,
           hasLiveServer: true,
           failsFast: true,
-          // The following outages need the lookups of this one as last known results.
-          quickOn: ['consul', 'portolan'],
         },
         {
           name: 'all are killed',
@@ -578,7 +570,6 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           leader: false,
           hasLiveServer: false,
           failsFast: true,
-          quickOn: ['portolan'],
         },
         {
           name: 'all are frozen',
@@ -589,11 +580,10 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           leader: false,
           hasLiveServer: false,
           failsFast: false,
-          quickOn: ['consul'],
         },
       ];
 
-      test.each(outages.filter(({ quickOn }) => isSoak || quickOn.includes(kinds.servers)))(
+      test.each(outages)(
         'both kinds of client handle a server outage alike: $name',
         { timeout: 240_000 },
         async ({ name, begin, leader, hasLiveServer, failsFast }) => {

@@ -1,17 +1,16 @@
 // Runs Portolan, Serf 0.9.4 and Consul 1.8.7 members on nine hosts of one network. All must agree on joins, leaves,
-// crashes, pauses, partitions and name conflicts. The simulations assert the detection times. Only a soak run asserts that
-// no member is suspected, because that needs an idle machine. PORTOLAN_SOAK_MS=600000 extends its idle phase.
-// @schedule light
+// crashes, pauses, partitions and name conflicts. The simulations assert the detection times.
+// @schedule alone, because a member that gets no CPU time would be suspected.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeUserEvent } from '../../src/codec/index.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
-import { countFrom, isSoak } from '../helpers/settings.ts';
+import { countFrom, sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
 import { type MemberConfig, PortolanMemberProcess } from './support/portolan-member.ts';
 
 /** The duration of the idle phase (ms). Within 10 s, each member probes all eight others. */
-const idleMs = countFrom('PORTOLAN_SOAK_MS', 60_000);
+const idleMs = countFrom('PORTOLAN_SOAK_MS', sizeOf({ quick: 20_000, soak: 60_000 }));
 /**
  * The timeout for the pool to recover from a partition (ms). Each side tries to reconnect every 30 s, with a
  * probability that depends on the number of failed members.
@@ -254,13 +253,12 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
 
   test('Portolan and Serf acknowledge the probes of each other', () => untilProbed(own[0]!, serfs[0]!));
 
-  if (isSoak)
-    test('no member is suspected while the pool is idle', { timeout: idleMs + 60_000 }, async () => {
-      await sleep(idleMs);
-      for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
-      await untilAllSee(all(), namesOf(all()), 'alive');
-      console.log(`gossip between namespaces: ${idleMs / 1_000} s without a suspicion in nine logs`);
-    });
+  test('no member is suspected while the pool is idle', { timeout: idleMs + 60_000 }, async () => {
+    await sleep(idleMs);
+    for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
+    await untilAllSee(all(), namesOf(all()), 'alive');
+    console.log(`gossip between namespaces: ${idleMs / 1_000} s without a suspicion in nine logs`);
+  });
 
   test('killed members are marked as failed, and can rejoin after a restart', async () => {
     const victims = [own[1]!, serfs[1]!, consuls[1]!];
@@ -303,17 +301,16 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  if (isSoak)
-    test('a member stays alive during a short pause', async () => {
-      const frozen = [own[2]!, serfs[2]!, consuls[2]!];
-      const rest = without(...frozen);
-      for (const victim of frozen) victim.signal('SIGSTOP');
-      await sleep(2_000);
-      for (const victim of frozen) victim.signal('SIGCONT');
-      await sleep(10_000);
-      await untilAllSee(all(), namesOf(all()), 'alive');
-      for (const { log } of rest) expect(log).not.toMatch(/EventMemberFailed: [psc]3/);
-    });
+  test('a member stays alive during a short pause', async () => {
+    const frozen = [own[2]!, serfs[2]!, consuls[2]!];
+    const rest = without(...frozen);
+    for (const victim of frozen) victim.signal('SIGSTOP');
+    await sleep(2_000);
+    for (const victim of frozen) victim.signal('SIGCONT');
+    await sleep(10_000);
+    await untilAllSee(all(), namesOf(all()), 'alive');
+    for (const { log } of rest) expect(log).not.toMatch(/EventMemberFailed: [psc]3/);
+  });
 
   test('a member is marked failed during a long pause, and recovers afterwards', async () => {
     const frozen = [own[2]!, serfs[2]!, consuls[2]!];
@@ -358,13 +355,6 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await own[0]!.send({ op: 'event', name: 'dark', payload: 'left' });
     await serfs[2]!.command('event', 'dark', 'right');
     machines.network.heal();
-    // Only a soak run waits for the members to reconnect by themselves, which can take minutes.
-    if (!isSoak) {
-      const addresses = (observers: readonly Observer[]): string[] =>
-        observers.map(({ name }) => `${hostOf(name).address}:${name.startsWith('c') ? 8301 : 7946}`);
-      await serfs[0]!.command('join', '-replay', ...addresses(right));
-      await serfs[2]!.command('join', '-replay', ...addresses(left));
-    }
     await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
     await waitUntil(
       'each side to receive the events that it missed',
@@ -456,7 +446,6 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
       });
       await untilAllSee([...all, late], [...namesOf(all), 'p2'], 'alive');
       await untilProbed(late, serf);
-      if (!isSoak) return;
       // Within 10 s, each member probes the three others with the new key.
       await sleep(10_000);
       for (const { name, log } of [...all, late]) expect(suspicion.exec(log)?.[0], name).toBeUndefined();

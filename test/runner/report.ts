@@ -1,8 +1,10 @@
 /** Prints the results while the steps run, and the slowest files and all failures at the end. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
-import type { Counts, TestEvent } from './reporter.ts';
-import type { Step } from './steps.ts';
+import { testFiles } from './files.ts';
+import type { CaseResult, TestEvent } from './reporter.ts';
+import { durationKey, type Step } from './steps.ts';
+import { commandOfTier, type Tier, tierOf, tiers, tiersAfter } from './tiers.ts';
 
 /** The interval of the progress line, in ms. */
 const progressIntervalMs = 60_000;
@@ -20,7 +22,11 @@ export class Report {
   readonly #running = new Map<Step, { readonly startMs: number; hasFailedTest: boolean }>();
   readonly #failures: string[] = [];
   readonly #skipReasons = new Set<string>();
-  readonly #totals: Counts = { passed: 0, failed: 0, skipped: 0 };
+  readonly #results: CaseResult[] = [];
+  readonly #repeatedResults: CaseResult[] = [];
+  readonly #selectedTiers = new Set<Tier>();
+  /** The cases of the loaded files that belong to another tier. */
+  readonly #unselected = new Map<string, readonly CaseResult[]>();
   /** The duration of each test file, in seconds. */
   readonly #durations = new Map<string, number>();
   readonly #progress = setInterval(() => {
@@ -40,10 +46,22 @@ export class Report {
       console.log(`\n--- FAILED ${event.name}\n${event.error}\n`);
       return;
     }
-    const { file, isOk, counts, seconds } = event;
-    for (const state of ['passed', 'failed', 'skipped'] as const) this.#totals[state] += counts[state];
-    this.#durations.set(file, seconds);
-    if (step.listsFiles) console.log(`==> ${file}: ${isOk ? 'ok' : 'FAILED'}, ${countsText(counts)} (${seconds} s)`);
+    const { file, isOk, cases, seconds } = event;
+    const isSelected = ({ tier }: CaseResult): boolean => tier === (step.tier ?? tier);
+    const results = cases.filter(isSelected);
+    if (step.repetition === undefined) {
+      this.#results.push(...results);
+      this.#unselected.set(
+        file,
+        cases.filter((each) => !isSelected(each)),
+      );
+      this.#durations.set(durationKey(file, step.tier), seconds);
+      if (step.tier !== undefined) this.#selectedTiers.add(step.tier);
+    } else {
+      this.#repeatedResults.push(...results);
+    }
+    const name = step.repetition === undefined ? file : `${file} ${step.repetition}`;
+    if (step.listsFiles) console.log(`==> ${name}: ${isOk ? 'ok' : 'FAILED'}, ${countsText(results)} (${seconds} s)`);
   }
 
   finished(step: Step, isOk: boolean, output: string): void {
@@ -66,8 +84,24 @@ export class Report {
     for (const line of this.#skipReasons) console.log(`    ${line}`);
     console.log(`==> ${isOk ? 'passed' : 'failed'} in ${secondsSince(this.#startMs)} s`);
     for (const name of this.#failures) console.log(`    ${name}`);
-    if (this.#durations.size > 0) console.log(countsText(this.#totals));
+    this.#reportLaterTiers();
+    if (this.#repeatedResults.length > 0)
+      console.log(`==> repeated in another environment: ${countsText(this.#repeatedResults)}`);
+    if (this.#durations.size > 0) console.log(countsText(this.#results));
     return isOk;
+  }
+
+  #reportLaterTiers(): void {
+    const lastTier = tiers.findLast((tier) => this.#selectedTiers.has(tier));
+    if (lastTier === undefined) return;
+    for (const later of tiersAfter(lastTier)) {
+      const files = testFiles('').filter((file) => tierOf(file) === later);
+      const cases = [...this.#unselected.values()].flat().filter(({ tier }) => tier === later);
+      console.log(
+        `==> left to "${commandOfTier[later]}": ${files.length} files, and ${cases.length} cases of the files that ran`,
+      );
+    }
+    console.log('==> left to ".ci/run soak": larger sizes and new seeds');
   }
 
   #reportDurations(): void {
@@ -82,6 +116,7 @@ export class Report {
   }
 }
 
-function countsText({ passed, failed, skipped }: Counts): string {
-  return `${passed} passed, ${failed} failed, ${skipped} skipped`;
+function countsText(results: readonly CaseResult[]): string {
+  const count = (wanted: CaseResult['state']): number => results.filter(({ state }) => state === wanted).length;
+  return `${count('passed')} passed, ${count('failed')} failed, ${count('skipped')} skipped`;
 }

@@ -2,11 +2,11 @@
 import { writeSync } from 'node:fs';
 import { relative } from 'node:path';
 import type { Reporter, TestCase, TestModule, TestSuite } from 'vitest/node';
+import { type Tier, tierOf, tiersIn } from './tiers.ts';
 
-export interface Counts {
-  passed: number;
-  failed: number;
-  skipped: number;
+export interface CaseResult {
+  readonly tier: Tier;
+  readonly state: 'passed' | 'failed' | 'skipped';
 }
 
 export type TestEvent =
@@ -15,7 +15,7 @@ export type TestEvent =
       readonly type: 'file';
       readonly file: string;
       readonly isOk: boolean;
-      readonly counts: Counts;
+      readonly cases: readonly CaseResult[];
       readonly seconds: number;
     };
 
@@ -33,7 +33,7 @@ function sendFailure(name: string, errors: readonly { message: string; stack?: s
   send({ type: 'failure', name, error: texts.join('\n').slice(0, errorLengthMax) });
 }
 
-const fileOf = (module: TestModule): string => relative('test', module.moduleId);
+const fileOf = (module: TestModule): string => relative('test', module.moduleId).replaceAll('\\', '/');
 
 export default class RunnerReporter implements Reporter {
   onTestCaseResult(test: TestCase): void {
@@ -49,9 +49,17 @@ export default class RunnerReporter implements Reporter {
   onTestModuleEnd(module: TestModule): void {
     const file = fileOf(module);
     if (module.errors().length > 0) sendFailure(file, module.errors());
-    const count = (state: keyof Counts): number => [...module.children.allTests(state)].length;
-    const counts = { passed: count('passed'), failed: count('failed'), skipped: count('skipped') };
+    const cases = (['passed', 'failed', 'skipped'] as const).flatMap((state) =>
+      [...module.children.allTests(state)].map(({ tags }) => ({ state, tier: tierOf(file, tags) })),
+    );
+    const scheduled = tiersIn(file);
+    const lost = cases.find(({ tier }) => !scheduled.includes(tier));
+    if (lost !== undefined) {
+      sendFailure(file, [
+        { message: `No tier would run a tagged case. Write "tags: '${lost.tier}'" in the test file itself.` },
+      ]);
+    }
     const { collectDuration, duration } = module.diagnostic();
-    send({ type: 'file', file, isOk: module.ok(), counts, seconds: Math.round((collectDuration + duration) / 1000) });
+    send({ type: 'file', file, isOk: module.ok(), cases, seconds: Math.round((collectDuration + duration) / 1000) });
   }
 }

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-const soakSetting = /import \{[^}]*\b(isSoak|sizeOf|seedsOf|runSeed)\b[^}]*\} from '[^']*\/settings\.ts'/;
+const soakSetting = /import \{[^}]*\b(sizeOf|seedsOf|runSeed)\b[^}]*\} from '[^']*\/settings\.ts'/;
 
 /** Returns the test files that import a soak setting, directly or through a helper. The paths are relative to test/. */
 export function soakFiles(): string[] {

@@ -1,8 +1,9 @@
-/** Turns the runner's arguments into steps. Each step is one process. All test paths are relative to `test/`. */
-import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+/** Creates the runner's steps. Each step is one process. All test paths are relative to `test/`. */
+import { readFileSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
-import { soakFiles } from './soak-files.ts';
+import { isInProcess, suiteOf } from './files.ts';
+import { fastestNode, imageMajor, installedNode, type Runtime } from './runtimes.ts';
+import { tagFilter, type Tier, tierOf } from './tiers.ts';
 
 type Environment = Readonly<Record<string, string>>;
 
@@ -18,13 +19,15 @@ export interface Step {
   readonly expectedSeconds: number;
   /** Whether the runner prints a line for each file instead of one for the step. */
   readonly listsFiles?: boolean;
+  /** The step runs only the cases of this tier. */
+  readonly tier?: Tier | undefined;
+  /** If the step repeats tests in another environment, this describes that environment. */
+  readonly repetition?: string | undefined;
 }
 
-/** These suites need only Node.js, and start no agent. All other suites form the system tier. */
-const inProcessSuites = ['unit', 'simulation'];
-const smokeFiles = ['e2e/smoke', 'e2e/lazy-loading', 'e2e/containers/registration'].map((name) => `${name}.test.ts`);
-/** The fuzzers whose only size is the number of inputs. */
-const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];
+interface StepOptions extends Pick<Step, 'env' | 'tier' | 'repetition'> {
+  readonly node?: Runtime;
+}
 
 /** The expected duration of a file that durations.json does not list, by suite, in seconds. */
 const typicalSeconds: Readonly<Record<string, number>> = { engine: 90, e2e: 10 };
@@ -32,33 +35,9 @@ const otherSuiteSeconds = 70;
 /** Short files of one folder share a process up to this total, in seconds, because each process takes 2 s to start. */
 const batchSecondsMax = 45;
 
-const suiteOf = (file: string): string => file.split('/')[0]!;
-const isInProcess = (file: string): boolean => inProcessSuites.includes(suiteOf(file));
+const filterOf = (file: string, tier: Tier | undefined): string => (tier === undefined ? '' : tagFilter(file, tier));
 
-/** Returns the test files whose paths start with one of the prefixes, with the largest first. */
-function testFiles(...prefixes: readonly string[]): string[] {
-  return readdirSync('test', { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.test.ts') && prefixes.some((prefix) => path.startsWith(prefix)))
-    .map((path) => ({ path, bytes: statSync(`test/${path}`).size }))
-    .toSorted((a, b) => b.bytes - a.bytes)
-    .map(({ path }) => path);
-}
-
-interface Runtime {
-  readonly path: string;
-  readonly major: number;
-}
-
-const currentNode: Runtime = { path: process.execPath, major: parseInt(process.versions.node, 10) };
-
-/** Returns the runtime of the image, which the system tests use. It is installed if necessary. */
-function node24(): Runtime {
-  const args = ['test/helpers/with-node-24.sh', 'node', '-p', 'process.execPath'];
-  return { path: execFileSync('sh', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 2] }).trim(), major: 24 };
-}
-
-function vitest(node: Runtime, paths: readonly string[], workers: string): string[] {
-  // Node.js 24 loads TypeScript itself, which is faster than the module runner of Vite.
+function vitest(node: Runtime, paths: readonly string[], filter: string, workers: string): string[] {
   const nativeLoading = [
     '--configLoader=native',
     '--experimental.viteModuleRunner=false',
@@ -70,13 +49,14 @@ function vitest(node: Runtime, paths: readonly string[], workers: string): strin
     'run',
     ...paths.map((path) => `test/${path}`),
     `--maxWorkers=${workers}`,
+    ...(filter === '' ? [] : [`--tagsFilter=${filter}`]),
     '--reporter=dot',
     '--reporter=./test/runner/reporter.ts',
-    ...(node.major >= 24 ? nativeLoading : []),
+    ...(node.major >= imageMajor ? nativeLoading : []),
   ];
 }
 
-function checkSteps(): Step[] {
+export function checkSteps(): Step[] {
   const folders = ['src', 'test', 'deploy', '.ci'];
   const commands = {
     lint: ['oxlint', '--type-aware', '--deny-warnings', ...folders],
@@ -88,46 +68,55 @@ function checkSteps(): Step[] {
   return Object.entries(commands).map(([name, command]) => ({ name, command, suite: 'check', expectedSeconds: 30 }));
 }
 
-/** The files run in one vitest invocation with all cores, so that each source file is transformed only once. */
-function inProcessStep(prefixes: readonly string[], env: Environment = {}): Step {
-  const command = vitest(currentNode, prefixes, '100%');
-  return { name: prefixes.join(' and '), command, env, suite: 'unit', expectedSeconds: 150 };
+/** Files with the same filter share one vitest invocation with all cores, so that each worker loads a source file only once. */
+function inProcessSteps(files: readonly string[], options: StepOptions): Step[] {
+  if (files.length === 0) return [];
+  const { node = fastestNode(), ...properties } = options;
+  return [...new Set(files.map((file) => filterOf(file, options.tier)))].map((filter) => {
+    const group = files.filter((file) => filterOf(file, options.tier) === filter);
+    const command = vitest(node, group, filter, '100%');
+    return { ...properties, name: nameOf(group, options), command, suite: 'unit', expectedSeconds: 150 };
+  });
 }
 
-function fastSteps(): Step[] {
-  return [
-    inProcessStep(inProcessSuites.map((suite) => `${suite}/`)),
-    { name: 'e2e smoke', command: vitest(currentNode, smokeFiles, '1'), suite: 'e2e', expectedSeconds: 15 },
-  ];
+function nameOf([first, ...others]: readonly string[], { repetition }: StepOptions): string {
+  return [first, others.length > 0 && `and ${others.length} more`, repetition].filter(Boolean).join(' ');
 }
 
 /** It uses the current Node.js, because its unprivileged user may be unable to read the copy in the checkout. */
-const manualStep: Step = {
+export const manualStep: Step = {
   name: 'manual',
   command: [process.execPath, 'test/manual/run.mjs'],
   suite: 'manual',
   expectedSeconds: 200,
 };
 
+/** The cases that a file has in a later tier have their own duration. */
+export const durationKey = (file: string, tier: Tier | undefined): string =>
+  tier === undefined || tier === tierOf(file) ? file : `${file} (${tier})`;
+
 interface Batch {
   readonly files: string[];
+  readonly filter: string;
   readonly schedule: Step['schedule'];
   expectedSeconds: number;
 }
 
-function batchesOf(files: readonly string[], secondsMax: number): Batch[] {
+function batchesOf(files: readonly string[], tier: Tier | undefined): Batch[] {
   const measured = JSON.parse(readFileSync('test/runner/durations.json', 'utf8')) as Record<string, number>;
   const batches: Batch[] = [];
   for (const file of files) {
     const schedule = /@schedule (alone|light)\b/.exec(readFileSync(`test/${file}`, 'utf8'))?.[1] as Step['schedule'];
-    const expectedSeconds = measured[file] ?? typicalSeconds[suiteOf(file)] ?? otherSuiteSeconds;
+    const expectedSeconds = measured[durationKey(file, tier)] ?? typicalSeconds[suiteOf(file)] ?? otherSuiteSeconds;
+    const filter = filterOf(file, tier);
     const hasRoom = (batch: Batch): boolean =>
       dirname(batch.files[0]!) === dirname(file) &&
+      batch.filter === filter &&
       batch.schedule === schedule &&
-      batch.expectedSeconds + expectedSeconds <= secondsMax;
+      batch.expectedSeconds + expectedSeconds <= batchSecondsMax;
     const batch = batches.find(hasRoom);
     if (batch === undefined) {
-      batches.push({ files: [file], schedule, expectedSeconds });
+      batches.push({ files: [file], filter, schedule, expectedSeconds });
     } else {
       batch.files.push(file);
       batch.expectedSeconds += expectedSeconds;
@@ -136,14 +125,15 @@ function batchesOf(files: readonly string[], secondsMax: number): Batch[] {
   return batches;
 }
 
-function systemSteps(files: readonly string[], env: Environment = {}, secondsMax = batchSecondsMax): Step[] {
+export function systemSteps(files: readonly string[], options: StepOptions = {}): Step[] {
   if (files.length === 0) return [];
-  const node = node24();
+  const { node = installedNode(imageMajor), ...properties } = options;
   const PATH = [dirname(node.path), process.env['PATH']].join(delimiter);
-  return batchesOf(files, secondsMax).map(({ files, schedule, expectedSeconds }) => ({
-    name: files.length === 1 ? files[0]! : `${files[0]} and ${files.length - 1} more`,
-    command: vitest(node, files, '1'),
-    env: { ...env, PATH },
+  return batchesOf(files, options.tier).map(({ files, filter, schedule, expectedSeconds }) => ({
+    ...properties,
+    name: nameOf(files, options),
+    command: vitest(node, files, filter, '1'),
+    env: { ...options.env, PATH },
     suite: suiteOf(files[0]!),
     schedule,
     expectedSeconds,
@@ -151,44 +141,8 @@ function systemSteps(files: readonly string[], env: Environment = {}, secondsMax
   }));
 }
 
-function soakSteps(): Step[] {
-  const env = { PORTOLAN_SOAK: 'true' };
-  const fuzzFiles = testFiles(...fuzzers);
-  const otherFiles = soakFiles().filter((file) => !fuzzFiles.includes(file) && suiteOf(file) !== 'unit');
-  // No files share a process, because all of them take long at their full size.
-  return [
-    ...systemSteps(fuzzFiles, { ...env, PORTOLAN_FUZZ: process.env['PORTOLAN_FUZZ'] ?? '1000000' }, 0),
-    ...systemSteps(testFiles('engine/image', 'engine/compose'), { PORTOLAN_TEST_IMAGE_STORE: 'containerd' }, 0),
-    // All unit tests run, because each property test gets a new seed.
-    inProcessStep(['unit/'], env),
-    ...systemSteps(otherFiles, env, 0),
-  ];
-}
-
-const namedSelections: Readonly<Record<string, () => Step[]>> = {
-  fast: fastSteps,
-  check: checkSteps,
-  system: () => [...systemSteps(testFiles('').filter((file) => !isInProcess(file))), manualStep],
-  soak: soakSteps,
-  manual: () => [manualStep],
-};
-
-/**
- * Returns the steps of the selections, each of which is a name or the start of a path.
- * @throws Error if a path matches no test file.
- */
-export function stepsFor(selections: readonly string[]): Step[] {
-  const isName = (selection: string): boolean => Object.hasOwn(namedSelections, selection);
-  const prefixes = selections.filter((each) => !isName(each)).map((path) => path.replace(/^test\//, ''));
-  const unknown = prefixes.find((prefix) => testFiles(prefix).length === 0);
-  if (unknown !== undefined) {
-    const names = Object.keys(namedSelections).join(', ');
-    throw new Error(`No test file starts with test/${unknown}. Give the start of a path, or one of ${names}.`);
-  }
-  const inProcess = prefixes.filter((prefix) => testFiles(prefix).some(isInProcess));
-  return [
-    ...selections.filter(isName).flatMap((name) => namedSelections[name]!()),
-    ...(inProcess.length > 0 ? [inProcessStep(inProcess)] : []),
-    ...systemSteps(testFiles(...prefixes).filter((file) => !isInProcess(file))),
-  ];
+/** Returns the steps for files of any suite. */
+export function testSteps(files: readonly string[], options: StepOptions = {}): Step[] {
+  const systemFiles = files.filter((file) => !isInProcess(file));
+  return [...inProcessSteps(files.filter(isInProcess), options), ...systemSteps(systemFiles, options)];
 }

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/memberlist/index.ts';
 import { reliableLink } from '../helpers/sim/network.ts';
 import { Pool, type PoolMember, stateOf } from '../helpers/sim/memberlist-pool.ts';
-import { forEachSeed, limitMs, seeds, soakSeeds, InvariantChecker } from './support/memberlist-runs.ts';
+import { forEachSeed, limitMs, manySeeds, seeds, InvariantChecker } from './support/memberlist-runs.ts';
 
 test(
   'membership converges after partitions, crashes, restarts, stalls and leaves',
@@ -92,68 +92,76 @@ test(
 );
 
 describe('failure detection', () => {
-  test(
-    "a crashed member is suspected in SWIM's expected time and declared dead within the suspicion timeout",
-    async () => {
-      const firstSuspicionsMs: number[] = [];
-      /** The duration of each suspicion, as a multiple of the minimum timeout. */
-      const suspicionShares: number[] = [];
-      await forEachSeed(async (seed) => {
-        const pool = new Pool(seed);
-        const size = 6 + (seed % 15);
-        const members = await pool.grow(size);
-        await pool.clock.advance(5_000 + seed * 37);
-        const victim = members[seed % size]!;
-        const rest = members.filter((member) => member !== victim);
-        const startMs = pool.clock.monotonicMs();
-        victim.host.crash();
-        await pool.clock.advanceUntil(() => rest.some((member) => stateOf(member, victim.name) === 'suspect'), 60_000);
-        const suspectedMs = pool.clock.monotonicMs() - startMs;
-        firstSuspicionsMs.push(suspectedMs);
-        await pool.clock.advanceUntil(() => rest.every((member) => stateOf(member, victim.name) === 'dead'), 90_000);
-        const deadMs = pool.clock.monotonicMs() - startMs;
-        const minMs = suspicionMinMs(4, size, 1_000);
-        expect(deadMs).toBeGreaterThanOrEqual(suspectedMs + minMs);
-        suspicionShares.push((deadMs - suspectedMs) / minMs);
-        // The upper bound is the longest suspicion timeout (six times the minimum), plus 3 s to gossip the failure.
-        expect(deadMs).toBeLessThanOrEqual(suspectedMs + 6 * minMs + 3_000);
-      });
-      const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
-      const meanMs = mean(firstSuspicionsMs);
-      expect(Math.min(...firstSuspicionsMs)).toBeGreaterThan(500);
-      if (seeds.length < soakSeeds) return;
-      // In SWIM, a member is probed within e/(e-1) = 1.58 intervals on average, and the probe takes one more interval
-      // to fail. With a 1 s interval, that makes 2,580 ms.
-      expect(meanMs).toBeLessThan(2_580);
-      // In pools of six or more, other members confirm the suspicion, so the minimum timeout usually applies.
-      expect(mean(suspicionShares)).toBeLessThan(1.25);
-    },
-    limitMs,
-  );
+  async function crashMembers(selected: readonly number[]) {
+    const firstSuspicionsMs: number[] = [];
+    /** The duration of each suspicion, as a multiple of the minimum timeout. */
+    const suspicionShares: number[] = [];
+    await forEachSeed(async (seed) => {
+      const pool = new Pool(seed);
+      const size = 6 + (seed % 15);
+      const members = await pool.grow(size);
+      await pool.clock.advance(5_000 + seed * 37);
+      const victim = members[seed % size]!;
+      const rest = members.filter((member) => member !== victim);
+      const startMs = pool.clock.monotonicMs();
+      victim.host.crash();
+      await pool.clock.advanceUntil(() => rest.some((member) => stateOf(member, victim.name) === 'suspect'), 60_000);
+      const suspectedMs = pool.clock.monotonicMs() - startMs;
+      firstSuspicionsMs.push(suspectedMs);
+      await pool.clock.advanceUntil(() => rest.every((member) => stateOf(member, victim.name) === 'dead'), 90_000);
+      const deadMs = pool.clock.monotonicMs() - startMs;
+      const minMs = suspicionMinMs(4, size, 1_000);
+      expect(deadMs).toBeGreaterThanOrEqual(suspectedMs + minMs);
+      suspicionShares.push((deadMs - suspectedMs) / minMs);
+      // The upper bound is the longest suspicion timeout (six times the minimum), plus 3 s to gossip the failure.
+      expect(deadMs).toBeLessThanOrEqual(suspectedMs + 6 * minMs + 3_000);
+    }, selected);
+    return { firstSuspicionsMs, suspicionShares };
+  }
 
-  test(
-    'a member refutes a false suspicion raised by one partitioned member',
-    async () => {
-      let falseFailureRuns = 0;
-      await forEachSeed(async (seed) => {
-        const pool = new Pool(seed);
-        const members = await pool.grow(8);
-        const [accuser, victim] = members as [PoolMember, PoolMember];
-        // Cut off the accuser for 3 s, so that it suspects other members. After the partition heals, it gossips these
-        // suspicions, and the accused members must refute them in time.
-        for (const { address } of members.slice(2)) pool.network.block(accuser.address, address);
-        pool.network.block(accuser.address, victim.address);
-        await pool.clock.advance(3_000);
-        pool.network.heal();
-        await pool.clock.advance(30_000);
-        await pool.clock.advanceUntil(() => pool.isConverged(), 60_000);
-        const wasDeclaredDead = members.slice(1).some(({ events }) => events.includes(`dead ${victim.name}`));
-        if (wasDeclaredDead) falseFailureRuns++;
-      });
-      // In up to 2% of the runs, the victim may be declared dead. That happens if the accuser sends all copies of its
-      // suspicion during the partition, so that the victim cannot refute it in time.
-      if (seeds.length >= soakSeeds) expect(falseFailureRuns / seeds.length).toBeLessThan(0.02);
-    },
-    limitMs,
-  );
+  test('a crashed member is declared dead within the suspicion timeout', { timeout: limitMs }, async () => {
+    const { firstSuspicionsMs } = await crashMembers(seeds);
+    expect(Math.min(...firstSuspicionsMs)).toBeGreaterThan(500);
+  });
+
+  test("a crash is suspected in SWIM's expected time", { tags: 'release', timeout: 5 * limitMs }, async () => {
+    const { firstSuspicionsMs, suspicionShares } = await crashMembers(manySeeds);
+    const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
+    // In SWIM, a member is probed within e/(e-1) = 1.58 intervals on average, and the probe takes one more interval
+    // to fail. With a 1 s interval, that makes 2,580 ms.
+    expect(mean(firstSuspicionsMs)).toBeLessThan(2_580);
+    // In pools of six or more, other members confirm the suspicion, so the minimum timeout usually applies.
+    expect(mean(suspicionShares)).toBeLessThan(1.25);
+  });
+
+  /** Returns the share of the runs in which the victim was declared dead. It throws unless each pool converges. */
+  async function raiseFalseSuspicions(selected: readonly number[]): Promise<number> {
+    let falseFailureRuns = 0;
+    await forEachSeed(async (seed) => {
+      const pool = new Pool(seed);
+      const members = await pool.grow(8);
+      const [accuser, victim] = members as [PoolMember, PoolMember];
+      // Cut off the accuser for 3 s, so that it suspects other members. After the partition heals, it gossips these
+      // suspicions, and the accused members must refute them in time.
+      for (const { address } of members.slice(2)) pool.network.block(accuser.address, address);
+      pool.network.block(accuser.address, victim.address);
+      await pool.clock.advance(3_000);
+      pool.network.heal();
+      await pool.clock.advance(30_000);
+      await pool.clock.advanceUntil(() => pool.isConverged(), 60_000);
+      const wasDeclaredDead = members.slice(1).some(({ events }) => events.includes(`dead ${victim.name}`));
+      if (wasDeclaredDead) falseFailureRuns++;
+    }, selected);
+    return falseFailureRuns / selected.length;
+  }
+
+  test('a member refutes a false suspicion raised by one partitioned member', { timeout: limitMs }, async () => {
+    await raiseFalseSuspicions(seeds);
+  });
+
+  test('a false suspicion rarely ends in a failure', { tags: 'release', timeout: 5 * limitMs }, async () => {
+    // In up to 2% of the runs, the victim may be declared dead. That happens if the accuser sends all copies of its
+    // suspicion during the partition, so that the victim cannot refute it in time.
+    expect(await raiseFalseSuspicions(manySeeds)).toBeLessThan(0.02);
+  });
 });

@@ -13,12 +13,8 @@ import { sizeOf } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from '../../helpers/agents/acl.ts';
 
-const outageMs = sizeOf({ quick: 0, soak: 600_000 });
-/**
- * The longest time that a lookup may take during a server outage, in ms. Only a soak run enforces it, because it needs
- * an idle machine.
- */
-const lookupMsMax = sizeOf({ quick: Infinity, soak: 100 });
+/** unit/agent/service-view/outage-fallback asserts the duration of lookups during an outage, on the virtual clock. */
+const outageMs = sizeOf({ quick: 2000, soak: 600_000 });
 const telemetry = { prometheus_retention_time: '1h', disable_hostname: true };
 const tokens = { agent: managementToken, default: managementToken };
 
@@ -168,9 +164,7 @@ test.each(['SIGSTOP', 'SIGKILL'] as const)(
       return (await problemCodes()).includes('last_known_results');
     });
     for (const endMs = performance.now() + outageMs; performance.now() < endMs; await sleep(1000)) {
-      const startedMs = performance.now();
       expect(await lookUpAll()).toEqual(known);
-      expect(performance.now() - startedMs).toBeLessThan(lookupMsMax);
     }
     const { status, headers } = await client.get('/v1/health/service/db?stale');
     expect([status, headers['x-consul-knownleader']]).toEqual([200, 'false']);

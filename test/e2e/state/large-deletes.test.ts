@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { isSoak } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { appendToLog, command } from '../support/raft-log.ts';
 
@@ -30,8 +29,10 @@ test('a server whose heap is almost full replays a log that ends with the deleti
   expect((await agent.get('/v1/kv/?keys')).json).toEqual(['kept']);
 }, 120_000);
 
-if (isSoak)
-  test('neither the deletion of a million keys nor a pause of the leader causes an election on three servers', async () => {
+test(
+  'neither the deletion of a million keys nor a pause of the leader causes an election on three servers',
+  { tags: 'release', timeout: 1_500_000 },
+  async () => {
     const performance = { raft_multiplier: 5 };
     const first = await TestAgent.start({ config: { performance } });
     const servers = [first];
@@ -77,4 +78,5 @@ if (isSoak)
     leader.signal('SIGCONT');
     expect((await leader.put('/v1/kv/after', 'yes')).json).toBe(true);
     expect(await roles()).toEqual(before);
-  }, 1_500_000);
+  },
+);

@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts';
-import { isSoak, runSeed, sizeOf } from '../../helpers/settings.ts';
+import { runSeed, sizeOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { Machine } from '../production/machine.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
@@ -14,7 +14,6 @@ import { withPrograms } from '../../helpers/engine/images/busybox-images.ts';
 import { failedConnections, serve, wrongAnswers } from './checked-calls.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
 import { currentRelease } from './releases.ts';
-import { describeUpgrade } from './upgrade.ts';
 
 const timeout = 600_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
@@ -114,25 +113,23 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     await untilRecovered();
   });
 
-  // In ordinary runs, failover tests the retries and the problem, and engine/diagnosis a firewall between two hosts.
-  if (isSoak)
-    test('a firewall that blocks one path fails no new connection, and is reported', async () => {
-      const { Service } = (await instancesOf('shop')).find(({ Node }) => Node.Node === c.name)!;
-      const port = Service.Meta!['portolan-cluster-port']!;
-      const rule = `FORWARD -p tcp -d ${c.address} --dport ${port} -j DROP`;
-      const block = async (): Promise<void> => {
-        await a.sh(`iptables -I ${rule}`);
-        await cluster.until('the problem', async () => {
-          const { problems } = await cluster.read<{ problems: AgentProblem[] }>(a, 'agent/problems');
-          return problems.some(
-            ({ code, subject }) => code === 'instance_unreachable' && subject === `${c.address}:${port}`,
-          );
-        });
-        await a.sh(`iptables -D ${rule}`);
-      };
-      expect(await failedShopCalls(block)).toEqual([]);
-      await untilRecovered();
-    });
+  test('a firewall that blocks one path fails no new connection, and is reported', async () => {
+    const { Service } = (await instancesOf('shop')).find(({ Node }) => Node.Node === c.name)!;
+    const port = Service.Meta!['portolan-cluster-port']!;
+    const rule = `FORWARD -p tcp -d ${c.address} --dport ${port} -j DROP`;
+    const block = async (): Promise<void> => {
+      await a.sh(`iptables -I ${rule}`);
+      await cluster.until('the problem', async () => {
+        const { problems } = await cluster.read<{ problems: AgentProblem[] }>(a, 'agent/problems');
+        return problems.some(
+          ({ code, subject }) => code === 'instance_unreachable' && subject === `${c.address}:${port}`,
+        );
+      });
+      await a.sh(`iptables -D ${rule}`);
+    };
+    expect(await failedShopCalls(block)).toEqual([]);
+    await untilRecovered();
+  });
 
   test("a database outlives its host's agent, and its session gets an error when the host loses power", async () => {
     const start = `${postgres}/initdb -N -A trust --locale=C /data/db && echo 'host all all all trust' >>/data/db/pg_hba.conf && exec ${postgres}/postgres -D /data/db -h '*' -k /data`;
@@ -245,5 +242,3 @@ describe.skipIf(skipReason !== undefined)('calls by name on three kinds of host'
     }
   });
 });
-
-if (isSoak) for (const version of ['0.2.0', '0.3.0'] as const) describeUpgrade(version, skipReason);

@@ -9,11 +9,10 @@ import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
-import { isSoak } from '../../helpers/settings.ts';
+import { earlierCheckout } from '../../helpers/releases.ts';
 import { Machine, Switch } from '../production/machine.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { serve } from './checked-calls.ts';
-import { earlierCheckout } from './releases.ts';
 import { SocketFilter } from './socket-filter.ts';
 import { denyChain, ufwDockerRules } from './ufw-docker.ts';
 
@@ -198,27 +197,25 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     expect(results).toEqual(answered);
   });
 
-  // This case builds 0.3.0. In ordinary runs, unit/virtual-addresses covers the table and the rule of that version.
-  if (isSoak)
-    test('a rollback to 0.3.0 and the upgrade from it lose no packet', async () => {
-      const program = join(await earlierCheckout('0.3.0'), 'dist/portolan.js');
-      const rollBack = async (): Promise<void> => {
-        await stopAgent();
-        await startAgent({ program });
-        await expect.poll(rules, patiently).toContain('--mark');
-      };
-      expect(await callsDuring(rollBack)).toEqual({ results: [answer], dropped: 0 });
+  test('a rollback to 0.3.0 and the upgrade from it lose no packet', { tags: 'release' }, async () => {
+    const program = join(await earlierCheckout('0.3.0'), 'dist/portolan.js');
+    const rollBack = async (): Promise<void> => {
+      await stopAgent();
+      await startAgent({ program });
+      await expect.poll(rules, patiently).toContain('--mark');
+    };
+    expect(await callsDuring(rollBack)).toEqual({ results: [answer], dropped: 0 });
 
-      // A host that has only ever run 0.3.0 has only its rule.
-      await deleteLabelRule();
-      const upgrade = async (): Promise<void> => {
-        await stopAgent();
-        await startAgent();
-        await expect.poll(() => nft('list set ip portolan marked'), patiently).not.toContain('tcp');
-      };
-      expect(await callsDuring(upgrade)).toEqual({ results: [answer], dropped: 0 });
-      expect((await rules()).match(/-m (connlabel|mark)/g)).toEqual(['-m connlabel']);
-    });
+    // A host that has only ever run 0.3.0 has only its rule.
+    await deleteLabelRule();
+    const upgrade = async (): Promise<void> => {
+      await stopAgent();
+      await startAgent();
+      await expect.poll(() => nft('list set ip portolan marked'), patiently).not.toContain('tcp');
+    };
+    expect(await callsDuring(upgrade)).toEqual({ results: [answer], dropped: 0 });
+    expect((await rules()).match(/-m (connlabel|mark)/g)).toEqual(['-m connlabel']);
+  });
 
   test('a start with an empty cluster-port-rules.json refuses no call', async () => {
     const restart = async (): Promise<void> => {

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
-import { isSoak } from '../../helpers/settings.ts';
 import { Router, runIn } from '../support/router.ts';
 
 const timeout = 300_000;
@@ -34,7 +33,7 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
       '-registrator',
       `-docker-host=${engine.host}`,
       '-virtual-addresses',
-      ...(isSoak ? ['-container-dns'] : []),
+      '-container-dns',
     );
     await engine.podman('network', 'create', '--disable-dns', 'app');
     await serve('published', '-p', '80');
@@ -70,30 +69,28 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
     expect((await api('agent/problems')).problems).toEqual([]);
   });
 
-  // private-ports.test.ts checks the same on Docker.
-  if (isSoak)
-    test('a private port admits only the containers of its networks and the host', async () => {
-      const [{ subnets }] = JSON.parse(await engine.podman('network', 'inspect', 'podman'));
-      for (const network of ['front', 'back']) await engine.podman('network', 'create', network);
-      await engine.podman('network', 'create', '--internal', '--disable-dns', 'inner');
-      await serve('db', '-l', 'SERVICE_CLUSTER_PORTS=80/private', '--network=back', '--network=inner');
-      const networksOf = { job: 'back', api: 'front,back', report: 'front,inner', outsider: 'front' };
-      for (const [name, networks] of Object.entries(networksOf)) {
-        const options = [`--name=${name}`, `--dns=${subnets[0].gateway}`, `--network=${networks}`];
-        await engine.podman('run', '--detach', ...options, 'acme/plain', 'serve', name, '80');
-      }
+  test('a private port admits only the containers of its networks and the host', async () => {
+    const [{ subnets }] = JSON.parse(await engine.podman('network', 'inspect', 'podman'));
+    for (const network of ['front', 'back']) await engine.podman('network', 'create', network);
+    await engine.podman('network', 'create', '--internal', '--disable-dns', 'inner');
+    await serve('db', '-l', 'SERVICE_CLUSTER_PORTS=80/private', '--network=back', '--network=inner');
+    const networksOf = { job: 'back', api: 'front,back', report: 'front,inner', outsider: 'front' };
+    for (const [name, networks] of Object.entries(networksOf)) {
+      const options = [`--name=${name}`, `--dns=${subnets[0].gateway}`, `--network=${networks}`];
+      await engine.podman('run', '--detach', ...options, 'acme/plain', 'serve', name, '80');
+    }
 
-      const lookUp = () => onHost('dig', '+short', '-p', '8600', '@127.0.0.1', 'db.virtual.consul');
-      await expect.poll(lookUp, { timeout: 120_000 }).toMatch(/^198\./);
-      const url = `http://${await lookUp()}/`;
-      await expect.poll(() => onHost(...curl, url)).toBe('db:80');
-      const fetch = (caller: string, name: string): Promise<string> =>
-        engine.docker('exec', caller, 'busybox', 'timeout', '5', 'wget', '-qO-', `http://${name}.virtual.consul/`);
-      for (const caller of ['job', 'api', 'report']) {
-        await expect.poll(() => fetch(caller, 'db'), { message: caller }).toBe('db:80');
-      }
-      expect(await fetch('outsider', 'unpublished')).toBe('unpublished:80');
-      // This is the exit code after the signal of `timeout`.
-      await expect(fetch('outsider', 'db')).rejects.toMatchObject({ code: 143 });
-    });
+    const lookUp = () => onHost('dig', '+short', '-p', '8600', '@127.0.0.1', 'db.virtual.consul');
+    await expect.poll(lookUp, { timeout: 120_000 }).toMatch(/^198\./);
+    const url = `http://${await lookUp()}/`;
+    await expect.poll(() => onHost(...curl, url)).toBe('db:80');
+    const fetch = (caller: string, name: string): Promise<string> =>
+      engine.docker('exec', caller, 'busybox', 'timeout', '5', 'wget', '-qO-', `http://${name}.virtual.consul/`);
+    for (const caller of ['job', 'api', 'report']) {
+      await expect.poll(() => fetch(caller, 'db'), { message: caller }).toBe('db:80');
+    }
+    expect(await fetch('outsider', 'unpublished')).toBe('unpublished:80');
+    // This is the exit code after the signal of `timeout`.
+    await expect(fetch('outsider', 'db')).rejects.toMatchObject({ code: 143 });
+  });
 });

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
-import { isSoak, seedsOf } from '../../helpers/settings.ts';
+import { seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { publicGateway, Tunnel } from '../private-network/tunnel.ts';
@@ -118,7 +118,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
     [a, b, c] = cluster.hosts;
     shared = join(cluster.directory, 'shared');
     mkdirSync(shared);
-    await cluster.start(release, ...(isSoak ? [await earlierRelease('0.4.0')] : []));
+    await cluster.start(release);
     await a.sh(`${marking}; cd agent; docker compose --progress quiet up -d --wait`);
     const startCallers = async (host: Machine): Promise<void> => {
       for (const [name, networks] of Object.entries(callerNetworks))
@@ -286,9 +286,12 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
     },
   );
 
-  // In ordinary runs, the case without a table stands for a boot, and unit/virtual-addresses/private-ports.test.ts tests
-  // what version 0.4.0 can restore.
-  if (isSoak) {
+  describe('after a boot or a rollback', { tags: 'release' }, () => {
+    beforeAll(async () => {
+      const { archive } = await earlierRelease('0.4.0');
+      for (const host of [b, c]) await host.docker('load', '-q', '-i', archive);
+    }, timeout);
+
     test('a container that starts at a boot before the agent is denied', async () => {
       const expected = { [await clusterEndpointOf('db-81')]: 'open', [await clusterEndpointOf('db-80')]: 'refused' };
       await restartAgent(b, async () => {
@@ -330,5 +333,5 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
       for (const caller of callers.filter(({ host }) => host === b))
         expect(await callAll(caller, expected)).toEqual(expected);
     });
-  }
+  });
 });

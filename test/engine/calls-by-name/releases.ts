@@ -1,12 +1,10 @@
 /** Provides the image and the Compose file of this checkout, and of earlier releases. */
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import { promisify } from 'node:util';
+import { dirname, join } from 'node:path';
 import { BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
 import { imageArchive, imageStoreOf } from '../../helpers/engine/images/image-cache.ts';
 import { copyImageStore } from '../../helpers/engine/images/image-store.ts';
+import { createOnce, earlierCheckout, type ReleasedVersion } from '../../helpers/releases.ts';
 
 export interface Release {
   readonly image: string;
@@ -15,11 +13,6 @@ export interface Release {
   /** The checkout. It is built. */
   readonly directory: string;
 }
-
-const releaseCommits = { '0.2.0': '6b551ca', '0.3.0': '609edb6d', '0.4.0': '8d57398b' } as const;
-const releasesDir = join(repository, '.cache/releases');
-
-export type ReleasedVersion = keyof typeof releaseCommits;
 
 export async function currentRelease(): Promise<Release> {
   const archive = imageArchive();
@@ -36,21 +29,11 @@ export function preinstallImage(disk: string, { archive }: Release): Promise<boo
   return copyImageStore(imageStoreOf(archive), join(disk, 'docker'));
 }
 
-/** Builds the program of an earlier release from the repository's history, once, and returns its checkout. */
-export async function earlierCheckout(version: ReleasedVersion): Promise<string> {
-  const checkout = join(releasesDir, version, 'checkout');
-  const script = 'mkdir "$1"; git archive "$2" | tar -x -C "$1"; cd "$1"; node deploy/build/setup.mjs --build';
-  await createOnce(checkout, (path) =>
-    promisify(execFile)('sh', ['-ec', script, '-', path, releaseCommits[version]], { cwd: repository }),
-  );
-  return checkout;
-}
-
 /** Builds the program and the image of an earlier release, once. */
 export async function earlierRelease(version: ReleasedVersion): Promise<Release> {
   const image = `portolan:${version}`;
-  const archive = join(releasesDir, version, 'image.tar');
   const directory = await earlierCheckout(version);
+  const archive = join(dirname(directory), 'image.tar');
   await createOnce(archive, async (path) => {
     const build = await BuildEngine.start({ kind: 'docker-28' });
     try {
@@ -61,20 +44,4 @@ export async function earlierRelease(version: ReleasedVersion): Promise<Release>
     }
   });
   return { image, archive, directory };
-}
-
-/** Creates a file or directory unless it exists. Several test files may do so at once, so it is renamed when complete. */
-async function createOnce(path: string, create: (temporaryPath: string) => Promise<unknown>): Promise<void> {
-  if (existsSync(path)) return;
-  await mkdir(dirname(path), { recursive: true });
-  const temporary = await mkdtemp(`${path}-`);
-  const result = join(temporary, basename(path));
-  try {
-    await create(result);
-    await rename(result, path).catch((error: unknown) => {
-      if (!existsSync(path)) throw error;
-    });
-  } finally {
-    await rm(temporary, { recursive: true, force: true });
-  }
 }

@@ -9,7 +9,6 @@ import type { Machine } from '../production/machine.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { withPrograms } from '../../helpers/engine/images/busybox-images.ts';
-import { isSoak } from '../../helpers/settings.ts';
 import { ComposeCluster, hostKinds } from './compose-cluster.ts';
 import { currentRelease } from './releases.ts';
 
@@ -231,43 +230,41 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     await Promise.all(cluster.hosts.map((host, index) => host.docker('rm', '-f', `etcd-etcd${index + 1}-1`)));
   });
 
-  // The failover waits for Sentinel's timers. The etcd members above also call each other by their short names.
-  if (isSoak)
-    test('Sentinel fails over beside an unrelated Redis, which keeps its data', async () => {
-      const redis =
-        (host: Machine, container: string, ...args: readonly string[]) =>
-        () =>
-          host.docker('exec', container, 'redis-cli', ...args);
-      const sentinel = (...args: readonly string[]) =>
-        redis(c, 'cache-sentinel3-1', '-p', '26379', 'sentinel', ...args, 'main');
-      await b.docker(
-        'run',
-        '-d',
-        '--name=unrelated',
-        '-p',
-        '6379:6379',
-        ...programs,
-        'redis-server',
-        '--protected-mode',
-        'no',
-      );
-      await untilPrinted('the unrelated Redis', redis(b, 'unrelated', 'set', 'owner', 'unrelated'), 'OK');
-      await up(a, 'cache', 'redis1');
-      await untilPrinted('the primary', redis(a, 'cache-redis1-1', 'set', 'owner', 'cache'), 'OK');
-      await up(b, 'cache', 'redis2');
-      await untilPrinted('the replica', redis(b, 'cache-redis2-1', 'get', 'owner'), 'cache');
-      await Promise.all(cluster.hosts.map((host, index) => up(host, 'cache', `sentinel${index + 1}`)));
-      for (const [index, host] of cluster.hosts.entries()) {
-        const info = redis(host, `cache-sentinel${index + 1}-1`, '-p', '26379', 'info', 'sentinel');
-        await untilPrinted(`Sentinel on ${host.name}`, info, 'status=ok,address=redis1:6379,slaves=1,sentinels=3');
-      }
+  test('Sentinel fails over beside an unrelated Redis, which keeps its data', { tags: 'release' }, async () => {
+    const redis =
+      (host: Machine, container: string, ...args: readonly string[]) =>
+      () =>
+        host.docker('exec', container, 'redis-cli', ...args);
+    const sentinel = (...args: readonly string[]) =>
+      redis(c, 'cache-sentinel3-1', '-p', '26379', 'sentinel', ...args, 'main');
+    await b.docker(
+      'run',
+      '-d',
+      '--name=unrelated',
+      '-p',
+      '6379:6379',
+      ...programs,
+      'redis-server',
+      '--protected-mode',
+      'no',
+    );
+    await untilPrinted('the unrelated Redis', redis(b, 'unrelated', 'set', 'owner', 'unrelated'), 'OK');
+    await up(a, 'cache', 'redis1');
+    await untilPrinted('the primary', redis(a, 'cache-redis1-1', 'set', 'owner', 'cache'), 'OK');
+    await up(b, 'cache', 'redis2');
+    await untilPrinted('the replica', redis(b, 'cache-redis2-1', 'get', 'owner'), 'cache');
+    await Promise.all(cluster.hosts.map((host, index) => up(host, 'cache', `sentinel${index + 1}`)));
+    for (const [index, host] of cluster.hosts.entries()) {
+      const info = redis(host, `cache-sentinel${index + 1}-1`, '-p', '26379', 'info', 'sentinel');
+      await untilPrinted(`Sentinel on ${host.name}`, info, 'status=ok,address=redis1:6379,slaves=1,sentinels=3');
+    }
 
-      await a.docker('stop', 'cache-redis1-1');
-      await untilPrinted('Sentinel', sentinel('get-master-addr-by-name'), 'redis2\n6379');
-      await untilPrinted('the new primary', redis(b, 'cache-redis2-1', 'set', 'after', 'failover'), 'OK');
-      await a.docker('start', 'cache-redis1-1');
-      await untilPrinted('the former primary', redis(a, 'cache-redis1-1', 'mget', 'owner', 'after'), 'cache\nfailover');
-      expect(await redis(b, 'unrelated', 'get', 'owner')()).toBe('unrelated');
-      expect(await redis(b, 'unrelated', 'role')()).toMatch(/^master/);
-    });
+    await a.docker('stop', 'cache-redis1-1');
+    await untilPrinted('Sentinel', sentinel('get-master-addr-by-name'), 'redis2\n6379');
+    await untilPrinted('the new primary', redis(b, 'cache-redis2-1', 'set', 'after', 'failover'), 'OK');
+    await a.docker('start', 'cache-redis1-1');
+    await untilPrinted('the former primary', redis(a, 'cache-redis1-1', 'mget', 'owner', 'after'), 'cache\nfailover');
+    expect(await redis(b, 'unrelated', 'get', 'owner')()).toBe('unrelated');
+    expect(await redis(b, 'unrelated', 'role')()).toMatch(/^master/);
+  });
 });

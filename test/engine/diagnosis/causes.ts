@@ -28,8 +28,6 @@ export interface Cause {
   readonly says: RegExp;
   /** Whether `doctor -cluster` lists the cause too. */
   readonly isClusterWide?: true;
-  /** Whether unit tests cover it in ordinary runs, because it depends neither on the kernel nor on Docker. */
-  readonly isSoakOnly?: true;
   inject?(scene: Scene): Promise<unknown>;
   /** @param advice the groups of `says`. */
   repair?(scene: Scene, ...advice: readonly string[]): Promise<unknown>;
@@ -77,7 +75,6 @@ async function serveAndSignal(
 export const separateCauses: readonly Cause[] = [
   {
     title: 'a port that the name does not serve',
-    isSoakOnly: true,
     call: 'multi.virtual.consul:8080',
     repairedCall: 'multi.virtual.consul:80',
     code: 'unknown_port',
@@ -154,7 +151,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a HEALTHCHECK that fails from the start',
-    isSoakOnly: true,
     call: 'ledger.virtual.consul:80',
     code: 'check_failing',
     says: /ledger-1 of ledger on \S+ fails its HEALTHCHECK.*cannot reach the database/i,
@@ -165,7 +161,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a forgotten drain',
-    isSoakOnly: true,
     call: 'cart.virtual.consul:80',
     code: 'instance_drained',
     says: /cart-1 of cart on \S+ was drained .*\n.*\nportolan (drain -undo cart-1)/,
@@ -179,7 +174,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a stopped container',
-    isSoakOnly: true,
     call: 'invoices.virtual.consul:80',
     code: 'container_stopped',
     says: /invoices-1 of invoices on \S+ was stopped .*\n.*\n(docker start invoices-1)/,
@@ -222,7 +216,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a misspelled name',
-    isSoakOnly: true,
     call: 'stokc.virtual.consul:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'unknown_name',
@@ -230,7 +223,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'the container port with a .service name',
-    isSoakOnly: true,
     call: 'stock.service.consul:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'unknown_port',
@@ -238,7 +230,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a service name without its domain',
-    isSoakOnly: true,
     call: 'stock:80',
     repairedCall: 'stock.virtual.consul:80',
     code: 'full_name_needed',
@@ -276,7 +267,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a short name that SERVICE_NAME has replaced',
-    isSoakOnly: true,
     call: 'cache:80',
     from: 'blog-web',
     code: 'full_name_needed',
@@ -286,7 +276,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a Compose service without SERVICE_CLUSTER_PORTS',
-    isSoakOnly: true,
     call: 'queue:80',
     from: 'blog-web',
     code: 'short_name_missing',
@@ -296,7 +285,6 @@ export const separateCauses: readonly Cause[] = [
   },
   {
     title: 'a caller under another project name',
-    isSoakOnly: true,
     call: 'feed:80',
     from: 'renamed-web',
     code: 'short_name_of_other_project',
@@ -352,7 +340,6 @@ export const hostCauses: readonly Cause[] = [
   },
   {
     title: "ip_forward=0 on the instance's host",
-    isSoakOnly: true,
     call: stock,
     code: 'ip_forwarding_disabled',
     says: /^On \S+: IP forwarding is off\. .*\nRun "(sysctl [^"]+)"/,
@@ -362,7 +349,6 @@ export const hostCauses: readonly Cause[] = [
   {
     title: 'a host that is cut off',
     // This case mostly waits. In ordinary runs, engine/production also asks doctor about a host without power.
-    isSoakOnly: true,
     call: stock,
     code: 'host_down',
     says: /^The host \S+ .* is down, or cut off/,

@@ -11,7 +11,6 @@ import { Stack } from '../../helpers/cloudformation.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
-import { isSoak } from '../../helpers/settings.ts';
 import { earlierRelease } from '../calls-by-name/releases.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { ContainerInstance } from './support/container-instance.ts';
@@ -266,35 +265,33 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await waitForAddress(first, 'www.example.test', externalAddress);
   });
 
-  // The next test also replaces tasks under load, and e2e/containers/ecs-host checks the lookups of a stopping task.
-  if (isSoak)
-    test('replacing the tasks of a service under load fails no request', async () => {
-      const program = await readFile(join(import.meta.dirname, 'support/load-client.mjs'), 'utf8');
-      const { dnsServers = [] } = shop.containerDefinitions[0]!;
-      const client = await first.engine.run(
-        ...[...dnsServers.map((address) => `--dns=${address}`), '--no-healthcheck', '--label=SERVICE_IGNORE=true'],
-        ...['--entrypoint=node', image, '--input-type=module', '-e', program],
+  test('replacing the tasks of a service under load fails no request', async () => {
+    const program = await readFile(join(import.meta.dirname, 'support/load-client.mjs'), 'utf8');
+    const { dnsServers = [] } = shop.containerDefinitions[0]!;
+    const client = await first.engine.run(
+      ...[...dnsServers.map((address) => `--dns=${address}`), '--no-healthcheck', '--label=SERVICE_IGNORE=true'],
+      ...['--entrypoint=node', image, '--input-type=module', '-e', program],
+    );
+    const results = async (): Promise<string[]> => (await first.engine.api.logs(client)).split('\n');
+    async function waitForRequests(tasks: typeof shopTasks, skipped = 0): Promise<void> {
+      const endpoints = tasks.map(endpointOf);
+      const hasAll = (lines: readonly string[]): boolean => endpoints.every((each) => lines.includes(`ok ${each}`));
+      await waitUntil(
+        `requests to ${endpoints.join()}`,
+        async () => hasAll((await results()).slice(skipped)),
+        waitTimeoutMs,
       );
-      const results = async (): Promise<string[]> => (await first.engine.api.logs(client)).split('\n');
-      async function waitForRequests(tasks: typeof shopTasks, skipped = 0): Promise<void> {
-        const endpoints = tasks.map(endpointOf);
-        const hasAll = (lines: readonly string[]): boolean => endpoints.every((each) => lines.includes(`ok ${each}`));
-        await waitUntil(
-          `requests to ${endpoints.join()}`,
-          async () => hasAll((await results()).slice(skipped)),
-          waitTimeoutMs,
-        );
-      }
+    }
 
-      await waitForRequests(shopTasks);
-      const replacements = await runShopTasks();
-      await waitForRequests(replacements);
-      await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
-      await waitForRequests(replacements, (await results()).length);
-      await first.engine.docker('kill', client);
-      expect((await results()).filter((line) => !line.startsWith('ok '))).toEqual([]);
-      shopTasks = replacements;
-    });
+    await waitForRequests(shopTasks);
+    const replacements = await runShopTasks();
+    await waitForRequests(replacements);
+    await Promise.all(shopTasks.map(([instance, task]) => instance.ecs.stopTask(task)));
+    await waitForRequests(replacements, (await results()).length);
+    await first.engine.docker('kill', client);
+    expect((await results()).filter((line) => !line.startsWith('ok '))).toEqual([]);
+    shopTasks = replacements;
+  });
 
   test('a task calls a service on another instance by name, and no call fails while the tasks of both are replaced', async () => {
     const caller = await startCaller();
@@ -338,44 +335,42 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     expect(await first.api('health/service/orders')).toContain('portolan-cluster-port');
   });
 
-  // In ordinary runs, calls-by-name/firewalls runs version 0.3.0, and calls-by-name/cluster calls a host without its agent.
-  if (isSoak)
-    describe('with an instance whose agent is of version 0.3.0', () => {
-      let earlier: ContainerInstance;
+  describe('with an instance whose agent is of version 0.3.0', () => {
+    let earlier: ContainerInstance;
 
-      beforeAll(async () => {
-        earlier = await launch(clientStack);
-        const release = await earlierRelease('0.3.0');
-        await earlier.engine.docker('load', '-i', release.archive);
-        const container = await earlier.engine.docker('create', release.image);
-        await earlier.engine.docker('commit', `--change=ENV ${ec2Endpoint}`, container, image);
-        await earlier.boot();
-      }, testTimeoutMs);
+    beforeAll(async () => {
+      earlier = await launch(clientStack);
+      const release = await earlierRelease('0.3.0');
+      await earlier.engine.docker('load', '-i', release.archive);
+      const container = await earlier.engine.docker('create', release.image);
+      await earlier.engine.docker('commit', `--change=ENV ${ec2Endpoint}`, container, image);
+      await earlier.boot();
+    }, testTimeoutMs);
 
-      afterAll(() => earlier?.terminate(), testTimeoutMs);
+    afterAll(() => earlier?.terminate(), testTimeoutMs);
 
-      test('tasks on instances with agents of 0.3.0 and of this version call each other by name', async () => {
-        await earlier.ecs.runTask(webServer('stock'));
-        await Promise.all([waitForCalls(earlier, 'orders'), waitForCalls(first, 'stock')]);
-        // Only an agent of this version gives a dynamic port a cluster port.
-        expect(await first.api('health/service/stock')).not.toContain('portolan-cluster-port');
-      });
-
-      test("a task stays reachable while its own instance's agent is down, also for an agent of 0.3.0", async () => {
-        await second.engine.api.kill('portolan');
-        try {
-          for (const caller of [first, earlier]) {
-            const isLastResort = async (): Promise<boolean> =>
-              (await caller.api('agent/virtual-addresses', ...asAdmin())).includes('"isLastResort":true');
-            await pollCommand(`${caller.id} to notice the failed node`, isLastResort, waitTimeoutMs);
-            expect(await callFrom(caller, 'http://orders.virtual.consul/')).toBe('orders:80');
-          }
-        } finally {
-          await second.engine.api.start('portolan');
-        }
-        await waitForAddress(first, 'orders.service.consul', second.address);
-      });
+    test('tasks on instances with agents of 0.3.0 and of this version call each other by name', async () => {
+      await earlier.ecs.runTask(webServer('stock'));
+      await Promise.all([waitForCalls(earlier, 'orders'), waitForCalls(first, 'stock')]);
+      // Only an agent of this version gives a dynamic port a cluster port.
+      expect(await first.api('health/service/stock')).not.toContain('portolan-cluster-port');
     });
+
+    test("a task stays reachable while its own instance's agent is down, also for an agent of 0.3.0", async () => {
+      await second.engine.api.kill('portolan');
+      try {
+        for (const caller of [first, earlier]) {
+          const isLastResort = async (): Promise<boolean> =>
+            (await caller.api('agent/virtual-addresses', ...asAdmin())).includes('"isLastResort":true');
+          await pollCommand(`${caller.id} to notice the failed node`, isLastResort, waitTimeoutMs);
+          expect(await callFrom(caller, 'http://orders.virtual.consul/')).toBe('orders:80');
+        }
+      } finally {
+        await second.engine.api.start('portolan');
+      }
+      await waitForAddress(first, 'orders.service.consul', second.address);
+    });
+  });
 
   test("no call reaches the task that gets a stopped task's port while the caller's agent is down", async () => {
     const lookup = await inTask(first, 'nslookup -type=a orders.virtual.consul');
@@ -472,17 +467,15 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await instance.terminate();
   });
 
-  // The clients wait for their next join attempt. chaos/incidents/client-without-servers covers this in ordinary runs.
-  if (isSoak)
-    test('after the only server is lost, its replacement starts a new cluster in which the clients register again', async () => {
-      await server.engine.docker('kill', 'portolan');
-      await server.terminate();
-      server = await launch(serverStack);
-      vpc.aws.replacements.add(server.id);
-      await server.boot();
-      const isListed = async (): Promise<boolean> =>
-        (await server.api('health/service/shop?passing')).includes(second.address);
-      await pollCommand(() => 'the service in the new catalog', isListed, waitTimeoutMs);
-      await expectCallByName();
-    });
+  test('after the only server is lost, its replacement starts a new cluster in which the clients register again', async () => {
+    await server.engine.docker('kill', 'portolan');
+    await server.terminate();
+    server = await launch(serverStack);
+    vpc.aws.replacements.add(server.id);
+    await server.boot();
+    const isListed = async (): Promise<boolean> =>
+      (await server.api('health/service/shop?passing')).includes(second.address);
+    await pollCommand(() => 'the service in the new catalog', isListed, waitTimeoutMs);
+    await expectCallByName();
+  });
 });

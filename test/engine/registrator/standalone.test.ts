@@ -9,7 +9,6 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
-import { isSoak } from '../../helpers/settings.ts';
 import { hostName } from '../support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from '../support/registrator-process.ts';
 
@@ -82,10 +81,7 @@ afterAll(async () => {
 
 const consul = skip ? undefined : consulPath();
 const foreign: readonly (readonly [name: string, program: string | undefined, port: number])[] = [
-  // In ordinary runs, e2e/containers/ownership and standalone run the registrator against a Portolan agent.
-  ...(isSoak || consul === undefined
-    ? [['Portolan without a registrator of its own', undefined, 21_580] as const]
-    : []),
+  ['Portolan without a registrator of its own', undefined, 21_580],
   ...(consul === undefined ? [] : [['Consul 1.8.7', consul, 21_590] as const]),
 ];
 

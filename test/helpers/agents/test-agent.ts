@@ -27,6 +27,8 @@ export class TestAgent extends AgentLauncher {
   readonly dataDir = join(this.directory, 'data');
   readonly configFile = join(this.directory, 'config.json');
   readonly ports: Ports;
+  /** The `portolan.js` that the next start runs. */
+  program = bundle;
   readonly #options: TestAgentOptions;
 
   private constructor(options: TestAgentOptions, ports: Ports) {
@@ -57,7 +59,7 @@ export class TestAgent extends AgentLauncher {
   get argv(): string[] {
     const { mode = 'server', args = [], nodeArgs = [] } = this.#options;
     const modeArgs = mode === 'dev' ? ['-dev'] : [];
-    return [...nodeArgs, bundle, 'agent', ...modeArgs, `-config-file=${this.configFile}`, ...args];
+    return [...nodeArgs, this.program, 'agent', ...modeArgs, `-config-file=${this.configFile}`, ...args];
   }
 
   /** Replaces the configuration file; the agent reads it at the next start or reload. */

@@ -2,20 +2,22 @@
 import { relative } from 'node:path';
 import { expect } from 'vitest';
 import type { MemberlistMember } from '../../../src/gossip/memberlist/index.ts';
-import { seedsOf } from '../../helpers/settings.ts';
+import { runSeed, seedsOf } from '../../helpers/settings.ts';
 import type { Pool, PoolMember } from '../../helpers/sim/memberlist-pool.ts';
 
-/** The number of seeds in a soak run. It exposes rare cases and keeps each test under a minute. */
-export const soakSeeds = 1_000;
-export const seeds: readonly number[] = seedsOf({ quick: 3, soak: soakSeeds });
+/** This many seeds expose rare cases, and keep each test under a minute. */
+const manySeedsCount = 1_000;
+export const seeds: readonly number[] = seedsOf({ quick: 3, soak: manySeedsCount });
+/** The seeds of a test that asserts a mean or a frequency. */
+export const manySeeds: readonly number[] = Array.from({ length: manySeedsCount }, (_, at) => runSeed + at);
 /** The timeout of one test, in ms. */
 export const limitMs = Math.max(120_000, seeds.length * 5_000);
 /** The interval between invariant checks, in virtual ms. */
 const checkIntervalMs = 500;
 
 /** Runs a simulation for each seed. */
-export async function forEachSeed(run: (seed: number) => Promise<void>): Promise<void> {
-  for (const seed of seeds) {
+export async function forEachSeed(run: (seed: number) => Promise<void>, selected = seeds): Promise<void> {
+  for (const seed of selected) {
     try {
       await run(seed);
     } catch (error) {

@@ -1,15 +1,16 @@
 // Tests the conditions without which the workflows would fail, or would test something else than they state.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { parts } from '../../runner/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');
 
 interface Job {
-  readonly strategy?: { readonly matrix: { readonly suites: readonly string[] } };
+  readonly strategy?: { readonly matrix: { readonly part: readonly string[] } };
   readonly steps: readonly { readonly uses?: string; readonly with?: object }[];
 }
 
@@ -17,18 +18,23 @@ const jobOf = (file: string, name: string): Job =>
   (parse(readFileSync(join(root, '.github/workflows', file), 'utf8')) as { jobs: Record<string, Job> }).jobs[name]!;
 
 test.each([
-  ['ci.yml', 'system'],
+  ['tier.yml', 'part'],
   ['soak.yml', 'soak'],
 ])('in %s, the job %s checks out the history, from which earlier releases are built', (file, name) => {
   const checkout = jobOf(file, name).steps.find(({ uses }) => uses?.startsWith('actions/checkout'));
   expect(checkout?.with).toMatchObject({ 'fetch-depth': 0 });
 });
 
-test('every suite outside the fast tests belongs to a job of the CI workflow', () => {
-  const selected = jobOf('ci.yml', 'system').strategy!.matrix.suites.flatMap((suites) => suites.split(' '));
-  const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' });
-  const suites = new Set(files.filter((path) => path.endsWith('.test.ts')).map((path) => path.split('/')[0]!));
-  expect([...suites].filter((suite) => !selected.includes(suite)).sort()).toEqual(['simulation', 'unit']);
+test('every part of a tier has a job', () => {
+  expect(jobOf('tier.yml', 'part').strategy!.matrix.part).toEqual(parts);
+});
+
+test('images are published only after all tiers have passed', () => {
+  const uses = './.github/workflows/tier.yml';
+  expect(jobOf('image.yml', 'publish')).toMatchObject({ needs: ['ci', 'release'] });
+  expect(jobOf('image.yml', 'release')).toMatchObject({ uses, with: { tier: 'release' } });
+  expect(jobOf('image.yml', 'ci')).toMatchObject({ uses: './.github/workflows/ci.yml' });
+  expect(jobOf('ci.yml', 'system')).toMatchObject({ uses, with: { tier: 'ci' } });
 });
 
 test.each([

@@ -31,6 +31,19 @@ test('a container without ports is logged as skipped, but an ignored container a
   );
 });
 
+test("running containers move to the host's new address", async () => {
+  let address = '10.0.0.5';
+  const h = await host({ hostAddress: () => ({ ipv4: address, source: 'test' }) });
+  const registeredAddress = () => h.backend.definitions.get(web)?.address;
+  h.run('web');
+  await h.settle();
+  expect(registeredAddress()).toBe('10.0.0.5');
+  address = '10.0.0.6';
+  h.registrator.reconcile();
+  await h.settle();
+  expect(registeredAddress()).toBe('10.0.0.6');
+});
+
 describe('events', () => {
   test('docker run registers the service immediately, with one inspect request and one write', async () => {
     const h = await host();

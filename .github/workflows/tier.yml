@@ -1,0 +1,51 @@
+# Runs one tier of the tests, with a machine for each of its parts (test/runner/tiers.ts).
+name: Tier
+
+on:
+  workflow_call:
+    inputs:
+      tier:
+        type: string
+        required: true
+  workflow_dispatch:
+    inputs:
+      tier:
+        description: The tier to run
+        type: choice
+        options: [release, ci]
+
+permissions:
+  contents: read
+
+jobs:
+  part:
+    name: ${{ matrix.part }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [cluster, interop, containers, calls, deploy]
+    # The tests take their peers from Debian, start Docker daemons and create network namespaces.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init --volume /tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          path: |
+            .cache/base-images
+            .cache/clients
+            .cache/engines
+            .cache/nftables
+            .cache/peer
+            .cache/tools
+          # Each job installs only what its suites need, so each has its own cache.
+          key: ${{ inputs.tier }}-${{ matrix.part }}-${{ hashFiles('test/**/*.sh') }}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash .ci/run ${{ inputs.tier }}:${{ matrix.part }}

@@ -1,0 +1,62 @@
+/** Lists the releases, and builds their programs from the repository's history. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+
+/** Every release, with the oldest first. The upgrade tests take their versions from here. Three releases had one number. */
+const releaseCommits = {
+  '0.1.0-1': '7a186d5',
+  '0.1.0-2': 'e3ccfca',
+  '0.1.0-3': 'c8c3ec0',
+  '0.2.0': '6b551ca',
+  '0.3.0': '609edb6d',
+  '0.4.0': '8d57398b',
+  '0.5.0': '238165c7',
+} as const;
+const repository = join(import.meta.dirname, '../..');
+
+export type ReleasedVersion = keyof typeof releaseCommits;
+
+export const releasedVersions = Object.keys(releaseCommits) as readonly ReleasedVersion[];
+export const previousVersion = releasedVersions.at(-1)!;
+
+/** Returns a release and all later ones. */
+export const versionsSince = (first: ReleasedVersion): readonly ReleasedVersion[] =>
+  releasedVersions.slice(releasedVersions.indexOf(first));
+
+/** Builds the program of an earlier release, once, and returns its checkout. */
+export async function earlierCheckout(version: ReleasedVersion): Promise<string> {
+  const checkout = join(repository, '.cache/releases', version, 'checkout');
+  const setup = versionsSince('0.1.0-3').includes(version) ? 'deploy/build/setup.mjs' : '.ci/setup.mjs';
+  const script = `mkdir "$1"; git archive "$2" | tar -x -C "$1"; cd "$1"; node ${setup} --build`;
+  const env = {
+    ...process.env,
+    npm_config_prefer_offline: 'true',
+    NODE_EXTRA_CA_CERTS: process.env['PORTOLAN_TEST_CA_CERTS'] ?? process.env['NODE_EXTRA_CA_CERTS'],
+  };
+  await createOnce(checkout, (path) =>
+    promisify(execFile)('bash', ['-eo', 'pipefail', '-c', script, '-', path, releaseCommits[version]], {
+      cwd: repository,
+      env,
+    }),
+  );
+  return checkout;
+}
+
+/** Creates a file or directory unless it exists. Several test files may do so at once, so it is renamed when complete. */
+export async function createOnce(path: string, create: (temporaryPath: string) => Promise<unknown>): Promise<void> {
+  if (existsSync(path)) return;
+  await mkdir(dirname(path), { recursive: true });
+  const temporary = await mkdtemp(`${path}-`);
+  const result = join(temporary, basename(path));
+  try {
+    await create(result);
+    await rename(result, path).catch((error: unknown) => {
+      if (!existsSync(path)) throw error;
+    });
+  } finally {
+    await rm(temporary, { recursive: true, force: true });
+  }
+}

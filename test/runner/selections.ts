@@ -1,0 +1,81 @@
+/** Turns the runner's arguments into steps. */
+import { isInProcess, suiteOf, testFiles } from './files.ts';
+import { currentNode, installedNode, oldestMajor } from './runtimes.ts';
+import { soakFiles } from './soak-files.ts';
+import { checkSteps, manualStep, type Step, systemSteps, testSteps } from './steps.ts';
+import { type Part, partOf, parts, smokeFiles, type Tier, tiersIn } from './tiers.ts';
+
+/** The fuzzers whose only size is the number of inputs. */
+const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];
+
+/** The steps of a tier besides its own test files. Most repeat other tests in another environment. */
+const furtherSteps: Partial<Record<`${Tier}:${Part}`, () => Step[]>> = {
+  'ci:interop': () => [manualStep],
+  'ci:cluster': () => systemSteps(smokeFiles, { repetition: "on the image's Node.js" }),
+  'release:cluster': () => {
+    const options = { node: installedNode(oldestMajor), repetition: `on Node.js ${oldestMajor}` };
+    return (['fast', 'ci'] as const).flatMap((tier) =>
+      testSteps(filesOf(tier).filter(isInProcess), { ...options, tier }),
+    );
+  },
+  'release:containers': () =>
+    systemSteps(testFiles('engine/image', 'engine/compose'), {
+      env: { PORTOLAN_TEST_IMAGE_STORE: 'containerd' },
+      repetition: 'with the containerd image store',
+    }),
+};
+
+const filesOf = (tier: Tier): string[] => testFiles('').filter((file) => tiersIn(file).includes(tier));
+
+function tierSteps(tier: Tier, selectedParts: readonly Part[]): Step[] {
+  const files = filesOf(tier).filter((file) => selectedParts.includes(partOf(file)));
+  return [...testSteps(files, { tier }), ...selectedParts.flatMap((part) => furtherSteps[`${tier}:${part}`]?.() ?? [])];
+}
+
+/** The smoke tests use the current Node.js, on which `npm start` runs the agent. */
+function fastSteps(): Step[] {
+  return [
+    ...testSteps(filesOf('fast').filter(isInProcess), { tier: 'fast' }),
+    ...systemSteps(smokeFiles, { tier: 'fast', node: currentNode }),
+  ];
+}
+
+function soakSteps(): Step[] {
+  const env = { PORTOLAN_SOAK: 'true' };
+  const fuzzEnv = { ...env, PORTOLAN_FUZZ: process.env['PORTOLAN_FUZZ'] ?? '1000000' };
+  const fuzzFiles = testFiles(...fuzzers);
+  const otherFiles = soakFiles().filter((file) => !fuzzFiles.includes(file) && suiteOf(file) !== 'unit');
+  // No system files share a process, because all of them take long at their full size.
+  return [
+    ...fuzzFiles.flatMap((file) => systemSteps([file], { env: fuzzEnv })),
+    // All unit tests run, because each property test gets a new seed.
+    ...testSteps(testFiles('unit/'), { env }),
+    ...otherFiles.flatMap((file) => systemSteps([file], { env })),
+  ];
+}
+
+const namedSelections = new Map<string, () => Step[]>([
+  ['fast', fastSteps],
+  ['check', checkSteps],
+  ['system', () => [...systemSteps(testFiles('').filter((file) => !isInProcess(file))), manualStep]],
+  ['soak', soakSteps],
+  ['manual', () => [manualStep]],
+]);
+for (const tier of ['ci', 'release'] as const) {
+  namedSelections.set(tier, () => tierSteps(tier, parts));
+  for (const part of parts) namedSelections.set(`${tier}:${part}`, () => tierSteps(tier, [part]));
+}
+
+/**
+ * Returns the steps of the selections, each of which is a name or the start of a path. A path selects the cases of all tiers.
+ * @throws Error if a path matches no test file.
+ */
+export function stepsFor(selections: readonly string[]): Step[] {
+  const prefixes = selections.filter((each) => !namedSelections.has(each)).map((path) => path.replace(/^test\//, ''));
+  const unknown = prefixes.find((prefix) => testFiles(prefix).length === 0);
+  if (unknown !== undefined) {
+    const names = [...namedSelections.keys()].join(', ');
+    throw new Error(`No test file starts with test/${unknown}. Give the start of a path, or one of ${names}.`);
+  }
+  return [...selections.flatMap((name) => namedSelections.get(name)?.() ?? []), ...testSteps(testFiles(...prefixes))];
+}

@@ -1,0 +1,115 @@
+/**
+ * Assigns each test to a tier and a part. A file's path determines both, and a tag such as `{ tags: 'release' }` moves
+ * single cases to a later tier. All paths are relative to `test/`, and the longest matching prefix applies.
+ */
+import { readFileSync } from 'node:fs';
+
+export const tiers = ['fast', 'ci', 'release'] as const;
+export type Tier = (typeof tiers)[number];
+
+export const commandOfTier: Readonly<Record<Tier, string>> = {
+  fast: 'npm test',
+  ci: '.ci/run',
+  release: '.ci/run release',
+};
+
+/** These tests start the built agent, and need only Node.js. */
+export const smokeFiles = ['e2e/smoke.test.ts', 'e2e/lazy-loading.test.ts', 'e2e/containers/registration.test.ts'];
+
+const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
+  fast: ['unit/', 'simulation/', ...smokeFiles],
+  ci: [
+    // A new suite belongs to this tier.
+    '',
+    // These unit tests run shell scripts.
+    'unit/deploy/',
+    'unit/docker/',
+    'unit/ecs',
+    // These wait for real timeouts, or process large inputs.
+    'unit/cli/compare.',
+    'unit/cli/top.',
+    'unit/codec/msgpack/stream-splitter.',
+    'unit/config/no-ignored-keys.',
+    'unit/dns/golden.',
+    'unit/http/json/body-cache.',
+    'unit/rpc/hostile-peers.',
+    'unit/server/ca/',
+    // These represent the suites that belong to the release tier.
+    'browser/host.',
+    'browser/pages.',
+    'interop/auto-encrypt.',
+    'interop/client-http.',
+    'interop/rpc.',
+    'interop/snapshot.',
+  ],
+  release: [
+    'browser/',
+    'chaos/',
+    'interop/',
+    'tools/',
+    'e2e/service-view/server-faults.',
+    'e2e/write-fuzz.',
+    'engine/calls-by-name/cluster.',
+    'engine/calls-by-name/removed-services.',
+    'engine/diagnosis.',
+    'engine/ecs/cluster.',
+    'engine/image.',
+    'engine/matrix.',
+    'engine/memory.',
+    'engine/private-network',
+    'engine/stacks/',
+    'engine/systemd.',
+    'engine/traefik/',
+  ],
+};
+
+/** A part is a subject. It divides a tier into runs of under 45 minutes, which can use separate machines. */
+const prefixesOfPart = {
+  cluster: [''],
+  interop: ['browser/', 'golden/', 'interop/', 'tools/'],
+  containers: ['engine/'],
+  calls: [
+    'engine/calls-by-name/',
+    'engine/connect-by-name.',
+    'engine/container-dns',
+    'engine/diagnosis.',
+    'engine/private-network',
+  ],
+  deploy: ['e2e/deployment/', 'engine/production.', 'unit/deploy'],
+} as const;
+
+export type Part = keyof typeof prefixesOfPart;
+export const parts = Object.keys(prefixesOfPart) as readonly Part[];
+
+export const allPrefixes: readonly string[] = [prefixesOfTier, prefixesOfPart].flatMap((table) =>
+  Object.values(table).flat(),
+);
+
+function lookUp<Key extends string>(table: Readonly<Record<Key, readonly string[]>>, file: string): Key {
+  const entries = (Object.keys(table) as Key[]).flatMap((key) => table[key].map((prefix) => ({ key, prefix })));
+  const matches = entries.filter(({ prefix }) => file.startsWith(prefix));
+  return matches.toSorted((a, b) => b.prefix.length - a.prefix.length)[0]!.key;
+}
+
+export const partOf = (file: string): Part => lookUp(prefixesOfPart, file);
+
+export const tiersAfter = (tier: Tier): readonly Tier[] => tiers.slice(tiers.indexOf(tier) + 1);
+
+/** Returns the tier of a case with these tags. */
+export function tierOf(file: string, tags: readonly string[] = []): Tier {
+  const ownTier = lookUp(prefixesOfTier, file);
+  return tiersAfter(ownTier).findLast((tier) => tags.includes(tier)) ?? ownTier;
+}
+
+/** Returns the tiers that run cases of a file, without loading it. The reporter fails a case whose tag this has missed. */
+export function tiersIn(file: string): readonly Tier[] {
+  const text = readFileSync(`test/${file}`, 'utf8');
+  const ownTier = tierOf(file);
+  return [ownTier, ...tiersAfter(ownTier).filter((tier) => text.includes(`tags: '${tier}'`))];
+}
+
+/** Returns the expression with which vitest selects a file's cases of one tier. It is empty if all cases are selected. */
+export function tagFilter(file: string, tier: Tier): string {
+  const required = tierOf(file) === tier ? [] : [tier];
+  return [...required, ...tiersAfter(tier).map((later) => `!${later}`)].join(' && ');
+}

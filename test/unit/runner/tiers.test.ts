@@ -1,0 +1,100 @@
+// Tests that each case runs in exactly one tier, and that a release requires all tiers.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { testFiles } from '../../runner/files.ts';
+import { isStandardRun, missingRuns, recordFile, recordPassedRuns } from '../../runner/passed-runs.ts';
+import { allPrefixes, tierOf } from '../../runner/tiers.ts';
+
+/** Creates a repository with the runner, the release script and some files. */
+function repositoryWith(files: Readonly<Record<string, string>> = {}) {
+  const root = mkdtempSync(join(tmpdir(), 'portolan-tiers-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  for (const path of ['test/run.mjs', 'test/runner', '.ci']) cpSync(path, join(root, path), { recursive: true });
+  symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
+  const defaults = {
+    '.gitignore': '.cache\nnode_modules',
+    'package.json': '{ "type": "module" }',
+    'deploy/build/setup.mjs': '',
+    'vitest.config.mjs': "export default { test: { tags: [{ name: 'ci' }, { name: 'release' }] } };",
+  };
+  for (const [path, text] of Object.entries({ ...defaults, ...files })) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  }
+  const settings = ['-c', 'user.name=test', '-c', 'user.email=test@example.test', '-c', 'commit.gpgsign=false'];
+  const git = (...args: string[]) => execFileSync('git', [...settings, ...args], { cwd: root, stdio: 'pipe' });
+  const commit = (): void => {
+    git('add', '.');
+    git('commit', '--message=change');
+  };
+  git('init');
+  commit();
+  const env = { PATH: process.env['PATH'], PORTOLAN_TEST_NODE: 'current' };
+  const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8', env });
+  return { root, commit, node };
+}
+
+test('each prefix in the tables matches a test file', () => {
+  const files = testFiles('');
+  expect(allPrefixes.filter((prefix) => !files.some((file) => file.startsWith(prefix)))).toEqual([]);
+});
+
+test.each([
+  ['ECS user data', 'engine/ecs.test.ts'],
+  ['a local Compose cluster', 'engine/compose-clusters.test.ts'],
+  ['registration', 'engine/registrator/mapping.test.ts'],
+  ['checks inside containers', 'engine/docker-check.test.ts'],
+  ['an agent on a bridge', 'engine/bridged-agent.test.ts'],
+  ['a real Consul', 'interop/client-http.test.ts'],
+  ['the browser', 'browser/pages.test.ts'],
+  ['a deployment to three hosts', 'engine/production.test.ts'],
+  ['an upgrade under calls', 'engine/calls-by-name/upgrade.test.ts'],
+  ["the previous release's data", 'e2e/released-data.test.ts'],
+])('CI tests %s on real programs', (_, file) => {
+  expect([existsSync(`test/${file}`), tierOf(file)]).toEqual([true, 'ci']);
+});
+
+test('a tier runs its own cases, and reports the later ones instead of skipping them', { tags: 'ci' }, () => {
+  const caseWith = (tag: string): string => `test('${tag}', { tags: '${tag}' }, () => {});`;
+  const text = `import { test } from 'vitest'; test('untagged', () => {}); ${caseWith('ci')} ${caseWith('release')}`;
+  // The first file belongs to the tier `fast`, and the second to `ci`.
+  const { node } = repositoryWith({ 'test/unit/deployment/a.test.ts': text, 'test/unit/deploy/b.test.ts': text });
+  const { stdout } = node('test/run.mjs', 'ci:deploy');
+  expect(stdout).toContain('left to ".ci/run release": 0 files, and 2 cases');
+  expect(stdout).toContain('\n3 passed, 0 failed, 0 skipped');
+  expect(node('test/run.mjs', 'release:deploy').stdout).toContain('\n2 passed, 0 failed, 0 skipped');
+  expect(node('test/run.mjs', 'unit').stdout).toContain('\n6 passed, 0 failed, 0 skipped');
+});
+
+test('a tag that the runner cannot find in the file fails the run', { tags: 'ci' }, () => {
+  const text = "import { test } from 'vitest'; const tags = ['release']; test('hidden', { tags }, () => {});";
+  const { node } = repositoryWith({ 'test/unit/deploy/a.test.ts': text });
+  expect(node('test/run.mjs', 'ci:deploy')).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining('No tier would run'),
+  });
+});
+
+test('a release is refused until every part has passed on its commit', { tags: 'ci' }, () => {
+  const { root, commit, node } = repositoryWith();
+  recordPassedRuns(recordFile(root)!, ['fast', 'check', 'ci', 'release:cluster', 'release:interop', 'release:calls']);
+  const { status, stderr } = node('.ci/release.mjs', '9.0.0');
+  expect([status, stderr.match(/\.ci\/run .*/g)]).toEqual([
+    1,
+    ['.ci/run release:containers', '.ci/run release:deploy'],
+  ]);
+
+  recordPassedRuns(recordFile(root)!, ['release:containers', 'release:deploy']);
+  expect(missingRuns(recordFile(root))).toEqual([]);
+  writeFileSync(join(root, 'changed'), '');
+  expect(recordFile(root)).toBeUndefined();
+  commit();
+  expect(missingRuns(recordFile(root))).toContain('release:calls');
+});
+
+test('a run that can skip suites or that has other sizes does not count for a release', () => {
+  expect([{ CI: 'true' }, {}, { CI: 'true', PORTOLAN_SEEDS: '0' }].map(isStandardRun)).toEqual([true, false, false]);
+});
