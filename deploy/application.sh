@@ -8,6 +8,8 @@
 
 # shellcheck source=deploy/application/input.sh
 source "$repository/deploy/application/input.sh"
+# shellcheck source=deploy/application/compose.sh
+source "$repository/deploy/application/compose.sh"
 # shellcheck source=deploy/application/hosts.sh
 source "$repository/deploy/application/hosts.sh"
 # shellcheck source=deploy/application/lock.sh
@@ -30,7 +32,7 @@ outcome='no container was changed'
 
 # Sets the options, and puts the other arguments into the array operands.
 parse_arguments() {
-  operands=() has_files='' named_project='' is_dry_run='' ignores_unlisted='' removes_orphans='' skipped_hosts=''
+  operands=() has_files='' named_project='' is_dry_run='' is_strict='' ignores_unlisted='' removes_orphans='' skipped_hosts=''
   while [ $# -gt 0 ]; do
     [[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
     case $1 in
@@ -40,6 +42,7 @@ parse_arguments() {
         shift
         ;;
       --force-recreate) plan_options+=(-force-recreate) ;;
+      --strict) plan_options+=(-strict) is_strict=1 ;;
       --remove-orphans) removes_orphans=1 ;;
       --dry-run) is_dry_run=1 ;;
       --ignore-unlisted) ignores_unlisted=1 ;;
@@ -169,8 +172,8 @@ cmd_config() {
   [ ${#operands[@]} = 0 ] || select_file "${operands[0]}"
   create_scratch_directory
   resolve_input
-  has_block || { printf '%s\n' "$resolved" && return; }
-  lock_and_examine
+  ! has_block_key || lock_and_examine
+  compgen -G "$scratch/*.services" >/dev/null || { printf '%s\n' "$printed" && return; }
   for name in "${reachable[@]}"; do
     [ -e "$scratch/$name.services" ] || continue
     read -ra services <"$scratch/$name.services"

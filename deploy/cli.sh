@@ -12,7 +12,25 @@ temporary_token_ttl=5m
 run_cli() {
   local terminal=-i
   [ ! -t 0 ] || [ ! -t 1 ] || terminal=-it
-  on "$1" exec "$terminal" -e CONSUL_HTTP_TOKEN portolan portolan "${@:2}"
+  if [ "${2:-}" = doctor ] && ! are_flags_or_addresses "${@:3}"; then
+    run_with_hidden_arguments "$1" "$terminal" "${@:2}"
+  else
+    on "$1" exec "$terminal" -e CONSUL_HTTP_TOKEN portolan portolan "${@:2}"
+  fi
+}
+
+are_flags_or_addresses() {
+  local argument pattern='^(-[^ ]*|[[:alnum:]_.-]*(:[0-9]{1,5})?)$'
+  for argument; do [[ $argument =~ $pattern ]] || return 1; done
+}
+
+# A pasted URL or message can hold a password, and arguments appear in Docker's events and in the host's process list.
+# They are therefore passed in a variable, in a way that agents of all versions accept.
+# Usage: run_with_hidden_arguments HOST TERMINAL_OPTION ARGUMENT...
+run_with_hidden_arguments() {
+  local start='process.argv.push(...process.env.CLI_ARGUMENTS.split("\x1f").slice(0, -1)); require(process.argv[1])'
+  CLI_ARGUMENTS=$(printf '%s\037' "${@:3}") on "$1" exec "$2" -e CONSUL_HTTP_TOKEN -e CLI_ARGUMENTS portolan \
+    node -e "$start" /usr/local/lib/portolan/portolan.cjs
 }
 
 # The cluster commands need both the API and the secrets. They run here through a tunnel, so the CA's key stays here.
@@ -136,58 +154,9 @@ cli_on_client() {
   fi
 }
 
-# Prints only the scheme, the host and the port of a URL or a connection string. It fails if it cannot tell them from a
-# password. Only the shell sees the text, because the arguments of other programs appear in the process list.
-without_credentials() (
-  shopt -s nocasematch
-  text=${1/dns:\/\/\//dns://} scheme=''
-  address='([[:alnum:]_][[:alnum:]_.-]*|\[[[:xdigit:]:.]+\])(:[0-9]+)?'
-  plain="^$address(/udp)?\$" start="^(tcp\\(|//)?$address(\$|[/?#,;)\"'])" url='([a-z][a-z0-9+]*)://(.*)'
-  setting='(^|[; ])(host|server|data source|address) *= *(tcp:)?([[:alnum:]_.-]+)([:,]([0-9]+))?($|[; ])'
-  port='(^|[; ])port *= *([0-9]+)' parameter='[?;,&][[:alnum:]_.-]+=.*' web='^[^/:@]*(:[0-9]+)?/[^:]*$'
-  credential='[?;,&](password|pwd|user|username|email)=[^;,&]*'
-  variable="^[[:alnum:]_]+=($address)\$"
-  if [[ $text =~ $plain || $text != *[[:space:]:@=\;,/]* ]]; then
-    echo "$text"
-  elif [[ ${text%%=*} != *pass* && $text == *:* && $text =~ $variable ]]; then
-    echo "${BASH_REMATCH[1]}"
-  elif [[ $text != *[\"\'\{]* && $text =~ $setting ]]; then
-    host=${BASH_REMATCH[4]} number=${BASH_REMATCH[6]}
-    [[ -n $number || ! $text =~ $port ]] || number=${BASH_REMATCH[2]}
-    echo "$host${number:+:$number}"
-  else
-    [[ $text != *[[:space:]]* ]] || return 1
-    [[ ! $text =~ $url ]] || scheme=${BASH_REMATCH[1]}:// text=${BASH_REMATCH[2]}
-    if [[ $text =~ $parameter ]]; then
-      parameters=${BASH_REMATCH[0]} text=${text%"${BASH_REMATCH[0]}"}
-      while [[ $parameters =~ $credential ]]; do parameters=${parameters/"${BASH_REMATCH[0]}"/}; done
-      # What looks like a parameter may be the end of a password that is not escaped.
-      [[ $parameters != *@* ]] || return 1
-    fi
-    # Only the path of a web address usually contains @.
-    [[ ($scheme == http* || $scheme == ws*) && $text =~ $web ]] || text=${text##*@}
-    [[ $text =~ $start ]] && echo "$scheme${BASH_REMATCH[2]}${BASH_REMATCH[3]}"
-  fi
-)
-
-# Sets `arguments` to those of `doctor`, without the credentials in its operand. They would appear in Docker's events.
-clean_doctor_arguments() {
-  local argument previous='' flag_with_value='^--?[a-z][a-z-]*$'
-  arguments=()
-  for argument; do
-    if [[ -n $argument && $argument != -* && ! ($previous =~ $flag_with_value && $previous != *-cluster) ]]; then
-      argument=$(without_credentials "$argument") ||
-        die 'the argument has no valid host and port. Pass them alone, as in: cluster.sh cli doctor db:5432'
-    fi
-    arguments+=("$argument")
-    previous=$argument
-  done
-}
-
 cmd_cli() {
-  local host='' arguments
+  local host=''
   if [[ $1 == -host=* ]]; then host=${1#-host=} && shift && require_member "$host"; fi
-  if [ "${1:-}" = doctor ]; then clean_doctor_arguments "$@" && set -- "${arguments[@]}"; fi
   # The cluster commands send admin.token through their tunnel, and have the same result on every host.
   if [ -z "$host" ] || { [ "${1:-}" = cluster ] && ! is_server "$host"; }; then host=$(first_server); fi
   CONSUL_HTTP_TOKEN=$(visible_characters <<<"${CONSUL_HTTP_TOKEN:-}")

@@ -53,12 +53,14 @@ read_inventory() {
     local problem
     require_text "$inventory"
     problem=$(read_inventory '
-      NF > 2 || NF && ($1 !~ /^[A-Za-z0-9_[][]A-Za-z0-9_.@:[-]*$/ || $2 !~ /^[A-Za-z0-9_.-]*$/) {
+      NF && ($1 !~ /^[A-Za-z0-9_[][]A-Za-z0-9_.@:[-]*$/ || $2 !~ /^[A-Za-z0-9_.-]*$/) {
         print "line " NR " is not of the form \"[USER@]HOST SECRET # comment\": " line; next
       }
       NF && ($1 in secrets) && secrets[$1] != $2 { print "line " NR " gives " $1 " a second secret: " line }
       NF { secrets[$1] = $2 }' | sed -n 1p)
     [ -z "$problem" ] || die "$inventory: $problem"
+    problem=$(read_inventory 'NF > 2 && !found++ { print NR }')
+    [ -z "$problem" ] || say "Warning: $inventory: the words after the secret on line $problem are ignored. Put # before a remark."
   }
 }
 

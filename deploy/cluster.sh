@@ -31,6 +31,7 @@ deploy and rollout take Compose's options -f, -p, --profile, --env-file and --pr
   --ignore-unlisted          Ignore the members of the cluster that the list of hosts lacks
   --remove-orphans           Remove the services that are no longer in the file
   --skip-host=HOST           Leave out a host that does not respond
+  --strict                   Also stop for what is only probably wrong, such as an unreachable host in a variable
 
 HOST is an SSH destination, such as 10.0.0.11 or admin@10.0.0.11. Environment variables:
 

@@ -41,6 +41,7 @@ jobs:
           path: |
             .cache/base-images
             .cache/clients
+            .cache/compose
             .cache/engines
             .cache/nftables
             .cache/peer

@@ -16,7 +16,7 @@ calling_container() {
 }
 
 # Reports the names that lead to a container outside of the project, which may have the same name on a shared network.
-# Usage: check_neighbors HOST SERVICE error|unless-refused|warning PROBE_OUTPUT
+# Usage: check_neighbors HOST SERVICE FAILURE PROBE_OUTPUT
 # shellcheck disable=SC2086
 check_neighbors() {
   local ids containers name address other text
@@ -30,13 +30,50 @@ check_neighbors() {
     other=$(grep -F " $address " <<<"$containers" | grep -vF " project=$project " | cut -d ' ' -f 1) || continue
     text="For $2 on $1, the name $name leads to the container ${other#/}, which shares a network with it and is not part of $project."
     text+=" Call $project-$name.virtual.consul instead, rename the service, or give both the same hosts."
-    if [ "$3" = error ] && has_block; then die "$text"; else say "Warning: $text"; fi
+    if [ "$3" = error ] && has_additions "$1"; then die "$text"; else say "Warning: $text"; fi
   done < <(grep '^neighbor ' <<<"$4")
 }
 
-# Usage: step_connect HOST SERVICE AGENT_IMAGE error|unless-refused|warning TARGET...
+# Records the connections that must work after the change. Usage: step_require SERVICE error|regression TARGET...
+step_require() {
+  local target
+  for target in "${@:3}"; do echo "$1 $target $2"; done >>"$scratch/required"
+}
+
+# Requires the connections that a service can make before the change. Usage: step_observe HOST SERVICE AGENT_IMAGE TARGET...
+step_observe() {
+  local container output target
+  stop_if_interrupted
+  container=$(calling_container "$1" "$2") && [ -n "$container" ] || return 0
+  output=$(run_helper "$1" --network "container:$container" "$3" -- portolan deployment-probe "${@:4}" 2>/dev/null) || true
+  [[ $output == *connected || $output == 'failed '* ]] || return 0
+  for target in "${@:4}"; do [[ $output == *"failed $target "* ]] || step_require "$2" regression "$target"; done
+}
+
+# Usage: failure_of SERVICE TARGET
+failure_of() {
+  local failure
+  for failure in error regression; do
+    ! grep -qsxF "$1 $2 $failure" "$scratch/required" || { echo "$failure" && return; }
+  done
+  echo warning
+}
+
+# Usage: step_connect HOST SERVICE AGENT_IMAGE error|if-required|unless-refused|warning TARGET...
 step_connect() {
-  local container output target reason failure=$4 deadline=$((SECONDS + timeout_s))
+  local failure target selected
+  [ "$4" = if-required ] || { test_connections "$@"; return; }
+  for failure in error regression warning; do
+    selected=()
+    for target in "${@:5}"; do [ "$(failure_of "$2" "$target")" != "$failure" ] || selected+=("$target"); done
+    # A replacement leaves the warnings to the verification.
+    [[ ${#selected[@]} = 0 || ($failure == warning && -n $kept) ]] || test_connections "$1" "$2" "$3" "$failure" "${selected[@]}"
+  done
+}
+
+# Usage: test_connections HOST SERVICE AGENT_IMAGE error|regression|unless-refused|warning TARGET...
+test_connections() {
+  local container output target reason failure=${4/regression/error} deadline=$((SECONDS + timeout_s))
   while stop_if_interrupted; do
     container=$(calling_container "$1" "$2") || die "$1 does not respond, so the connections of $2 were not tested"
     # A task may have completed.
@@ -69,6 +106,7 @@ step_connect() {
       reason="$2 on $1 accepts no connection on its cluster port ${target#:}: $reason. It must listen on 0.0.0.0."
     else
       reason="$2 on $1 cannot connect to $target: $reason."
+      [ "$4" != regression ] || reason+=' That worked before this deployment.'
       [ "$4 $failure" != 'unless-refused warning' ] || reason+=' That is harmless if depends_on only orders their start.'
       [ -n "$kept" ] || reason+=" Find the cause with:"$'\n'"  cluster.sh cli -host=$1 doctor -from=$container ${target%%,*}"
     fi

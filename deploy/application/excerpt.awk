@@ -35,7 +35,10 @@ END {
   for (number = 1; number <= NR; number++) {
     line = lines[number]; section = sections[number]; entry = entries[number]
     if (section == "services" && entry != "" && entry != own) print_other_service(line, fields[number])
-    else if (section == "name" || section == "services" || section == "x-portolan") print line
+    else if (section == "x-portolan" && entry != "" && entry != "hosts" && entry != "ports") {
+      # The user's own extension of that name can hold the settings of other services.
+      if (line ~ /^  [^ ]/) print (line ~ /^  - / ? "  -" : "  \"" entry "\":") " omitted"
+    } else if (section == "name" || section == "services" || section == "x-portolan") print line
     else if ((section, entry) in is_used) {
       if (!has_heading[section]++) print section ":"
       print line

@@ -1,15 +1,14 @@
 # shellcheck shell=bash disable=SC2154,SC2034
-# Selects the Compose files and resolves them once. All later steps use that result, so an edit during a deployment has no
-# effect on it. The result holds secrets. It is therefore kept in variables, and never passed in a here-string, for which
-# Bash can create a file.
+# Selects the Compose files and resolves them. The result holds secrets. It is therefore kept in variables, and never
+# passed in a here-string, for which Bash can create a file.
 
 compose_directory=.
 compose_options=()
 env_file_options=()
 profile_options=()
 project='' project_directory=''
-# The output of `docker compose config`, with and without resolved paths, and the file that the steps pass to Compose.
-resolved='' resolved_with_relative_paths='' definition=''
+# The output of `docker compose config` as it was printed, and its readable form with and without resolved paths.
+printed='' resolved='' resolved_with_relative_paths=''
 # The entries NAME=VALUE that Compose reads again when it runs a resolved file.
 variables=()
 # The sections of the report that only a planner with the whole file gets, and those that every planner gets.
@@ -21,26 +20,11 @@ in_compose_directory() (CDPATH='' cd -- "$compose_directory" && export PWD=$OLDP
 # Bash 3.2 takes an empty array for an unset variable, which explains the form of these expansions.
 compose() { in_compose_directory docker compose ${compose_options[@]+"${compose_options[@]}"} "$@"; }
 
-# The user's settings for Compose's output would hide what it plans, and only the planner decides what is removed.
-with_variables() (
-  for entry in ${variables[@]+"${variables[@]}"}; do export "${entry?}"; done
-  unset COMPOSE_PROGRESS COMPOSE_REMOVE_ORPHANS
-  COMPOSE_IGNORE_ORPHANS=true "$@"
-)
+# Only the planner decides whether this key is the block, or the user's own extension.
+has_block_key() { [[ $'\n'$resolved == *$'\n'x-portolan:* ]]; }
 
-has_block() { [[ $'\n'$resolved == *$'\n'x-portolan:* ]]; }
-
-# Gives Compose the planner's additions for the host, if it has any. Usage: compose_on HOST COMPOSE_ARGUMENT...
-compose_on() {
-  [ -e "$scratch/$1.json" ] || { compose_with_definition "$@"; return; }
-  # Compose looks for the file of a secret on the workstation, although only the host needs it.
-  { compose_with_definition "$1" -f "$scratch/$1.json" "${@:2}" 2>&1 >&5 | sed '/secret file .* does not exist/d' >&2; } 5>&1
-}
-
-compose_with_definition() {
-  with_variables on "$1" compose -f - --project-directory "$project_directory" --env-file /dev/null \
-    ${profile_options[@]+"${profile_options[@]}"} "${@:2}" < <(printf '%s\n' "$definition")
-}
+# Usage: readable YAML [JSON]
+readable() { printf '%s\n' "${2:-}" --- "$1" | LC_ALL=C awk -f "$repository/deploy/application/readable.awk"; }
 
 # Prints the absolute paths that COMPOSE_FILE lists if Compose runs in a directory, whose .env file may set that variable.
 # Compose prints its variables only for a valid project, and not before version 2.27. Usage: listed_files DIRECTORY
@@ -96,11 +80,20 @@ option_values() {
   done
 }
 
-# Prints the files with default names in the nearest directory that has one. Usage: default_files DIRECTORY
+first_existing() {
+  local path
+  for path; do [ ! -e "$path" ] || { echo "$path" && return; }; done
+  return 1
+}
+
+# Prints the file with a default name in the nearest directory that has one, and its override file.
+# Usage: default_files DIRECTORY
 default_files() {
-  local path found=''
-  for path in "$1"/{,docker-}compose{,.override}.y{a,}ml; do [ ! -e "$path" ] || found+=$path$'\n'; done
-  if [ -n "$found" ] || [ "$1" = / ]; then printf %s "$found"; else default_files "$(dirname "$1")"; fi
+  if first_existing "$1"/compose.y{a,}ml "$1"/docker-compose.y{,a}ml; then
+    first_existing "$1"/{,docker-}compose.override.y{,a}ml || true
+  elif [ "$1" != / ]; then
+    default_files "$(dirname "$1")"
+  fi
 }
 
 # Prints the absolute paths of the files that Compose reads. It has no command for that.
@@ -165,7 +158,7 @@ report_first_file() {
       first=$path
     elif grep -qsE '(x-|[ {"])hosts"?: *([[*#]|.?$)' "$path"; then
       local compose_options=(-f "$first" --project-directory "$project_directory" ${env_file_options[@]+"${env_file_options[@]}"})
-      if text=$(compose --profile '*' config --no-consistency 2>/dev/null); then section project-without-overrides "$text"; fi
+      if text=$(compose --profile '*' config --no-consistency 2>/dev/null); then section project-without-overrides "$(readable "$text")"; fi
       return
     fi
   done <<<"$1"
@@ -173,7 +166,7 @@ report_first_file() {
 
 # Usage: resolve_input [SERVICE]
 resolve_input() {
-  local files services
+  local files services json
   files=$(selected_files)
   project_directory=$(option_values --project-directory | tail -n 1)
   [ -n "$project_directory" ] || project_directory=$(dirname "${files%%$'\n'*}")
@@ -182,12 +175,17 @@ resolve_input() {
   # Naming the service activates its profile, but omits the services that wait for it.
   if [ $# = 1 ] && compose config --services 2>/dev/null | grep -xF "$1" >/dev/null; then shift; fi
   # The dot keeps the line breaks at the end of the last value.
-  resolved=$(compose config "$@" && echo .)
+  printed=$(compose config "$@" && echo .)
+  printed=${printed%$'\n'.}
+  # Compose cannot print the SSH keys of a build as JSON.
+  json=$(compose config --format json "$@" 2>/dev/null) || json=unavailable
+  resolved=$(readable "$printed" "$json" && echo .)
   resolved=${resolved%$'\n'.}
   read_variables
   resolved_with_relative_paths=$(in_compose_directory print_relative_paths "$@" 2>/dev/null || in_project_directory print_relative_paths "$@") ||
     die "Compose cannot print the relative paths of the file. Run this command in the file's directory, with Compose 2.26 or later."
-  definition=$(printf '%s\n' "$resolved" | awk -f "$repository/deploy/application/reloadable.awk" && echo '...')
+  resolved_with_relative_paths=$(readable "$resolved_with_relative_paths")
+  choose_definition "$files" "$json" "$@"
   project=$(printf '%s\n' "$resolved" | sed -n 's/^name: //p' | tr -d "\"'")
 
   input_sections=$(section home "${HOME:-}" && if has_name; then section named; fi)

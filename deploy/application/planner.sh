@@ -33,6 +33,11 @@ find_planner_hosts() {
 
 planner_has() { "${planner[@]}" deployment-plan -help </dev/null 2>&1 | grep -e "$1" >/dev/null; }
 
+# Succeeds if the planner has the features that this command needs beyond those of version 0.4.0.
+is_planner_sufficient() {
+  if [ -n "$is_strict" ]; then planner_has -strict; else ! needs_derivation || planner_has -derive; fi
+}
+
 use_host() {
   planner=(on "$1" exec -i portolan portolan)
   is_server "$1" || [ "$command" = deployment ] || excerpt=("${2:-}")
@@ -43,33 +48,33 @@ use_workstation() {
   say 'no agent can plan this deployment, so the image of this clone does'
   [ -n "${PORTOLAN_IMAGE:-}" ] || docker build --quiet -t "$image" "$repository" >/dev/null || return
   planner=(docker run --rm -i --network none --log-driver none "$image")
-  planner_has -derive
+  if [ -n "$is_strict" ]; then planner_has -strict; else planner_has -derive; fi
 }
 
 # Prints the report's sections of one kind, with their headings.
 reported() { printf '%s\n' "$report" | awk -v kind="$1" '/^### / { inside = $2 == kind } inside'; }
 
-# Succeeds if the file has the block x-portolan, or if the file or one of its images may have a private port. The rest of
+# Succeeds if the file has the key x-portolan, or if the file or one of its images may have a private port. The rest of
 # the report also describes other projects.
 needs_derivation() {
   [ "$command" != removal ] || return 1
-  has_block || printf '%s\n' "$resolved" "$(reported images)" | tr '\n' ' ' |
+  has_block_key || printf '%s\n' "$resolved" "$(reported images)" | tr '\n' ' ' |
     grep -iE 'cluster.ports[^[:alnum:]]+[[:alnum:]/, -]*/private' >/dev/null
 }
 
-# An agent that has responded about the lock also has the current planner. Usage: choose_planner [SERVICE]
+# An agent that has responded about the lock can also verify a deployment. Usage: choose_planner [SERVICE]
 choose_planner() {
   local name
   for name in ${planner_hosts[@]+"${planner_hosts[@]}"}; do
     [ "$name" = "$lock_host" ] || continue
     use_host "$name" "$@"
-    if ! needs_derivation || planner_has -derive; then return; fi
+    if is_planner_sufficient; then return; fi
   done
   excerpt=()
   if use_workstation; then return; fi
   [ ${#planner_hosts[@]} != 0 ] ||
     die "this $command needs a server to plan it, because no listed host will run all that it deploys. List a server in $inventory, run Docker here, or roll out one service."
-  if [ "$command" != removal ] && [ -z "$removes_orphans$skipped_hosts" ] && ! needs_derivation; then
+  if [ "$command" != removal ] && [ -z "$removes_orphans$skipped_hosts$is_strict" ] && ! needs_derivation; then
     for name in "${planner_hosts[@]}"; do
       use_host "$name" "$@"
       if planner_has -prepare; then has_old_planner=1 && return; fi
@@ -79,7 +84,7 @@ choose_planner() {
 }
 
 print_report() {
-  section version 3
+  section version 4
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'
 }

@@ -1,7 +1,7 @@
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2154,SC2034
 # The steps that complete the report. They change no container, and print their sections. Their first argument is the host.
 
-image_format='[{{json .Id}},{{json .Config}},"{{.Os}}/{{.Architecture}}",{{json .Created}},{{json .RootFS.Layers}}]'
+image_format='[{{json .Id}},{{json .Config}},"{{.Os}}/{{.Architecture}}",{{json (index . "Created")}},{{json .RootFS.Layers}}]'
 
 image_advice() {
   echo "Push it to a registry, give the service \"build:\", or copy it: docker save IMAGE | ssh $1 docker load"
@@ -33,13 +33,12 @@ step_pull_or_build() {
   step_build "$@"
 }
 
-# An attestation has a timestamp, which would give an unchanged image a new ID. The hosts build at the same time, so they
-# cannot redraw the terminal.
+# The hosts build at the same time, so they cannot redraw the terminal.
 step_build() {
-  local progress=plain
+  local progress=plain build_host=$1
   [ "${COMPOSE_PROGRESS:-}" != quiet ] || progress=quiet
   say "$1: building $2"
-  BUILDX_NO_DEFAULT_ATTESTATIONS=1 compose_on "$1" --progress "$progress" build "${@:3}" >&2
+  compose_on "$1" --progress "$progress" build "${@:3}" >&2
 }
 
 step_inspect_images() {

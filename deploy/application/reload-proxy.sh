@@ -34,7 +34,7 @@ processes=$(list_processes)
 ids=$(echo "$processes" | while read -r pid _; do printf '%s ' "$pid"; done)
 echo "$processes" | while read -r master parent name; do
   case " $ids" in *" $parent "*) continue ;; esac
-  has_worker "$master" || exit 3
+  has_worker "$master" || { echo 'it has no master process' && exit 3; }
   if [ "$name" = '(haproxy)' ]; then kill -USR2 "$master"; else kill -HUP "$master"; fi || exit 1
   polls=0
   until has_worker "$master" "$ids"; do

@@ -67,6 +67,8 @@ step_start_new() {
 }
 
 step_trial() {
+  # Unlike `up`, `run` has no option that prevents the build of this policy.
+  [[ $resolved != *'pull_policy: build'* ]] || local build_host=$host
   trial=$1
   compose_on "$host" --progress quiet run --detach --no-deps --service-ports --use-aliases --name "$trial" \
     --label SERVICE_REGISTER=true "$service" >/dev/null

@@ -17,6 +17,8 @@ export interface Request {
   /** The services that may get other volumes than they have. */
   readonly confirmedVolumes: readonly string[];
   readonly forcesRecreation: boolean;
+  /** severity.ts decides what it changes. */
+  readonly isStrict: boolean;
   /** `orphans` are the services that have left the file. The `application` also includes its networks. */
   readonly removal?: 'orphans' | 'application' | undefined;
 }
@@ -82,11 +84,6 @@ export function isStateful({ service, host, containers }: Site): boolean {
     imageVolumes.some((target) => !isDeclared(target)) ||
     containers.some(({ mounts }) => mounts.some(({ holdsData, target }) => holdsData && !isDeclared(target)))
   );
-}
-
-/** `deploy` refuses a file that cannot work as it is written. `rollout` refuses only what could lose data, and warns. */
-export function objectionsOf({ request, refusals, warnings }: Situation): string[] {
-  return request.service === undefined ? refusals : warnings;
 }
 
 /** Returns the line that runs a service on the hosts of these sites. An override file replaces a string, but not a list. */

@@ -1,7 +1,6 @@
 /** Turns the report of deploy/application.sh into its next steps. */
 import { groupBy } from '../views/index.ts';
 import { type Call, findCalls } from './calls/calls.ts';
-import { withSharedVariables } from './calls/shared-variables.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkBlock, checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
@@ -26,10 +25,11 @@ import { linesOf, Report, ReportError } from './input/report.ts';
 import { readUnknownHosts } from './input/unknown-hosts.ts';
 import { place, type Placement, type Request, type Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
-import { finalConnections, portChecks } from './steps/connections.ts';
+import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
 import { capabilitySteps, comparisonSteps, preparationSteps, servesVerification } from './steps/preparation.ts';
+import { withRestartLimit } from './steps/proxies.ts';
 import { schedule } from './steps/schedule.ts';
-import { newerStepKinds, type PreparationStep, type Step } from './steps/step.ts';
+import { type PreparationStep, type Step, stepsForVersion } from './steps/step.ts';
 
 /** The length of an image ID as Docker prints it. */
 const shortIdLength = 12;
@@ -96,11 +96,18 @@ export function planDeployment(report: string, request: Request): Plan {
   for (const placement of placements) checkImages(situation, placement);
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
-  const changes = [...copying.steps, ...actions.flatMap(({ steps }) => steps), ...networkRemovals(situation)];
+  const changes = [
+    ...copying.steps,
+    ...actions.flatMap((each) => withRestartLimit(situation, each)),
+    ...networkRemovals(situation),
+  ];
   // A caller may be about to leave the host of an unchanged service. The other services are checked when they start.
   const unchanged = actions.filter(({ effect }) => effect === 'none').map(({ site }) => site);
   const ports = unchanged.flatMap((site) => portChecks(situation, placements, calls, site));
-  const steps = [...ports, ...(changes.length > 0 ? changes : finalSteps(examination))];
+  const steps = [
+    ...ports,
+    ...(changes.length > 0 ? [...requirementSteps(situation, calls), ...changes] : finalSteps(examination)),
+  ];
   return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows };
 }
 
@@ -147,11 +154,11 @@ function examine(text: string, request: Request, phase: Situation['phase']): Exa
     refusals: [],
     warnings: [],
   };
-  if (situation.project.block !== undefined && !(Number(linesOf(report.find('version'))[0]) >= derivingVersion))
+  if (situation.project.block !== undefined && report.version < derivingVersion)
     throw new ReportError('The file has the block x-portolan, which needs a newer cluster.sh. Update the clone.');
   checkBlock(situation);
   const placements = situation.refusals.length > 0 ? [] : place(situation);
-  const calls = withSharedVariables(situation, placements, findCalls(situation, placements));
+  const calls = findCalls(situation, placements);
   return { report, situation, placements, calls };
 }
 
@@ -195,14 +202,12 @@ function networkRemovals({ request, hosts }: Situation): readonly Step[] {
 }
 
 function planOf({ report, situation: { refusals, warnings } }: Examination, steps: Plan['steps']): Plan {
-  const isKnown = ([kind]: Step | PreparationStep): boolean =>
-    report.find('version') !== undefined || !newerStepKinds.has(kind);
   return {
     refusals: [...new Set(refusals)],
     warnings: [...new Set(warnings)],
     rows: [],
     copies: [],
-    steps: refusals.length > 0 ? [] : steps.filter(isKnown),
+    steps: refusals.length > 0 ? [] : stepsForVersion(steps, report.version),
   };
 }
 

@@ -75,7 +75,7 @@ const prefixesOfPart = {
     'engine/diagnosis.',
     'engine/private-network',
   ],
-  deploy: ['e2e/deployment/', 'engine/production.', 'unit/deploy'],
+  deploy: ['e2e/deployment/', 'engine/deployment/', 'engine/production.', 'unit/deploy'],
 } as const;
 
 export type Part = keyof typeof prefixesOfPart;

@@ -23,6 +23,7 @@ export const deploymentPlan = command({
       help: 'Allow this service to get other volumes. Can be repeated.',
     },
     'force-recreate': { kind: 'bool', help: 'Replace containers that have not changed.' },
+    strict: { kind: 'bool', help: 'Refuse what is only probably wrong, instead of warning.' },
     'remove-orphans': { kind: 'bool', help: 'Remove the services that are no longer in the file.' },
     remove: { kind: 'bool', help: "Remove all of the application's containers and networks." },
     capabilities: {
@@ -50,6 +51,7 @@ export const deploymentPlan = command({
         hosts: values.host ?? [],
         confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
         forcesRecreation: values['force-recreate'] === true,
+        isStrict: values.strict === true,
         removal: values.remove === true ? 'application' : values['remove-orphans'] === true ? 'orphans' : undefined,
       });
       if (refusals.length > 0) throw new CliError(refusals.map((text) => `${text}\n`).join('\n'));

@@ -13,7 +13,7 @@ export interface Call {
   readonly to: readonly Site[];
   /**
    * Why the caller needs it: a required entry of `depends_on`, or a host name in a variable or the command. An optional
-   * entry, a name that only an inline config has, or a variable that is meant for another service, is `possible`.
+   * entry, or a name that only an inline config has, is `possible`.
    */
   readonly need: 'declared' | 'named' | 'possible';
   /** Whether the caller uses the other container's network, processes or volumes. */

@@ -12,12 +12,12 @@ import {
   hostNames,
   hostsLine,
   instancesOf,
-  objectionsOf,
   type Placement,
   settingsOf,
   type Site,
   type Situation,
 } from '../placement.ts';
+import { findingsOf, groundOfCall, isError } from '../severity.ts';
 
 /** The number of ports that a message lists. */
 const listedMax = 5;
@@ -28,7 +28,22 @@ interface Separation {
   readonly to: readonly Site[];
 }
 
-export function checkBlock({ project: { block, services }, refusals }: Situation): void {
+export function checkBlock(situation: Situation): void {
+  const {
+    request,
+    project: { block, ownBlockErrors, services },
+    refusals,
+  } = situation;
+  // If a service needs the default hosts, the value was meant to be the block.
+  const needsBlock =
+    request.service === undefined &&
+    [...services.values()].some(({ hosts, replicas }) => hosts === undefined && replicas > 0);
+  if (needsBlock) refusals.push(...ownBlockErrors);
+  else if (ownBlockErrors.length > 0) {
+    findingsOf(situation, 'guess').push(
+      `${blockKey} is taken for your own extension, so no resolver, port or file is derived. If that is right, give it another name. Otherwise, correct it: ${ownBlockErrors[0]}`,
+    );
+  }
   if (block === undefined) return;
   refusals.push(...block.errors);
   for (const { name } of [...services.values()].filter(({ definition }) => blockKey in definition))
@@ -72,7 +87,9 @@ const textOf = ({ service }: Site): string => `${settingsTextOf(service)}\n${inl
 /** A variable may be meant for another service, so only a dependency makes the call certain. */
 function findingsFor(situation: Situation, { from, to }: Separation): string[] {
   const dependency = from[0]!.service.dependencies.find(({ name }) => name === to[0]!.service.name);
-  return dependency?.isRequired === false ? situation.warnings : objectionsOf(situation);
+  const need = dependency === undefined ? 'named' : dependency.isRequired ? 'declared' : 'possible';
+  const isRefused = from.some((site) => isError(situation, groundOfCall(situation, { from: site, to, need })));
+  return isRefused ? situation.refusals : situation.warnings;
 }
 
 function checkLocalNames(situation: Situation, separation: Separation): void {

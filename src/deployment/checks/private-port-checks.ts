@@ -6,7 +6,8 @@ import { publishedPortsOf } from '../derivation/declared-ports.ts';
 import { derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
-import { instancesOf, objectionsOf, type Placement, type Site, type Situation } from '../placement.ts';
+import { instancesOf, type Placement, type Site, type Situation } from '../placement.ts';
+import { findingsOf } from '../severity.ts';
 
 /** A rollout does not inspect the images of the other services, which may expose a port. */
 function hasPrivatePort(site: Site): boolean {
@@ -52,7 +53,7 @@ function checkSharedNetwork(situation: Situation, caller: Service, site: Site): 
   const isNeeded = dependency?.isRequired === true && (mentions.length > 0 || !derivesPorts(site));
   const network = Object.keys(callee.definition.networks ?? {})[0] ?? 'default';
   const alternative = isNeeded ? ', or write "required: false" in depends_on if nothing calls it' : ' if it calls it';
-  (isNeeded ? objectionsOf(situation) : situation.warnings).push(
+  (isNeeded ? findingsOf(situation, 'declared') : situation.warnings).push(
     `${caller.name} cannot reach the private port of ${callee.name}, because they share no network. Add this entry to the networks of ${caller.name}${alternative}:\n  - ${network}`,
   );
 }

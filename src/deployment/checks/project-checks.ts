@@ -2,7 +2,8 @@
 import { formatList } from '../../views/index.ts';
 import { namesIn } from '../input/block.ts';
 import { isSameHost, type UnknownHost } from '../input/unknown-hosts.ts';
-import { hostNames, objectionsOf, type Placement, settingsOf, type Situation } from '../placement.ts';
+import { hostNames, type Placement, settingsOf, type Situation } from '../placement.ts';
+import { findingsOf } from '../severity.ts';
 
 /**
  * Without a name, the project is named after the directory, so another checkout would start a second copy. A service with
@@ -27,21 +28,21 @@ export function checkProjectName(situation: Situation, placements: readonly Plac
   const advice = mayBeCopy
     ? 'If this application already runs under another name, write that name instead. Otherwise, add'
     : 'Add';
-  objectionsOf(situation).push(
+  findingsOf(situation, 'declared').push(
     `The project has no name, so Compose names it after its directory. A checkout in another directory would start a second copy. ${advice} this line at the top of the file:\n  name: ${project.name}`,
   );
 }
 
 /** Compose appends the list of an override file to that of the first file, so a staging file would include production. */
-export function checkAppendedHosts({ refusals }: Situation, { service, targets }: Placement): void {
+export function checkAppendedHosts(situation: Situation, { service, targets }: Placement): void {
   if (!Array.isArray(service.hostsWithoutOverrides)) return;
   const [base, merged] = [namesIn(service.hostsWithoutOverrides), namesIn(service.hosts)];
   const added = merged.slice(base.length).filter((name) => !base.some((other) => isSameHost(name, other)));
   const isAppended = Array.isArray(service.hosts) && base.every((name, index) => merged[index] === name);
   if (!isAppended || added.length === 0 || targets.every(({ containers }) => containers.length > 0)) return;
   const key = service.definition['x-hosts'] ? 'x-hosts' : 'hosts';
-  refusals.push(
-    `${service.name} would run on ${hostNames(targets)}, because Compose appends the ${key} of an override file to the first list. In the override file, write all hosts of the service as one string:\n  ${key}: ${merged.slice(base.length).join(', ')}`,
+  findingsOf(situation, 'derivation').push(
+    `${service.name} would run on ${hostNames(targets)}, because Compose appends the ${key} of an override file to the first list. If that is intended, write all hosts as one string in the override file:\n  ${key}: ${[...base, ...added].join(', ')}\nTo use only the hosts of the override file, write:\n  ${key}: ${merged.slice(base.length).join(', ')}`,
   );
 }
 
@@ -96,7 +97,7 @@ export function warnOfEmptyRemoval({ request, project, warnings }: Situation, pl
 
 export function checkDuplicateHosts(situation: Situation): void {
   for (const { name, aliases } of situation.hosts.filter((host) => host.aliases.length > 0)) {
-    objectionsOf(situation).push(
+    findingsOf(situation, 'declared').push(
       `${formatList([name, ...aliases])} are the same host. Keep only one of their lines in the file "hosts".`,
     );
   }
@@ -113,7 +114,7 @@ export function checkAgents({ hosts, refusals }: Situation, placements: readonly
 
 export function checkJob(situation: Situation, { service, targets }: Placement): void {
   if (!service.isAwaited || service.isJob || targets.length === 0) return;
-  objectionsOf(situation).push(
+  findingsOf(situation, 'declared').push(
     `Other services wait for ${service.name} to complete, but Docker would start it again and again. Give it this line:\n  restart: "no"`,
   );
 }

@@ -8,13 +8,13 @@ import {
   hostsLine,
   isActive,
   isStateful,
-  objectionsOf,
   type Placement,
   settingsOf,
   type Site,
   sitesOf,
   type Situation,
 } from '../placement.ts';
+import { findingsOf } from '../severity.ts';
 import { unknownHostsOf } from './project-checks.ts';
 
 const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
@@ -55,7 +55,7 @@ export function checkRelativePaths(situation: Situation, { service, targets }: P
       continue;
     }
     const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
-    (leavesData ? refusals : objectionsOf(situation)).push(
+    (leavesData ? refusals : findingsOf(situation, 'declared')).push(
       `${service.name} mounts ${mount.relativePath}, which is a path on this workstation and is not copied to ${hostNames(lacking)}. ${remedy}`,
     );
   }

@@ -14,10 +14,26 @@ export interface Block {
 const keys = ['hosts', 'ports'];
 const example = `${blockKey}: { hosts: 10.0.0.11 }`;
 
-/** Returns undefined if the file has no such block. */
-export function readBlock(file: object): Block | undefined {
-  if (!(blockKey in file)) return undefined;
-  const block = file[blockKey] ?? {};
+interface BlockReading {
+  readonly block: Block | undefined;
+  /** If the key holds the user's own extension, these are the reasons why it is not the block. */
+  readonly ownBlockErrors: readonly string[];
+}
+
+/** A file may use the key for its own anchor. Such a value is not a valid block, and has none of the block's settings. */
+export function readBlock(file: object): BlockReading {
+  if (!(blockKey in file)) return { block: undefined, ownBlockErrors: [] };
+  const value = file[blockKey] ?? {};
+  const block = parseBlock(value);
+  // An anchor for services can have their list of ports.
+  const hasSetting =
+    typeof value === 'object' && ('hosts' in value || ('ports' in value && !Array.isArray(value.ports)));
+  return hasSetting || block.errors.length === 0
+    ? { block, ownBlockErrors: [] }
+    : { block: undefined, ownBlockErrors: block.errors };
+}
+
+function parseBlock(block: NonNullable<unknown>): Block {
   if (typeof block !== 'object' || Array.isArray(block))
     return { hosts: undefined, hasPrivatePorts: true, errors: [`${blockKey} must be a mapping, as in:\n  ${example}`] };
   const { hosts, ports = 'private' } = block as Readonly<Record<string, unknown>>;

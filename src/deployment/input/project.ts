@@ -1,7 +1,7 @@
 /** Reads the output of `docker compose config`, in which Compose has merged, interpolated and normalized the files. */
 import { parse } from 'yaml';
 import { isDataMount } from '../../lib/index.ts';
-import { type Block, blockKey, readBlock } from './block.ts';
+import { type Block, readBlock } from './block.ts';
 import { linesOf, type Report, ReportError } from './report.ts';
 
 type Dictionary<T> = Readonly<Record<string, T>>;
@@ -144,6 +144,8 @@ export interface Service {
 export interface Project {
   readonly name: string;
   readonly block: Block | undefined;
+  /** If the key of the block holds the user's own extension, these are the reasons why it is not the block. */
+  readonly ownBlockErrors: readonly string[];
   /** If false, Compose has taken the name from the directory. */
   readonly isNamed: boolean;
   /** Whether the report has the settings of only one service, because it was sent to a host that is not a server. */
@@ -161,7 +163,7 @@ export function readProject(report: Report): Project {
   const unresolved = parseDefinition(report.find('project-with-relative-paths')?.text);
   const base = report.find('project-without-overrides');
   const baseFile = base && parseDefinition(base.text);
-  const block = readBlock(resolved);
+  const { block, ownBlockErrors } = readBlock(resolved);
   const definitions = new Map(Object.entries(resolved.services));
   const awaited = new Set(
     [...definitions.values()].flatMap(({ depends_on = {} }) =>
@@ -194,7 +196,7 @@ export function readProject(report: Report): Project {
       isAwaited: awaited.has(name),
       isJob: awaited.has(name) && !['always', 'unless-stopped'].includes(restartPolicyOf({ definition })),
       hostsWithoutOverrides:
-        baseFile && (definition['x-hosts'] ? baseFile.services[name]?.['x-hosts'] : readBlock(baseFile)?.hosts),
+        baseFile && (definition['x-hosts'] ? baseFile.services[name]?.['x-hosts'] : readBlock(baseFile).block?.hosts),
     });
   };
   for (const name of definitions.keys()) add(name);
@@ -202,6 +204,7 @@ export function readProject(report: Report): Project {
   return {
     name: resolved.name,
     block,
+    ownBlockErrors,
     isNamed: report.find('named') !== undefined,
     isExcerpt: report.find('excerpt') !== undefined,
     homeDirectory: linesOf(report.find('home'))[0],
@@ -254,7 +257,7 @@ const relative = (path: string | undefined): Pick<Mount, 'relativePath'> =>
   path === undefined || path.startsWith('/') ? {} : { relativePath: path };
 
 const copied = (mount: Mount, file: ProjectDefinition): Mount =>
-  mount.relativePath !== undefined && blockKey in file ? { ...mount, isCopied: true } : mount;
+  mount.relativePath !== undefined && readBlock(file).block !== undefined ? { ...mount, isCopied: true } : mount;
 
 function volumesOf(name: string, resolved: ProjectDefinition, unresolved: ProjectDefinition): Mount[] {
   const { volumes = [], tmpfs = [] } = resolved.services[name]!;

@@ -55,6 +55,11 @@ export class Report {
     }
   }
 
+  /** The version of the report's format. The first one has no such section. */
+  get version(): number {
+    return Number(linesOf(this.find('version'))[0]) || 1;
+  }
+
   all(kind: Kind): readonly Section[] {
     return this.#sections.get(kind)!;
   }

@@ -6,21 +6,78 @@ import { settingsTextOf } from '../calls/mentions.ts';
 import { obstaclesOf } from '../calls/obstacles.ts';
 import { derivesPorts, isServer } from '../derivation/port-labels.ts';
 import { agentImageOf } from '../input/hosts.ts';
-import { instancesOf, isActive, type Placement, type Site, type Situation, variablesAt } from '../placement.ts';
-import type { ConnectStep, Step } from './step.ts';
+import {
+  instancesOf,
+  isActive,
+  type Placement,
+  type Site,
+  sitesOf,
+  type Situation,
+  variablesAt,
+} from '../placement.ts';
+import { groundOfCall, isError } from '../severity.ts';
+import { asWarning, type ConnectStep, type Step } from './step.ts';
 
 /** The number of a service's cluster ports that a probe tries. It bounds the connections to a service with a range of ports. */
 const portsMax = 16;
 
 /** Returns the connections that decide the exit code, after all containers run. */
 export function finalConnections(situation: Situation, calls: readonly Call[]): readonly ConnectStep[] {
-  const isRollout = situation.request.service !== undefined;
-  // A rollout has already warned of an obstacle.
-  const tested = calls.filter((call) => isTestable(call) && (!isRollout || obstaclesOf(situation, call).length === 0));
-  const running = tested.filter(({ from }) => isActive(from));
-  if (isRollout) return connectSteps(running, 'warning');
-  const optional = running.filter((call) => !mustConnect(call));
-  return [...connectSteps(running.filter(mustConnect), 'error'), ...connectSteps(optional, 'unless-refused')];
+  // The plan has already warned of an obstacle, so only a connection that can be required needs a test.
+  const mayBeRequired = ({ need }: Call): boolean =>
+    isError(situation, 'declared') && (need === 'declared' || situation.phase === 'verification');
+  return mergeSteps(
+    calls
+      .filter((call) => isTestable(call) && isActive(call.from))
+      .filter((call) => mayBeRequired(call) || obstaclesOf(situation, call).length === 0)
+      .map((call) => connectStep(call.from, failureOf(situation, call), targetsOf(call))),
+  );
+}
+
+/** The verification cannot tell what has changed, so {@link requirementSteps} decides about a guessed call in advance. */
+function failureOf(situation: Situation, call: Call): ConnectStep[4] {
+  if (!isError(situation, 'declared')) return 'warning';
+  if (call.need === 'named') return 'if-required';
+  return mustConnect(call) ? 'error' : 'unless-refused';
+}
+
+/** Returns the steps that precede all changes. A guessed call that is no error by itself must keep working if it works now. */
+export function requirementSteps(situation: Situation, calls: readonly Call[]): readonly Step[] {
+  const required: Step[] = [];
+  const observed: ConnectStep[] = [];
+  for (const call of calls.filter((each) => isTestable(each) && failureOf(situation, each) === 'if-required')) {
+    const { from, to } = call;
+    const ground = groundOfCall(situation, call);
+    if (isError(situation, ground)) {
+      required.push(['require', from.service.name, 'error', ...targetsOf(call)]);
+      required.push(['require', to[0]!.service.name, 'error', ...ownTargetsOf(to[0]!)]);
+    } else if (ground === 'guess') {
+      const caller = [from, ...sitesOf(situation, from.service)].find(isActive);
+      const callees = sitesOf(situation, to[0]!.service).filter(isActive);
+      if (caller === undefined || callees.length === 0) continue;
+      // Docker resolves the name of every service on the same host, which shows no call.
+      const isLocal = callees.some(({ host }) => host === caller.host);
+      observed.push(
+        connectStep(
+          caller,
+          'warning',
+          targetsOf(call).filter((target) => !isLocal || target.includes(':')),
+        ),
+      );
+      const replaced = callees.find(({ containers }) => containers.some(({ isOutdated }) => isOutdated));
+      if (replaced !== undefined) observed.push(connectStep(replaced, 'warning', ownTargetsOf(to[0]!)));
+    }
+  }
+  return [
+    ...required,
+    ...mergeSteps(observed).map(([, host, service, image, , ...targets]): Step => [
+      'observe',
+      host,
+      service,
+      image,
+      ...targets,
+    ]),
+  ];
 }
 
 /** `depends_on` may only order the start, and a service need not listen on a derived port. */
@@ -42,8 +99,10 @@ export function portChecks(
   const isRemote = (other: Site): boolean =>
     !own.some((each) => each.host === other.host) && sharesNetwork(other.service, service, situation.project.services);
   if (!derivesPorts(site) || !instancesOf(situation, placements).flat().some(isRemote)) return [];
-  const isNeeded = calls.some(({ to, need }) => to[0]!.service === service && need !== 'possible');
-  const failure = isNeeded && situation.request.service === undefined ? 'error' : 'warning';
+  const isNeeded = calls.some(
+    (call) => call.to[0]!.service === service && isError(situation, groundOfCall(situation, call)),
+  );
+  const failure = isNeeded ? 'error' : 'warning';
   return [['check_ports', host.name, service.name, agentImageOf(host), failure, calledPortsOf(site).join(',')]];
 }
 
@@ -54,18 +113,27 @@ export function portChecks(
 export function replacementProbes(
   situation: Situation,
   calls: readonly Call[],
-  { service, host }: Site,
+  site: Site,
   isReady: (sites: readonly Site[]) => boolean,
 ): readonly Step[] {
-  if (situation.request.service !== undefined) return [];
+  const { service, host } = site;
+  if (!isError(situation, 'declared')) return [];
   const tested = calls.filter((call) => isTestable(call) && mustConnect(call));
   const outgoing = tested.filter(({ from, to }) => from.service === service && from.host === host && isReady(to));
-  const incoming = tested.find(({ to }) => to[0]!.service === service);
-  // A caller's connection could reach an old container, so the new one connects to its own address.
-  const hasOwnAddress = incoming !== undefined && service.definition.network_mode === undefined;
-  const ownPorts = hasOwnAddress ? calledPortsOf(incoming.to[0]!).slice(0, portsMax) : [];
-  const targets = [...outgoing.flatMap(targetsOf), ...(ownPorts.length > 0 ? [`:${ownPorts.join(',')}`] : [])];
-  return targets.length > 0 ? [['connect', host.name, service.name, agentImageOf(host), 'error', ...targets]] : [];
+  const incoming = tested.filter(({ to }) => to[0]!.service === service);
+  const deciding = incoming.find(({ need }) => need === 'declared') ?? incoming[0];
+  return mergeSteps([
+    ...outgoing.map((call) => connectStep(site, failureOf(situation, call), targetsOf(call))),
+    ...(deciding === undefined
+      ? []
+      : [connectStep(site, failureOf(situation, deciding), ownTargetsOf(deciding.to[0]!))]),
+  ]);
+}
+
+/** A caller's connection could reach an old container, so the new one connects to its own address. */
+function ownTargetsOf(site: Site): readonly string[] {
+  const ports = site.service.definition.network_mode === undefined ? calledPortsOf(site).slice(0, portsMax) : [];
+  return ports.length > 0 ? [`:${ports.join(',')}`] : [];
 }
 
 /** Returns the connections that are tested after a return to the old containers of a service on one host. */
@@ -74,15 +142,7 @@ export function returnProbes(situation: Situation, calls: readonly Call[], { ser
     ({ from, to }) =>
       ((from.service === service && from.host === host) || to[0]!.service === service) && to.some(isActive),
   );
-  return finalConnections(situation, affected).map(([kind, caller, name, image, , ...targets]): Step => [
-    'on_return',
-    kind,
-    caller,
-    name,
-    image,
-    'warning',
-    ...targets,
-  ]);
+  return finalConnections(situation, affected).map((step): Step => ['on_return', ...asWarning(step)]);
 }
 
 /** A job has shown its calls by completing, and an operator has taken a service in maintenance mode out on purpose. */
@@ -97,10 +157,17 @@ function isTestable(call: Call): boolean {
   );
 }
 
-function connectSteps(calls: readonly Call[], failure: ConnectStep[4]): ConnectStep[] {
-  return [...groupBy(calls, ({ from }) => `${from.host.name} ${from.service.name}`).values()].map((all) => {
-    const { host, service } = all[0]!.from;
-    return ['connect', host.name, service.name, agentImageOf(host), failure, ...all.flatMap(targetsOf)];
+function connectStep({ host, service }: Site, failure: ConnectStep[4], targets: readonly string[]): ConnectStep {
+  return ['connect', host.name, service.name, agentImageOf(host), failure, ...targets];
+}
+
+/** Each step starts a container, so those that differ only in their targets become one. */
+function mergeSteps(steps: readonly ConnectStep[]): ConnectStep[] {
+  const groups = groupBy(steps, ([, host, service, , failure]) => `${host} ${service} ${failure}`);
+  return [...groups.values()].flatMap((all): ConnectStep[] => {
+    const [kind, host, service, image, failure] = all[0]!;
+    const targets = new Set(all.flatMap(([, , , , , ...own]) => own));
+    return targets.size > 0 ? [[kind, host, service, image, failure, ...targets]] : [];
   });
 }
 

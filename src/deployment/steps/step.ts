@@ -23,24 +23,30 @@ export type PreparationStep =
 
 /**
  * Connects from a service's container to each target. `portolan deployment-probe` describes their form. A failure ends the
- * command, or is only a warning. With `unless-refused`, it is a warning if the port refuses the connection.
+ * command, or is only a warning. With `unless-refused`, it is a warning if the port refuses the connection. With `if-required`,
+ * it is a warning unless `require` or `observe` has recorded the target.
  */
 export type ConnectStep = readonly [
   'connect',
   host: string,
   service: string,
   agentImage: string,
-  failure: 'error' | 'unless-refused' | 'warning',
+  failure: 'error' | 'if-required' | 'unless-refused' | 'warning',
   ...targets: Names,
 ];
 
 export type Step =
   | ConnectStep
+  | readonly ['require', service: string, failure: 'error', ...targets: Names]
+  /** Requires those of the targets to which the service's current container can connect. */
+  | readonly ['observe', host: string, service: string, agentImage: string, ...targets: Names]
   /** Names a step that checks the old containers after a return to them. */
   | readonly ['on_return', ...ConnectStep]
   | readonly ['on_return', 'await_previous', host: string, condition: Condition, ...containers: Names]
   /** Names the networks on which `reload_proxies` looks for nginx and HAProxy. A return to the old containers also reloads them. */
   | readonly ['set_networks', agentImage: string, ...networks: Names]
+  /** Only these services of the project are restarted if they are proxies that cannot reload. */
+  | readonly ['limit_restarts', ...services: Names]
   | readonly ['reload_proxies']
   | readonly ['remove_networks', host: string]
   /** Warns of the ports on which a service listens although other hosts cannot reach them. */
@@ -73,16 +79,41 @@ export type Step =
   | readonly ['stop' | 'remove' | 'resume', host: string, ...containers: Names]
   | readonly ['rename', host: string, from: string, to: string];
 
-/** The script of version 0.4.0 lacks these steps. They only add checks, so it gets a plan without them. */
-export const newerStepKinds: ReadonlySet<string> = new Set([
-  'read_resolver',
-  'read_capabilities',
-  'list_copies',
-  'connect',
-  'on_return',
-  'set_networks',
-  'reload_proxies',
-]);
+/** The first version of the report whose script has a step. These steps only add checks, so an older script goes without them. */
+const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number>>> = {
+  read_resolver: 2,
+  read_capabilities: 2,
+  list_copies: 2,
+  connect: 2,
+  on_return: 2,
+  set_networks: 2,
+  reload_proxies: 2,
+  require: 4,
+  observe: 4,
+  limit_restarts: 4,
+};
+
+/** Returns the steps in the form that a script can run. */
+export function stepsForVersion(
+  steps: readonly (Step | PreparationStep)[],
+  version: number,
+): readonly (Step | PreparationStep)[] {
+  const isKnown = (kind: keyof typeof firstVersions): boolean => (firstVersions[kind] ?? 1) <= version;
+  return steps
+    .filter(([kind]) => isKnown(kind))
+    .map((step) =>
+      step[0] === 'connect' && step[4] === 'if-required' && !isKnown('require') ? asWarning(step) : step,
+    );
+}
+
+export const asWarning = ([kind, host, service, image, , ...targets]: ConnectStep): ConnectStep => [
+  kind,
+  host,
+  service,
+  image,
+  'warning',
+  ...targets,
+];
 
 /** The words are escaped for `printf %b`, so that the script can split a line at spaces and expands nothing else. */
 export function formatStep(step: Step | PreparationStep): string {

@@ -38,7 +38,8 @@ export class FakeWorkstation {
       try {
         socket.end(`0\n${this.docker(args, input)}`);
       } catch (error) {
-        socket.end(`1\n${(error as Error).message}`);
+        const { exitCode = 1, message } = error as Error & { exitCode?: number };
+        socket.end(`${exitCode}\n${message}`);
       }
     });
   });

@@ -186,10 +186,12 @@ describe('the result', { timeout }, () => {
 });
 
 describe('a proxy beside the service', { timeout }, () => {
-  async function deployWith(processes: string, reload: () => string) {
+  async function deployWith(processes: string, reload: () => string, command = 'deploy') {
     const states: string[][] = [];
+    const restarts: string[] = [];
     const respond = (call: string) => {
       if (call.includes('--filter=network=shop_default')) return 'shop-front-1 shop front\nshop-web-1 shop web';
+      if (call.includes(' restart ')) return String(restarts.push(call));
       if (call.includes(' top ')) return processes;
       if (!call.includes('--pid container:')) return undefined;
       expect(call).toContain('container:shop-front-1');
@@ -197,7 +199,7 @@ describe('a proxy beside the service', { timeout }, () => {
       return reload();
     };
     const host = hostWith(respond, { labels, networks: { default: null } });
-    return { ...(await workstation.run('deploy')), states };
+    return { ...(await workstation.run(command)), states, restarts };
   }
 
   test('is found by its processes, and reloads before and after the old container stops', async () => {
@@ -209,6 +211,20 @@ describe('a proxy beside the service', { timeout }, () => {
       ],
     });
     expect(await deployWith('PID COMMAND\n7 nginx-exporter\n', () => '')).toMatchObject({ code: 0, states: [] });
+  });
+
+  test('is restarted for lack of a master process only with --strict', async () => {
+    const lacksMaster = (): string => {
+      throw Object.assign(new Error('it has no master process'), { exitCode: 3 });
+    };
+    const { code, output, restarts } = await deployWith('PID COMMAND\n7 nginx\n', lacksMaster);
+    expect([code, output.match(/docker .* restart .*/g), restarts]).toEqual([
+      0,
+      ['docker -H ssh://a restart shop-front-1'],
+      [],
+    ]);
+    const strict = await deployWith('PID COMMAND\n7 nginx\n', lacksMaster, 'deploy --strict');
+    expect([strict.code, strict.restarts.length]).toEqual([0, 2]);
   });
 
   test('fails the deployment if it cannot reload', async () => {

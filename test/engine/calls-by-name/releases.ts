@@ -45,3 +45,9 @@ export async function earlierRelease(version: ReleasedVersion): Promise<Release>
   });
   return { image, archive, directory };
 }
+
+/** Returns this checkout, or the release that PORTOLAN_TEST_RELEASE names. That shows whether a test finds a known fault. */
+export function releaseUnderTest(): Promise<Release> {
+  const version = process.env['PORTOLAN_TEST_RELEASE'];
+  return version ? earlierRelease(version as ReleasedVersion) : currentRelease();
+}

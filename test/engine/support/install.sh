@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the dependencies of the engine suites: a Docker engine, a static busybox for building images, the tools that
 # create a network namespace per test engine, and the programs that simulate a host in a container (curl, systemd).
-# It then unpacks Docker 28, Compose 5 and Podman 5 into .cache/engines, unless PORTOLAN_TEST_DOCKER is `system`.
+# It then unpacks Docker 28, Podman 5 and several versions of Compose into .cache, unless PORTOLAN_TEST_DOCKER is `system`.
 # The script is idempotent and must run as root on Debian.
 set -eu
 
@@ -57,3 +57,4 @@ sh "$support/nftables-versions.sh" "$support/../../../.cache/nftables"
 [ "${PORTOLAN_TEST_DOCKER:-}" != system ] || exit 0
 sh "$support/newer-engines.sh" "$support/../../../.cache/engines"
 sh "$support/check-engine-versions.sh" "$support/../../../.cache/engines"
+sh "$support/compose-versions.sh" "$support/../../../.cache/compose" "$support/../../../.cache/engines/docker/cli-plugins/docker-buildx"

@@ -12,6 +12,13 @@ export const defaultEngineKind = parseKind(process.env['PORTOLAN_TEST_DOCKER'] |
 
 /** The DOCKER_CONFIG directory that contains Compose 5 and buildx. */
 export const dockerConfigDir = join(unpacked, 'docker');
+/** The DOCKER_CONFIG directory of each version of Compose. test/engine/support/compose-versions.sh installs the older ones. */
+export const composeConfigDirs: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    ['2.26.1', '2.38.2', '2.40.1'].map((version) => [version, join(unpacked, '../compose', version)]),
+  ),
+  '5': dockerConfigDir,
+};
 export const podmanBinDir = join(unpacked, 'podman/bin');
 
 function parseKind(text: string): EngineKind {

@@ -51,12 +51,22 @@ describe.skipIf(process.platform !== 'linux')('cluster.sh cli on a client agent'
     },
   );
 
-  test('doctor gets its flags, and only the scheme, the host and the port of a URL', async () => {
-    await fake.succeeds(`cli -host=${client} doctor -from=web-1 -format json postgres://app:s3cret@db:5432/shop`);
-    expect(tokensOf('doctor -from=web-1 -format json postgres://db:5432')).toEqual(['deploy.token']);
-    await fake.fails(`cli -host=${client} doctor app:s3cret`, 'the argument has no valid host and port');
-    expect(fake.calls(/s3cret/)).toEqual([]);
-  });
+  test.each(['postgres://app:s3cret@db:5432/shop', 'app:s3cret', 'password=s3cret'])(
+    'doctor gets its flags and %s, but no command line has the password',
+    async (operand) => {
+      await fake.succeeds(`cli -host=${client} doctor -from=web-1 -format json ${operand}`);
+      expect(fake.read('hidden-arguments').split('\x1f')).toEqual([
+        'doctor',
+        '-from=web-1',
+        '-format',
+        'json',
+        operand,
+        '',
+      ]);
+      expect(fake.calls(/CLI_ARGUMENTS/).map((line) => line.split(' ')[1])).toEqual(['deploy.token']);
+      expect(fake.calls(/s3cret/)).toEqual([]);
+    },
+  );
 
   test('a command that needs a temporary token says that the servers have no leader', async () => {
     fake.write('quorum', '2');

@@ -18,6 +18,7 @@ describe.skipIf(process.platform !== 'linux')('the files of cluster.sh', { timeo
     ['comments and blank lines', `# Frankfurt\n\n  ${a}\tserver # the first\n#10.0.0.12 server\n${d} host#old\n`],
     ['CRLF', `${a} server\r\n\r\n${d} host\r\n`],
     ['a byte order mark', `${byteOrderMark}${a} server\n${d} host`],
+    ['a remark without #', `${a} server rack 4\n${d} host\n`],
     ['a repeated line', `${a} server\n${d} host\n${a} server\n`],
   ])('the list of hosts may have %s', async (_, text) => {
     fake.write('cluster/hosts', text);
@@ -40,7 +41,7 @@ describe.skipIf(process.platform !== 'linux')('the files of cluster.sh', { timeo
   });
 
   test.each([
-    [`${c} ${d} server`, 'hosts: line 2 is not of the form'],
+    [`${c} ${d} server`, `${d}.secret does not exist`],
     [`${c},server`, 'hosts: line 2 is not of the form'],
     ['-oProxyCommand host', 'hosts: line 2 is not of the form'],
     [`${a} host`, `hosts: line 2 gives ${a} a second secret`],

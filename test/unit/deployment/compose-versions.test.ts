@@ -62,10 +62,16 @@ describe.each(['2.26.1', '2.40.1', '5.5.1'])('with Compose %s', (version) => {
     expect(steps.filter((each) => each.startsWith('up'))).toEqual(['up --force-recreate', 'up --force-recreate']);
   });
 
-  test('the file for the steps keeps its values, and defines an optional dependency that is not active', () => {
-    const { services } = parse(filtered(config, 'reloadable.awk'));
-    expect(services.web).toEqual({ ...parse(config).services.web, labels: { price$: 'low' } });
-    expect(services.debugger.profiles).toEqual(['portolan-inactive']);
+  test('the file for the planner keeps its values', () => {
+    expect(
+      parse(
+        filtered(
+          `---
+${config}`,
+          'readable.awk',
+        ),
+      ),
+    ).toEqual(parse(config));
   });
 
   test('the excerpt for a client has one service, and no setting of the others', () => {

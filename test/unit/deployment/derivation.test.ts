@@ -78,7 +78,7 @@ describe('the block', () => {
 
   test('is refused with a script that would ignore the additions', () => {
     const sample = derived({ services: { web: {} } });
-    const report = reportOf(sample).replace('### version\n3\n', '');
+    const report = reportOf(sample).replace('### version\n4\n', '');
     expect(() => planDeployment(report, requestOf(sample))).toThrow('needs a newer cluster.sh');
   });
 
@@ -260,8 +260,8 @@ describe('files', () => {
 });
 
 describe('what works only on one host is named', () => {
-  const split = (caller: object, callee: object = {}) =>
-    planDerived({ services: { web: caller, db: { ...at('b'), expose: ['5432'], ...callee } } });
+  const split = (caller: object, callee: object = {}, strict = false) =>
+    planDerived({ strict, services: { web: caller, db: { ...at('b'), expose: ['5432'], ...callee } } });
 
   test.each<[object, object, RegExp]>([
     [{ environment: { URL: 'db:9091' } }, {}, /calls port 9091, which db does not declare.*\n {2}expose: \[9091\]/],
@@ -273,8 +273,9 @@ describe('what works only on one host is named', () => {
     [{ environment: { DB_HOST: 'pg' }, links: ['db:pg'] }, {}, /calls pg/],
     [{ environment: { DB_HOST: 'db' }, dns: ['10.0.0.2'] }, {}, /dns: \[172\.17\.0\.1, 10\.0\.0\.2\]/],
     [{ environment: { DB_HOST: 'db' } }, { labels: { SERVICE_IGNORE: '1' } }, /SERVICE_IGNORE hides db/],
-  ])('%j with %j is refused', (caller, callee, text) => {
-    expect(split(caller, callee).refusal).toMatch(text);
+  ])('%j with %j is refused with --strict, and otherwise a warning', (caller, callee, text) => {
+    expect(split(caller, callee, true).refusal).toMatch(text);
+    expect(split(caller, callee)).toMatchObject({ refusal: '', warning: expect.stringMatching(text) });
   });
 
   test.each<[object, object, string]>([
@@ -446,7 +447,7 @@ describe('the separation of two services', () => {
     expect(split(caller, callee, running)).toMatchObject({ refusal: '', warning: expect.stringContaining(text) });
   });
 
-  test('is refused if the called one has only UDP ports', () => {
-    expect(split(named('db'), udp).refusal).toContain('sends UDP to db');
+  test('gets a warning if the called one has only UDP ports', () => {
+    expect(split(named('db'), udp).warning).toContain('sends UDP to db');
   });
 });

@@ -198,8 +198,10 @@ describe('a dependency on another host', () => {
     [{ environment: { POSTGRES_DB: 'db', MAIL: 'admin@db.example', URL: 'postgres://db:123@other/db' } }, false],
     [{ environment: { BASE_IMAGE: 'db:2024', TOOL: 'db:17', VIRTUAL_HOST: 'db', STATS: 'udp://db:8125' } }, false],
   ])('without depends_on, %j needs the service: %s', (caller, isNeeded) => {
-    const { refusal, warning } = plan(sample({ depends_on: {}, ...caller }, { labels: {} }));
+    const named = sample({ depends_on: {}, ...caller }, { labels: {} });
+    const { refusal, warning } = plan({ ...named, strict: true });
     expect([refusal.includes('db has no cluster port'), warning]).toEqual([isNeeded, '']);
+    expect(plan(named)).toMatchObject({ refusal: '', warning: refusal });
   });
 
   test.each<[object]>([[{ extra_hosts: ['db=192.0.2.1'] }], [{ dns_search: ['example.com'] }]])(
@@ -208,14 +210,17 @@ describe('a dependency on another host', () => {
       const named = sample({ depends_on: {}, ...url('db'), ...caller }, { labels: {} });
       expect(plan(named)).toMatchObject({ refusal: '', warning: expect.stringContaining('db has no cluster port') });
       const running = { a: [web], b: [{ name: 'shop-db-1' }] };
-      expect(plan({ ...named, running }).connections).toEqual(['a web portolan error db:5432']);
+      expect(verify({ ...named, running }).connections).toEqual(['a web portolan if-required db:5432']);
     },
   );
 
-  test('services that already run apart are refused only if one of them changes', () => {
-    const named = sample({ depends_on: {}, ...url('db') }, { labels: {} });
+  test('with --strict, services that already run apart are refused only if one of them changes', () => {
+    const named = { ...sample({ depends_on: {}, ...url('db') }, { labels: {} }), strict: true };
     const running = (isOutdated: boolean) => ({ a: [web], b: [{ name: 'shop-db-1', isOutdated }] });
-    expect(plan({ ...named, running: running(false) }).connections).toEqual(['a web portolan error db:5432']);
+    expect(plan({ ...named, running: running(false) })).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('db has no cluster port'),
+    });
     expect(refusalOf({ ...named, running: running(true) })).toContain('db has no cluster port');
   });
 
@@ -245,7 +250,12 @@ describe('a dependency on another host', () => {
       ]);
       expect(verify({ services, running: Object.fromEntries(current) })).toMatchObject({
         refusal: '',
-        connections: ['a web portolan error db:80'],
+        connections: [
+          'a web portolan if-required db:80',
+          'a proxy portolan if-required db:80',
+          'a redis portolan if-required db:80',
+          'b db portolan if-required redis',
+        ],
       });
     });
 
@@ -265,14 +275,14 @@ describe('a dependency on another host', () => {
         { proxy: { environment: { ...environment, URL: 'http://db' } } },
         'proxy on a cannot reach db',
       ],
-    ])('it is refused if %s', (_, changes, text) => {
-      expect(refusalOf(shop(changes))).toContain(text);
+    ])('--strict refuses it if %s', (_, changes, text) => {
+      expect(refusalOf({ ...shop(changes), strict: true })).toContain(text);
     });
 
-    test('it is refused if a service would lose its resolver, or the host that it shares with the store', () => {
+    test('--strict refuses it if a service would lose its resolver, or the host that it shares with the store', () => {
       const [proxy, store] = [{ name: 'shop-proxy-1', isOutdated: true }, { name: 'shop-db-1' }];
       for (const running of [{ a: [{ ...proxy, dns: '172.17.0.1' }], b: [store] }, { a: [proxy, store] }])
-        expect(refusalOf({ ...shop({}), running })).toContain('proxy on a cannot reach db');
+        expect(refusalOf({ ...shop({}), running, strict: true })).toContain('proxy on a cannot reach db');
     });
   });
 
@@ -307,13 +317,13 @@ describe('the project and its hosts', () => {
     },
   );
 
-  test('a list that an override file has appended to does not add hosts', () => {
+  test('with --strict, a list that an override file has appended to does not add hosts', () => {
     const sections = { 'project-without-overrides': JSON.stringify({ name: 'shop', services: { web: on('a') } }) };
-    const appended = { services: { web: on('a', 'b') }, sections };
+    const appended = { services: { web: on('a', 'b') }, sections, strict: true };
     expect(refusalOf(appended)).toMatch(/would run on a and b[^]*x-hosts: b$/);
     expect(refusalOf({ ...appended, running: { a: [web], b: [web] } })).toBe('');
     for (const replaced of [on('b'), on('a'), { 'x-hosts': 'a, b' }])
-      expect(refusalOf({ services: { web: replaced }, sections })).toBe('');
+      expect(refusalOf({ services: { web: replaced }, sections, strict: true })).toBe('');
   });
 
   test('a service with a provider is refused with that cause', () => {

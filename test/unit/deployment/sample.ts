@@ -11,6 +11,7 @@ export interface Sample {
   rollout?: string;
   confirm?: string[];
   force?: boolean;
+  strict?: boolean;
   removal?: 'orphans' | 'application';
   isNamed?: boolean;
   imageVolumes?: string[];
@@ -38,7 +39,7 @@ export function reportOf({
   ]);
   const all = [
     ...Object.entries(sections),
-    ['version', '3'],
+    ['version', '4'],
     ['project', project.replaceAll(/"[.~]\//g, '"/home/me/shop/')],
     ['project-with-relative-paths', project],
     ...(isNamed ? [['named', '']] : []),
@@ -55,9 +56,9 @@ export function reportOf({
   return all.map(([heading, text]) => `### ${heading}\n${text}\n`).join('');
 }
 
-export function requestOf({ rollout, confirm = [], force = false, removal }: Sample) {
+export function requestOf({ rollout, confirm = [], force = false, strict = false, removal }: Sample) {
   const [service, ...hosts] = rollout?.split(' ') ?? [];
-  return { service, hosts, confirmedVolumes: confirm, forcesRecreation: force, removal };
+  return { service, hosts, confirmedVolumes: confirm, forcesRecreation: force, isStrict: strict, removal };
 }
 
 export function plan(sample: Sample, planner = planDeployment) {
@@ -69,7 +70,7 @@ export function plan(sample: Sample, planner = planDeployment) {
     copies,
     actions: rows.map((row) => row.slice(0, 3).join(' ')),
     steps: steps
-      .filter(([name]) => !['begin', 'advise', 'on_return', 'connect'].includes(name))
+      .filter(([name]) => !['begin', 'advise', 'on_return', 'connect', 'limit_restarts'].includes(name))
       .map((step) => step.join(' ')),
     allSteps: steps.map((step) => step.join(' ')),
     connections: steps.filter(([name]) => name === 'connect').map((step) => step.slice(1).join(' ')),

@@ -76,7 +76,8 @@ describe('the final connections', () => {
     [{ ...needs('db', { required: false }), environment: { DB_HOST: 'db' } }, {}, undefined],
     [{ depends_on: {}, environment: { STATS: 'db:8125' } }, { expose: ['8125/udp'] }, undefined],
   ])('%j calling %j dials %s', (caller, callee, target) => {
-    const expected = target === undefined ? [] : [`a web portolan error ${target}`];
+    const failure = 'depends_on' in caller ? 'if-required' : 'error';
+    const expected = target === undefined ? [] : [`a web portolan ${failure} ${target}`];
     // A run without changes makes them too.
     for (const planner of [verify, plan])
       expect(planner(split(caller, callee))).toMatchObject({ refusal: '', connections: expected });
@@ -119,7 +120,7 @@ describe('a replacement', () => {
         services,
         running: { a: [{ ...web, isOutdated: true }], b: [{ ...store, isOutdated }] },
       }).connections.filter((each) => each.startsWith('a web'));
-    expect([outgoing(false), outgoing(true)]).toEqual([['a web portolan error db:80'], []]);
+    expect([outgoing(false), outgoing(true)]).toEqual([['a web portolan if-required db:80'], []]);
   });
 
   test('checks the old container and its callers after a return', () => {
@@ -131,7 +132,7 @@ describe('a replacement', () => {
 
   test('has only steps that the script of version 0.4.0 knows, if that script has sent the report', () => {
     const sample = { ...changed('web'), services: split({ networks: { default: null } }).services };
-    const { steps } = planDeployment(reportOf(sample).replace('### version\n3\n', ''), requestOf(sample));
+    const { steps } = planDeployment(reportOf(sample).replace('### version\n4\n', ''), requestOf(sample));
     expect(steps.map(([kind]) => kind)).toEqual(['begin', 'keep', 'up', 'await', 'commit', 'drain', 'stop', 'remove']);
   });
 });

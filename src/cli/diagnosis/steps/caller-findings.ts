@@ -1,7 +1,7 @@
 /** Reports how the caller's own calls may differ from the test. */
 import { everydayTokens } from '../../../model/index.ts';
 import { asSentence, formatList, logsCommand } from '../../../views/index.ts';
-import { isNotHttp } from '../trace/called-name.ts';
+import { isNotHttp, protocolOf } from '../trace/called-name.ts';
 import { mentions } from '../trace/callers.ts';
 import { portsOf } from '../trace/select-instances.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
@@ -18,9 +18,15 @@ export function proxyFinding({ caller, name, attempts, called }: CallTrace): Exp
   const exceptions = valuesOf(/^no_proxy=(.*)/is).flatMap((list) => list.toLowerCase().split(/[\s,]+/));
   const covers = (entry: string): boolean =>
     entry === '*' || `.${name.toLowerCase()}`.endsWith(`.${entry.replaceAll(/^\*?\.|:\d+$/g, '')}`);
-  const cause = `The container ${caller.name} has a proxy variable, and NO_PROXY does not cover ${name}. Its HTTP clients probably send this call to the proxy, which was not tested.`;
+  if (exceptions.some(covers)) return undefined;
+  const protocol = protocolOf(called);
+  const variable =
+    protocol === 'http' || protocol === 'ws' ? /^(?:http|all)_proxy=(.+)/is : /^(?:https|all)_proxy=(.+)/is;
+  const applies = protocol !== undefined && valuesOf(variable).length > 0;
+  const cause = `The container ${caller.name} has a proxy variable, and NO_PROXY does not cover ${name}. Its HTTP clients ${applies ? 'probably' : 'may'} send this call to the proxy, which was not tested.`;
   const remedy = `Unless the proxy can reach it, add ${name} to NO_PROXY and no_proxy, and recreate the container.`;
-  return exceptions.some(covers) ? undefined : { code: 'caller_uses_proxy', cause, remedy };
+  const finding: Explanation = { code: 'caller_uses_proxy', cause, remedy };
+  return applies ? finding : asWarning(finding);
 }
 
 export function packetSizeFinding(trace: CallTrace): Explanation | undefined {

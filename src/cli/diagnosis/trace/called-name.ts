@@ -81,11 +81,12 @@ export function dnsNameOf(
 export const isOutsideName = ({ kind, host }: CalledName): boolean =>
   kind === undefined && /[.:]|^localhost$/i.test(host);
 
+/** Returns the scheme, or else the protocol that usually has the port. */
+export const protocolOf = ({ scheme, port }: CalledName): string | undefined =>
+  scheme ?? [...defaultPorts].find(([, usual]) => usual === port)?.[0];
+
 /** Returns whether the port or the scheme belongs to a protocol for which clients ignore proxy variables. */
-export function isNotHttp({ scheme, port }: CalledName): boolean {
-  const protocol = scheme ?? [...defaultPorts].find(([, usual]) => usual === port)?.[0] ?? 'http';
-  return !/^(?:http|ws|grpc|dns)/.test(protocol);
-}
+export const isNotHttp = (called: CalledName): boolean => !/^(?:http|ws|grpc|dns)/.test(protocolOf(called) ?? 'http');
 
 type Destination = Pick<CalledName, 'host' | 'port' | 'scheme'>;
 

@@ -800,6 +800,20 @@ test.each<[string, string, Scene, ...string[]]>([
     'warning instance_unreachable',
   ],
   ['a proxy', web, { caller: withProxy() }, canFail, 'critical caller_uses_proxy'],
+  [
+    'a proxy for another scheme',
+    `http://${web}`,
+    { caller: container('app', { Env: ['HTTPS_PROXY=http://proxy'] }) },
+    reach,
+    'warning caller_uses_proxy',
+  ],
+  [
+    'a proxy for all schemes',
+    `http://${web}`,
+    { caller: container('app', { Env: ['ALL_PROXY=http://proxy'] }) },
+    canFail,
+    'critical caller_uses_proxy',
+  ],
   ['a proxy with an exception', web, { caller: withProxy('NO_PROXY=localhost,.consul') }, reach],
   ['a proxy and a database', 'db:5432', { ...neighbor(), caller: withProxy() }, reachDb],
   [

@@ -1,6 +1,4 @@
 // Tests how `doctor NAME` finds the host and the port in what a user pastes.
-import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parseCalledName } from '../../../../src/cli/diagnosis/trace/called-name.ts';
 
@@ -88,27 +86,4 @@ test.each(invalid)('the error about %s does not quote it', (text) => {
   expect(() => parse(text)).toThrow(
     /^The argument has no valid host and port\. Pass them alone, as in: portolan doctor db:5432$/,
   );
-});
-
-test.skipIf(process.platform !== 'linux')('cluster.sh passes on the same destination, and never a password', () => {
-  const texts = [...withPort, ...invalid, 'https://web/users/a@example.com', '[::1]:8080', 'statsd:8125/udp'];
-  const script = '. "$0"; for text; do without_credentials "$text" || echo; done';
-  const output = execFileSync('bash', [
-    '-ec',
-    script,
-    join(import.meta.dirname, '../../../../deploy/cli.sh'),
-    ...texts,
-  ]);
-  const results = output.toString().split('\n');
-  expect(results.filter((result) => /s3c|cret/.test(result))).toEqual([]);
-  const valid = texts.filter((text) => !invalid.includes(text));
-  const resultOf = (text: string): string => results[texts.indexOf(text)]!;
-  // The script cannot tell a password in a command, a message or a quoted value.
-  const refused = valid.filter((text) => resultOf(text) === '');
-  expect(refused).toEqual([
-    'psql postgres://app:s3cret@db -c quit',
-    "password='a host=s3cret' host=db port=5432",
-    'dial tcp db:5432: connect: connection refused',
-  ]);
-  for (const text of valid) if (!refused.includes(text)) expect(parse(resultOf(text)), text).toEqual(parse(text));
 });

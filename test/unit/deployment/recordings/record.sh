@@ -5,16 +5,13 @@ set -euo pipefail
 cd "$(dirname "$0")"
 exec >"$1.txt"
 
-# Compose gets its input as it does from deploy/application/input.sh.
-compose() { docker compose config | awk -f ../../../../deploy/application/reloadable.awk | docker compose -f - "$@"; }
 dry_run() {
   echo "### $1"
-  compose --dry-run --ansi never --progress plain up --no-start --no-deps --no-build --pull never "${@:2}" 2>&1 || true
+  docker compose --dry-run --ansi never --progress plain up --no-start --no-deps --no-build --pull never "${@:2}" 2>&1 || true
 }
 
 echo '### config'
 docker compose config
-# The containers come from the original file, as those of version 0.4.0 do.
 for service in db web; do docker compose --progress quiet up --detach --no-deps "$service"; done
 dry_run 'unchanged db' db
 dry_run 'unchanged web' web

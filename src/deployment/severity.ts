@@ -1,0 +1,43 @@
+/** Decides whether a finding stops a deployment or only warns. This is the only file that reads `--strict`. */
+import type { Call } from './calls/calls.ts';
+import { isActive, type Site, sitesOf, type Situation } from './placement.ts';
+
+/**
+ * What a finding rests on.
+ * - `declared`: The file cannot work as it is written.
+ * - `derivation`: A precaution that is part of the block `x-portolan`.
+ * - `guess`: The file may work, and may have worked before.
+ * - `hint`: The file probably works.
+ */
+export type Ground = 'declared' | 'derivation' | 'guess' | 'hint';
+
+/** Without `--strict`, `rollout` refuses only what could lose data. */
+export function isError(situation: Situation, ground: Ground): boolean {
+  if (ground === 'hint') return false;
+  if (situation.request.isStrict) return true;
+  if (situation.request.service !== undefined) return false;
+  return ground === 'declared' || (ground === 'derivation' && takesPrecautions(situation));
+}
+
+/** Whether the user has opted into the precautions of the ground `derivation`. */
+export const takesPrecautions = ({ request, project }: Situation): boolean =>
+  request.isStrict || project.block !== undefined;
+
+/** Returns the list to which a finding is added. */
+export const findingsOf = (situation: Situation, ground: Ground): string[] =>
+  isError(situation, ground) ? situation.refusals : situation.warnings;
+
+/** A guess about a call is only a hint while both services stay as they are, because nothing can get worse. */
+export function groundOfCall(situation: Situation, { from, to, need }: Pick<Call, 'from' | 'to' | 'need'>): Ground {
+  if (need !== 'named') return need === 'declared' ? 'declared' : 'hint';
+  const isSeparated = sitesOf(situation, to[0]!.service).some((site) => site.host === from.host && isActive(site));
+  return !isSeparated && [from, ...to].every((site) => staysUnchanged(situation, site)) ? 'hint' : 'guess';
+}
+
+function staysUnchanged({ request, phase }: Situation, site: Site): boolean {
+  const { service, containers } = site;
+  // Compose compares only the deployed services with their containers, and only after the preparation.
+  const isCompared = phase !== 'preparation' && (request.service ?? service.name) === service.name;
+  const hasRun = isActive(site) || containers.some(({ exitCode }) => exitCode === 0);
+  return hasRun && !(isCompared && containers.some(({ isOutdated }) => isOutdated));
+}

@@ -1,0 +1,16 @@
+/** Decides which proxies may be restarted if they cannot reload. */
+import type { Situation } from '../placement.ts';
+import { takesPrecautions } from '../severity.ts';
+import type { Action } from './action.ts';
+import type { Step } from './step.ts';
+
+/** A shared network does not show that a proxy calls the service, but its `depends_on` does. */
+export function withRestartLimit(situation: Situation, { site, steps }: Action): readonly Step[] {
+  if (takesPrecautions(situation)) return steps;
+  const dependents = [...situation.project.services.values()]
+    .filter(({ dependencies }) => dependencies.some(({ name }) => name === site.service.name))
+    .map(({ name }) => name);
+  return steps.flatMap((step): Step[] =>
+    step[0] === 'set_networks' ? [step, ['limit_restarts', ...dependents]] : [step],
+  );
+}

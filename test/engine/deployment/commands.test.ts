@@ -1,0 +1,108 @@
+// Runs deploy/cluster.sh on two real hosts, for what depends on Compose's version, on Docker or on real connections.
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { composeConfigDirs } from '../../helpers/engine/engine-programs.ts';
+import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
+import { skipReason, TwoHosts } from './two-hosts.ts';
+
+const timeout = 600_000;
+const [server, client] = ['10.0.0.11', '10.0.0.12'];
+const checked = { image: 'acme/app', labels: { SERVICE_CLUSTER_PORTS: '8000', SERVICE_CHECK_TCP: 'true' } };
+
+describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }, () => {
+  let cluster: TwoHosts;
+  let release: Release;
+  const run = (command: string, variables = ''): Promise<string> => cluster.run(release, command, variables);
+
+  beforeAll(async () => {
+    release = await releaseUnderTest();
+    cluster = await TwoHosts.create();
+    await cluster.setUp(release);
+  }, timeout);
+
+  afterAll(() => cluster?.close(), timeout);
+
+  /** With a `container_name`, the second version is tried with `compose run`, which builds too. */
+  async function expectBuildOnHost(version: string): Promise<void> {
+    const name = `built-${version.replaceAll('.', '-')}`;
+    const command = ['sh', '-c', '\n  true\n  exec httpd -f -p 8000'];
+    const web = {
+      ...checked,
+      'x-hosts': client,
+      image: name,
+      build: '.',
+      pull_policy: 'build',
+      container_name: name,
+      command,
+    };
+    for (const source of ['first', 'second']) {
+      const file = cluster.write({ name, services: { web } }, { Dockerfile: 'FROM acme/app\nCOPY source /', source });
+      await run(`deploy ${file}`, `DOCKER_CONFIG=${composeConfigDirs[version]}`);
+      expect(await cluster.hosts[1].docker('exec', name, 'cat', '/source')).toBe(source);
+    }
+    expect(
+      JSON.parse(await cluster.hosts[1].docker('container', 'inspect', '-f', '{{json .Config.Cmd}}', name)),
+    ).toEqual(command);
+    expect(await cluster.workstation.type(`docker images -q ${name}`)).toBe('');
+  }
+
+  const buildTitle = 'Compose %s builds changed source on the host, and the container gets its exact command';
+  test.each(['2.38.2'])(buildTitle, expectBuildOnHost);
+  test.each(Object.keys(composeConfigDirs).filter((each) => each !== '2.38.2'))(
+    buildTitle,
+    { tags: 'release' },
+    expectBuildOnHost,
+  );
+
+  test('an image without a creation time is deployed', async () => {
+    await cluster.hosts[0].sh(`mkdir timeless; cd timeless; docker save acme/app | tar -x
+      config=$(sed 's/.*"Config":"\\([^"]*\\)".*/\\1/' manifest.json)
+      sed 's/"created":"[^"]*",//g' $config >config.json
+      sed -i "s|$config|config.json|; s|acme/app|acme/timeless|" manifest.json
+      tar -c . | docker load`);
+    const services = { web: { ...checked, 'x-hosts': server, image: 'acme/timeless' } };
+    expect(await run(`deploy ${cluster.write({ name: 'timeless', services })}`)).toContain(
+      'The deployment is complete',
+    );
+  });
+
+  test('a guessed call that fails is a warning, and --strict refuses it until the services run', async () => {
+    const services = {
+      app: { 'x-hosts': server, image: 'acme/app' },
+      worker: { ...checked, 'x-hosts': client, environment: { STATE_URL: 'sqlite:////app/state.db' } },
+    };
+    const file = cluster.write({ name: 'guess', services });
+    await expect(run(`deploy --strict ${file}`)).rejects.toThrow(/app has no cluster port[^]*no container was changed/);
+    expect(await run(`deploy ${file}`)).toMatch(/Warning: worker .* cannot reach app[^]*The deployment is complete/);
+    expect(await run(`deploy --strict ${file}`)).toMatch(
+      /Warning: worker .* cannot reach app[^]*Everything is up to date/,
+    );
+  });
+
+  test('a new version that loses a working connection is undone', { tags: 'release' }, async () => {
+    const web = { ...checked, 'x-hosts': server, environment: { URL: 'http://db:8000' } };
+    const fileWith = (settings: object): string =>
+      cluster.write({
+        name: 'lost',
+        services: { web: { ...web, ...settings }, db: { ...checked, 'x-hosts': client } },
+      });
+    await run(`deploy --strict ${fileWith({ dns: '172.17.0.1' })}`);
+    const before = await cluster.containersOf('lost');
+    await expect(run(`deploy ${fileWith({})}`, 'PORTOLAN_TIMEOUT=30')).rejects.toThrow(
+      /That worked before this deployment[^]*keeps its previous containers/,
+    );
+    expect(await cluster.containersOf('lost')).toEqual(before);
+  });
+
+  test("doctor accepts a pasted message, and a password does not appear in Docker's events", async () => {
+    const db = ['-l', 'SERVICE_NAME=db', '-l', 'SERVICE_CLUSTER_PORTS=8000', 'acme/app'];
+    await cluster.hosts[0].docker('run', '-d', ...db);
+    await run('cli wait db');
+    for (const operand of [
+      'dial tcp db:8000: connect: connection refused',
+      'postgres://app:s3cret@db.virtual.consul:8000/shop ',
+    ])
+      expect(await run(`cli -host=${client} doctor '${operand}'`)).toContain('1 of 1 instance');
+    const events = await cluster.hosts[1].sh('docker events --since 10m --until $(($(date +%s) + 1))');
+    expect([events.includes('CLI_ARGUMENTS'), events.includes('s3cret')]).toEqual([true, false]);
+  });
+});

@@ -1,0 +1,72 @@
+// Lets an earlier release deploy the applications in fixtures/applications, and upgrades its agents. The old script and
+// the new one must then accept each file, and replace nothing.
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { ConcurrencyLimiter } from '../../../src/lib/index.ts';
+import { previousVersion, type ReleasedVersion, versionsSince } from '../../helpers/releases.ts';
+import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
+import { skipReason, TwoHosts } from './two-hosts.ts';
+
+const timeout = 1_200_000;
+/** A first deployment mostly waits for its containers, so several run at once. */
+const concurrencyMax = 3;
+vi.setConfig({ maxConcurrency: concurrencyMax });
+
+const folder = join(import.meta.dirname, '../../fixtures/applications');
+const applications = readdirSync(folder);
+const inCi = ['derived-call', 'derived-own-files', 'folded-command', 'inline-files'];
+
+/** The applications that a release cannot deploy. */
+const refusedBy: Partial<Record<ReleasedVersion, RegExp>> = {
+  '0.4.0': /^derived-/,
+  '0.5.0': /^(appended-hosts|build-ssh|closed-port|own-anchor|own-scalar|path-in-variable)$/,
+};
+
+/** The services that are replaced once, because a release has altered their text. Each needs an upgrade note. */
+const alteredBy: Partial<Record<ReleasedVersion, Readonly<Record<string, readonly string[]>>>> = {
+  '0.5.0': { 'folded-command': ['db', 'seed'] },
+};
+
+function describeUpgrade(version: ReleasedVersion, selected: readonly string[]): void {
+  const names = selected.filter((name) => refusedBy[version]?.test(name) !== true);
+  const deployed = new Map<string, string[]>();
+  let cluster: TwoHosts;
+  let earlier: Release, next: Release;
+
+  /** Returns the application's containers afterwards. */
+  async function deploy(release: Release, name: string): Promise<string[]> {
+    await cluster.run(release, `deploy ${folder}/${name}/compose.yaml`);
+    return cluster.containersOf(name);
+  }
+
+  beforeAll(async () => {
+    [earlier, next] = [await earlierRelease(version), await releaseUnderTest()];
+    cluster = await TwoHosts.create();
+    await cluster.setUp(earlier);
+    const limiter = new ConcurrencyLimiter(concurrencyMax);
+    await Promise.all(names.map((name) => limiter.run(async () => deployed.set(name, await deploy(earlier, name)))));
+    await cluster.upgrade(next);
+  }, timeout);
+
+  afterAll(() => cluster?.close(), timeout);
+
+  test.concurrent.each(names)('%s stays as it is', async (name) => {
+    const before = deployed.get(name)!;
+    expect(before).not.toEqual([]);
+    expect(await deploy(earlier, name), 'the old script').toEqual(before);
+
+    const after = await deploy(next, name);
+    const replaced = before.filter((line) => !after.includes(line)).map((line) => line.split(' ')[0]);
+    expect([replaced, after.length], 'the new script').toEqual([alteredBy[version]?.[name] ?? [], before.length]);
+    if (replaced.length > 0) expect(await deploy(next, name), 'the next deployment').toEqual(after);
+  });
+}
+
+describe.skipIf(skipReason !== undefined)('after an upgrade', { timeout }, () => {
+  describe(`of some applications from ${previousVersion}`, () => describeUpgrade(previousVersion, inCi));
+  // The command `deploy` was introduced in 0.4.0.
+  describe.each(versionsSince('0.4.0'))('of all applications from %s', { tags: 'release' }, (version) =>
+    describeUpgrade(version, applications),
+  );
+});
