@@ -209,7 +209,8 @@ class Connection {
       onStreamAvailable: () => this.#waiting.shift()?.(),
       onClose: () => this.#removeFromPool(),
     });
-    if (this.#retired) {
+    // A connection that was only retired still serves the calls that have waited for it.
+    if (this.#abort.signal.aborted) {
       session.close();
       throw new RpcError('connect', 'rpc error: shutdown');
     }

@@ -59,6 +59,8 @@ export interface ClusterComponents {
   readonly cache: AgentCache;
   readonly coordinateReports: CoordinateReports;
   readonly joins: readonly RetryJoin[];
+  /** Whether the agent's first attempt to join its cluster is still running. */
+  readonly isJoining: () => boolean;
 }
 
 type Discover = (entry: string) => Promise<readonly string[]>;
@@ -106,6 +108,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
    * later.
    */
   const created: { membership?: Membership } = {};
+  const isJoining = (): boolean => membership.lan.isRejoining || joins[0]!.isFirstAttemptPending;
   const { role, certificates }: OpenedRole = await openRole(context, {
     tokens,
     cacheGeneration,
@@ -114,7 +117,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     trustedRoots: () => role.trustedRoots(),
     membership: () => created.membership,
     memberCount: () => membership.memberCount,
-    isJoining: () => membership.lan.isRejoining || joins[0]!.isFirstAttemptPending,
+    isJoining,
     joinErrors: () => joins[0]!.errors,
     onServerUp: hooks.onServersChange,
   });
@@ -240,6 +243,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     cache,
     coordinateReports,
     joins,
+    isJoining,
   };
 }
 

@@ -132,6 +132,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       accessorOf: (token) => role.accessorOf(token),
     },
     memberCount: () => membership.memberCount,
+    isJoining: cluster.isJoining,
     isLimited: () => settings.config.limits.rpcRate > 0,
   });
   role.setLocalHost({ state, node, tokenOf: (service) => sync.tokenOf(service), dnsToken: () => tokens.dns });

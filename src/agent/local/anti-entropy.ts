@@ -19,6 +19,7 @@ import {
   type Node,
   nodeMaintenanceCheckId,
   type NodeService,
+  noKnownServers,
   serfHealthCheckId,
   type Unindexed,
 } from '../../model/index.ts';
@@ -115,6 +116,7 @@ export class AntiEntropy {
   readonly #logger: Logger;
   readonly #acl: SyncTokens | undefined;
   readonly #memberCount: () => number;
+  readonly #isJoining: () => boolean;
   readonly #isLimited: () => boolean;
   #observer: SyncObserver | undefined;
   #nodeInfoInSync = false;
@@ -156,6 +158,8 @@ export class AntiEntropy {
     readonly acl?: SyncTokens;
     /** Returns the size of the LAN pool. */
     readonly memberCount: () => number;
+    /** Returns whether the first attempt to join is still running, so that no server can be known yet. */
+    readonly isJoining?: () => boolean;
     /**
      * Returns whether RPCs are rate-limited. Items are then synced one at a time, so that the sync does not use up the
      * rate limit that API clients share.
@@ -171,6 +175,7 @@ export class AntiEntropy {
     this.#blocked = new BlockedRegistrations(dependencies.problems);
     this.#acl = dependencies.acl;
     this.#memberCount = dependencies.memberCount;
+    this.#isJoining = dependencies.isJoining ?? (() => false);
     this.#isLimited = dependencies.isLimited ?? (() => false);
     // Each RPC in flight adds an abort listener to this signal, so the limit is raised. Node.js warns above ten.
     setMaxListeners(2 * concurrentCallsMax, this.#stopped.signal);
@@ -308,7 +313,8 @@ export class AntiEntropy {
       } catch (error) {
         if (this.#stopped.signal.aborted) break;
         const what = full ? 'failed to sync remote state' : 'failed to sync changes';
-        this.#logger.named('anti_entropy').error(what, { error });
+        const isExpected = this.#isJoining() && failedWith(error, noKnownServers);
+        this.#logger.named('anti_entropy')[isExpected ? 'debug' : 'error'](what, { error });
         // An ACL denial here is reported as a blocked node update. It occurs when the agent token has been deleted,
         // because the servers then reject the catalog read of a full sync.
         if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');

@@ -258,6 +258,16 @@ describe('the pool', () => {
     expect(connections.map(({ b }) => b.closed)).toEqual([true, false]);
   });
 
+  test('a call succeeds if the first certificate arrives while its connection is being opened', async () => {
+    const { client, settle, connections, identity } = setUp();
+    const first = outcome(client.call(server, 'Status.Ping', {}));
+    identity.certificate = 'second';
+    const second = outcome(client.call(server, 'Status.Ping', {}));
+    await settle();
+    expect([first.value, second.value]).toEqual([{}, {}]);
+    expect(connections.map(({ b }) => b.closed)).toEqual([true, false]);
+  });
+
   test('the pool closes a connection after 127 s of inactivity and leaves no timer', async () => {
     const { client, settle, pool, clock, connections } = setUp();
     const call = outcome(client.call(server, 'Status.Ping', {}));
