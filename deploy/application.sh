@@ -106,7 +106,7 @@ examine_again() {
 }
 
 # Print the steps that change containers or wait for them, and those that need no protection from an interruption.
-final_step='^(connect|check_ports|remove_copies) '
+final_step='^(connect|check_paths|check_ports|remove_copies) '
 protected_steps() { sed -E "/$final_step/d" <<<"$1"; }
 final_steps() { sed -nE "/$final_step/p" <<<"$1"; }
 

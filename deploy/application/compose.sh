@@ -9,6 +9,8 @@ own_files=''
 planned_lines='' planned_service=''
 # The Docker daemon on which the current command may build.
 build_host=''
+# The folder through which Compose reads the additions.
+origin_folder=''
 
 # The user's settings for Compose's output would hide what it plans, and only the planner decides what is removed.
 with_variables() (
@@ -67,10 +69,18 @@ require_planned_files() {
 # Succeeds if the planner has derived settings for a host.
 has_additions() { [ -e "$scratch/$1.json" ]; }
 
+# The agent reads the origin of a container's ports from the path of the additions, which Compose writes into a label
+# (src/registrator/mapping/ports/derived-ports.ts). Usage: step_set_port_origin private|ordinary|own
+step_set_port_origin() {
+  origin_folder=ports-$1/
+  mkdir -p "$scratch/$origin_folder"
+  cp "$scratch/$host.json" "$scratch/$origin_folder"
+}
+
 # Usage: compose_on HOST COMPOSE_ARGUMENT...
 compose_on() {
   local run=compose_with_copy additions=''
-  ! has_additions "$1" || additions=$scratch/$1.json
+  ! has_additions "$1" || additions=$scratch/$origin_folder$1.json
   [ -z "$own_files" ] || { require_planned_files "$additions" && run=compose_with_own_files; }
   [ -n "$additions" ] || { "$run" "$1" '' "${@:2}"; return; }
   # Compose looks for the file of a secret on the workstation, although only the host needs it.

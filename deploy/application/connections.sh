@@ -142,3 +142,39 @@ step_check_ports() {
   done
   die "$text Add this line to $2:"$'\n'"  expose: [$undeclared]"
 }
+
+# Usage: probe_private HOST SECONDS TARGET...
+probe_private() { agent "$1" deploy deployment-probe -private "-timeout=$2s" "${@:3}" 2>&1 || true; }
+
+# Tests whether the network and the kernels carry private calls from a host to others.
+# Usage: step_check_paths HOST error|warning [OTHER_HOST TARGET]...
+step_check_paths() {
+  local from=$1 failure=$2 index all=() output reason text is_broken=''
+  shift 2
+  for ((index = 2; index <= $#; index += 2)); do all+=("${!index}"); done
+  output=$(probe_private "$from" 0 "${all[@]}")
+  if [[ $output != connected && $output != 'failed '* ]]; then
+    [[ $output != *-private* ]] || output="its agent is too old. Run 'cluster.sh upgrade'."
+    say "Warning: the private calls of $from were not tested: ${output%%$'\n'*}"
+    return
+  fi
+  while [ $# -gt 0 ]; do
+    reason=connected
+    # A port that refuses its own host has no program, and shows nothing about the path.
+    if [[ $output == *"failed $2 "* ]]; then
+      [ "$(probe_private "$1" 0 "$2")" = connected ] || { shift 2 && continue; }
+      reason=$(probe_private "$from" "$probe_s" "$2")
+    fi
+    text="$from cannot connect to the private ports of $1, although a program listens there: ${reason#"failed $2 "}."
+    text+=" A firewall may block the cluster ports, the network may alter the mark in the SYN, or a router may translate the address."
+    text+=" Find the cause with:"$'\n'"  cluster.sh cli -host=$from doctor ${2%%@*}"
+    case $failure:$reason in
+      *:connected) say "$from: private calls reach $1" ;;
+      *'does not resolve') say "Warning: the private calls from $from to $1 were not tested, because the agent did not resolve ${2%%@*}." ;;
+      error:*) say "$text" && is_broken=1 ;;
+      *) say "Warning: $text" ;;
+    esac
+    shift 2
+  done
+  [ -z "$is_broken" ] || die "the services on $from cannot call those on other hosts"
+}

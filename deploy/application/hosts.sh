@@ -12,6 +12,7 @@ container_format+=',"project":{{json (index .Config.Labels "com.docker.compose.p
 container_format+=',"service":{{json (index .Config.Labels "com.docker.compose.service")}}'
 container_format+=',"oneOff":{{json (index .Config.Labels "com.docker.compose.oneoff")}}'
 container_format+=',"worker":{{json (index .Config.Labels "portolan-may-be-worker")}}'
+container_format+=',"configFiles":{{json (index .Config.Labels "com.docker.compose.project.config_files")}}'
 container_format+=',"created":{{json .Created}},"restartCount":{{json .RestartCount}},"state":{{json .State}}'
 container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBindings}},"dns":{{json (index .HostConfig "Dns")}}}'
 

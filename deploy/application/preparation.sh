@@ -65,10 +65,11 @@ step_read_resolver() {
   section "resolver $1" "$files"
 }
 
-# An agent that lacks the option has none of the features.
+# An agent that lacks the option has none of the features. Only a host that has listed its services has had the token.
 step_read_capabilities() {
-  local features
-  if ! features=$(on "$1" exec portolan portolan deployment-plan -capabilities 2>&1); then
+  local features token=''
+  [[ $report != *"### services $1"$'\n'* ]] || token=$(read_token deploy)
+  if ! features=$(agent_with_token "$1" "$token" deployment-plan -capabilities 2>&1); then
     [[ $features == *-capabilities* || $features == *'Available commands are'* ]] ||
       die "the agent on $1 does not respond, so $outcome: $features"
     features=''
@@ -80,6 +81,12 @@ step_read_capabilities() {
 step_set_additions() {
   printf '%s\n' "$2" >"$scratch/$1.json"
   echo "${*:3}" >"$scratch/$1.services"
+}
+
+step_list_networks() {
+  local listed
+  listed=$(on "$1" network ls --format '{{.Name}}\t{{.Driver}}\t{{.Internal}}\t{{.IPv6}}')
+  section "networks $1" "$listed"
 }
 
 step_measure_volumes() {

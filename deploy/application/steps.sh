@@ -30,7 +30,7 @@ new_containers() {
 step_begin() {
   stop_if_interrupted
   require_lock
-  host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies=''
+  host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies='' origin_folder=''
   say "$host: $service: $4"
 }
 

@@ -5,7 +5,7 @@ import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkBlock, checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
-import { checkCapabilities, checkPrivatePorts } from './checks/private-port-checks.ts';
+import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
   checkAgents,
   checkAppendedHosts,
@@ -27,6 +27,7 @@ import { place, type Placement, type Request, type Situation } from './placement
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
 import { capabilitySteps, comparisonSteps, preparationSteps, servesVerification } from './steps/preparation.ts';
+import { pathChecks } from './steps/private-paths.ts';
 import { withRestartLimit } from './steps/proxies.ts';
 import { schedule } from './steps/schedule.ts';
 import { type PreparationStep, type Step, stepsForVersion } from './steps/step.ts';
@@ -90,6 +91,7 @@ export function planDeployment(report: string, request: Request): Plan {
   check(examination);
   checkAgents(situation, placements);
   checkCapabilities(situation, placements);
+  checkKernels(situation, placements, calls);
   checkSeparations(situation, placements);
   checkChangedNetworks(situation);
   warnOfChangedVolumes(situation);
@@ -138,8 +140,12 @@ export function planVerification(report: string, request: Request): Plan {
   return { ...planOf(examination, [...waits, ...finalSteps(examination)]), warnings: [] };
 }
 
-function finalSteps({ situation, calls }: Examination): readonly Step[] {
-  return [...finalConnections(situation, calls), ...cleaningSteps(situation)];
+function finalSteps({ situation, placements, calls }: Examination): readonly Step[] {
+  return [
+    ...pathChecks(situation, placements, calls),
+    ...finalConnections(situation, calls),
+    ...cleaningSteps(situation),
+  ];
 }
 
 function examine(text: string, request: Request, phase: Situation['phase']): Examination {

@@ -204,7 +204,9 @@ export interface AgentApi {
   /** Returns the problems that explain a missing leader, even if they are too recent for {@link problems}. */
   connectivityProblems(): readonly AgentProblem[];
   /** Undefined unless virtual addresses are enabled. */
-  readonly virtualAddresses?: { status(): Promise<readonly VirtualAddress[]> } | undefined;
+  readonly virtualAddresses?:
+    | { readonly hasPrivatePorts: boolean; status(): Promise<readonly VirtualAddress[]> }
+    | undefined;
   /** Asks the agent of a node what the container of one of its services listens on. */
   readonly listeners?: { ask(node: string, serviceId: string): Promise<ListeningSockets> } | undefined;
   members(options: { readonly wan: boolean }): readonly Member[];

@@ -22,7 +22,7 @@ interface Instance {
 export interface PortRule {
   /** The TCP port in the container, or 0 if it is unknown. */
   readonly containerPort: number;
-  /** Whether only a call to that port may reach the instance, because its container has others. */
+  /** Whether only a call to that port may reach the instance, because its container has or may have others. */
   readonly needsItsPort: boolean;
 }
 
@@ -51,18 +51,23 @@ export function belongsTo({ service, tag, project }: Name, { Service }: Pick<Ins
 }
 
 /** Returns the rule of each instance. @param instances all instances of the name, healthy or not. */
-export function portRulesOf(name: Pick<Name, 'service'>, instances: readonly Instance[]): readonly PortRule[] {
+export function portRulesOf(
+  name: Pick<Name, 'service' | 'project'>,
+  instances: readonly Instance[],
+): readonly PortRule[] {
   const portsByContainer = new Map<string, Set<number>>();
   const read = instances.map(({ Node, Service }) => {
     const meta = readServiceMeta(Service.Meta);
     const [containerPort, container] = [tcpPortOf(meta), `${Node.Node} ${meta.container}`];
     const ports = portsByContainer.get(container) ?? new Set<number>();
     if (containerPort > 0) portsByContainer.set(container, ports.add(containerPort));
-    return { containerPort, ports, isSuffixed: Service.Service.toLowerCase() !== name.service };
+    const isSuffixed = Service.Service.toLowerCase() !== name.service;
+    // On one host, the short name leads to every port of the container, including those that nothing declares.
+    return { containerPort, ports, mayHaveOthers: isSuffixed || (meta.isDerived && name.project !== undefined) };
   });
-  return read.map(({ containerPort, ports, isSuffixed }) => ({
+  return read.map(({ containerPort, ports, mayHaveOthers }) => ({
     containerPort,
-    needsItsPort: containerPort > 0 && (isSuffixed || ports.size > 1),
+    needsItsPort: containerPort > 0 && (mayHaveOthers || ports.size > 1),
   }));
 }
 

@@ -2,6 +2,8 @@
 
 export interface VirtualAddressesView {
   readonly enabled: boolean;
+  /** Whether the kernel has accepted the rules for private ports. */
+  readonly hasPrivatePorts?: boolean;
   readonly addresses: readonly VirtualAddress[];
 }
 

@@ -12,8 +12,10 @@ export { requestedNames } from './labels/requested-names.ts';
 export { clusterPortsMax, shortValueLengthMax } from './per-container-limits.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
 export { signalNumber } from './reconcile/stop-signals.ts';
-export { hasReusableHostPort, looksReusable } from './mapping/ports/host-port-reuse.ts';
+export { hasReusableHostPort } from './mapping/ports/host-port-reuse.ts';
 export { parseClusterPortEntries } from './mapping/ports/cluster-port-label.ts';
+export { type PortOrigin, portOriginOf, workerLabel } from './mapping/ports/derived-ports.ts';
+export { byGatewayOrder } from './mapping/addresses/bridge-endpoint.ts';
 export { parsePortList } from './mapping/ports/container-port.ts';
 export { mapContainer, type Mapping } from './mapping/map-container.ts';
 export {

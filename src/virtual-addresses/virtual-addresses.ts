@@ -107,6 +107,10 @@ export class VirtualAddresses implements VirtualZone, ClusterPortTable {
     return this.#kernel.has('containers');
   }
 
+  get hasPrivatePorts(): boolean {
+    return this.#kernel.has('private');
+  }
+
   onSupportChange(listener: () => void): void {
     let known = this.hasClusterPorts;
     this.#kernel.onRewrite(() => {

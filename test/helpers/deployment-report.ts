@@ -22,6 +22,7 @@ export interface SampleContainer {
   /** Its fixed TCP port on the host. */
   port?: number;
   dns?: string;
+  configFiles?: string;
   /** Whether only derived ports register it. */
   mayBeWorker?: boolean;
   /** The sources of its read-only bind mounts. */
@@ -45,6 +46,7 @@ export function inspectedLine(container: SampleContainer): string {
     service: container.service ?? name.split('-')[1],
     oneOff: container.isOneOff ? 'True' : 'False',
     worker: container.mayBeWorker ? 'true' : '',
+    configFiles: container.configFiles,
     created: time,
     restartCount: container.restartCount ?? 0,
     state: {

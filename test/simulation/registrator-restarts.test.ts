@@ -95,7 +95,8 @@ class Restarts extends RestartingHost {
       await this.startAgent();
     }
     await clock.advance(promptMs);
-    const expected = containers.filter((each) => each.isFixed || !faulty.includes(each)).map(({ name }) => name);
+    // A scheduler may have chosen a high fixed port, so only a low one is served without an inspection.
+    const expected = containers.filter((each) => each.port < 32_768 || !faulty.includes(each)).map(({ name }) => name);
     expect(this.served).toEqual(expect.arrayContaining(expected));
 
     await clock.advance(this.random.next() * 45_000);
@@ -197,4 +198,23 @@ test('old ports do not become healthy before the new ones are synced, however sl
     await host.clock.advance(60_000);
     expect([[...host.misdirected], host.served.length]).toEqual([[], 3]);
   }
+});
+
+test('a returning host does not serve a high fixed port that another container has taken', async () => {
+  const host = new Restarts(1);
+  const former = host.run('former', 40_001);
+  await host.startAgent();
+  await host.clock.advance(promptMs);
+  await host.stopAgent();
+  await host.setMemberStatus('failed');
+  host.engine.stop(former.id);
+  host.run('next', 40_001);
+  host.engine.down();
+  await host.startAgent();
+  await host.clock.advance(20_000);
+  expect(host.served).toEqual([]);
+  host.engine.up();
+  await host.clock.advance(recoveryMs);
+  expect(host.served).toEqual(['next']);
+  await host.stopAgent();
 });

@@ -1,3 +1,5 @@
+import type { AgentClient } from '../../api-client/index.ts';
+import type { VirtualAddressesView } from '../../model/index.ts';
 import { CliError, command } from '../command.ts';
 import { loadText } from '../input.ts';
 import { formatTable } from '../text-formatting.ts';
@@ -7,7 +9,7 @@ export const deploymentPlan = command({
   summary: 'Plan a deployment for deploy/cluster.sh',
   description: [
     'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy", "rollout" or "remove". The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
-    'This command does not need a running agent. It changes nothing, and does not store its input.',
+    'A plan does not need a running agent. The command changes nothing, and does not store its input.',
   ],
   flags: {
     prepare: { kind: 'bool', help: 'Print the steps that pull and build the images, and that find what has changed.' },
@@ -28,14 +30,14 @@ export const deploymentPlan = command({
     remove: { kind: 'bool', help: "Remove all of the application's containers and networks." },
     capabilities: {
       kind: 'bool',
-      help: 'Print the features of this version that a deployment may need, and read no input.',
+      help: 'Print the features of the local agent that a deployment may need, and read no input.',
     },
     verify: { kind: 'bool', help: 'Fail if the deployment is incomplete, and print the steps that test its result.' },
   },
-  async run({ io, values, args, out, warn }) {
+  async run({ io, values, args, client, out, warn }) {
     if (args.length > 0) throw new CliError(`Too many arguments (expected 0, got ${args.length})`, { usage: true });
     if (values.capabilities === true) {
-      out('private-ports');
+      out((await hasPrivatePorts(client())) ? 'private-ports' : 'no-private-ports');
       return 0;
     }
     const { formatStep, ReportError, ...planners } = await import('../../deployment/index.ts');
@@ -66,3 +68,11 @@ export const deploymentPlan = command({
     }
   },
 });
+
+/** Earlier scripts pass no token. They get the feature of this version, and their connections show whether it works. */
+function hasPrivatePorts(agent: AgentClient): Promise<boolean> {
+  return agent.json<VirtualAddressesView>('GET', '/v1/agent/virtual-addresses').then(
+    (view) => view.hasPrivatePorts === true,
+    () => true,
+  );
+}

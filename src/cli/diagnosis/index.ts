@@ -6,4 +6,6 @@ export { diagnosisJson, diagnosisLines } from './diagnosis.ts';
 export { findMisconfiguredContainers } from './misconfigured-containers.ts';
 export { findMixedImages } from './mixed-images.ts';
 export { callName, probeCall, type ProbeRequest } from './probe/call-probe.ts';
+export { connectMarked } from './probe/marked-connection.ts';
 export { type Connection, nodeSystem } from './probe/system.ts';
+export { askAgent } from './trace/read-name.ts';

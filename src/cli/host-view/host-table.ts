@@ -2,6 +2,7 @@
  * Renders the table of `ps` and `top`, with containers left of a vertical divider and their services right of it. The
  * functions are pure.
  */
+import { readServiceMeta } from '../../lib/index.ts';
 import {
   count,
   type HostRow,
@@ -13,7 +14,7 @@ import {
   shortImage,
   summarizeWarnings,
 } from '../../views/index.ts';
-import { addressOf, metaOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
+import { addressOf, extraPortOf, metaOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
 import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from './split-table.ts';
 
 /**
@@ -29,6 +30,12 @@ const service: Column<HostRow> = { head: 'SERVICE', shrinks: 'last', text: nameO
 const address: Column<HostRow> = { head: 'ADDRESS', text: addressOf };
 const tags: Column<HostRow> = { head: 'TAGS', shrinks: 'first', text: (line) => tagsOf(line).join(',') };
 const check: Column<HostRow> = { head: 'CHECK', text: ({ health }) => health.line.trimEnd() };
+
+function accessNote(row: HostRow): string {
+  const extraPort = extraPortOf(row);
+  if (extraPort === undefined) return privatePortText(metaOf(row))?.label ?? '';
+  return `also on port ${extraPort}${readServiceMeta(metaOf(row)).access === undefined ? '' : ', for the cluster'}`;
+}
 
 export function drawHostTable(
   { rows: lines, excluded, stoppedCount }: HostView,
@@ -58,7 +65,7 @@ export function drawHostTable(
   ].join('; ');
   const rowOptions = {
     stateOf: ({ state }: HostRow) => state,
-    note: (line: HostRow) => privatePortText(metaOf(line))?.label ?? '',
+    note: accessNote,
     warning: summarizeWarnings,
     rightOverride: (line: HostRow) => (line.skipped === undefined ? undefined : `not registered: ${reasonOf(line)}`),
   };

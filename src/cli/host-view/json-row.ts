@@ -5,7 +5,7 @@ import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
 
 export function toJsonRow(line: HostRow): object {
   const { container, port, state, since, checks, skipped } = line;
-  const { privateTo } = readServiceMeta(metaOf(line));
+  const { clusterPort, privateTo } = readServiceMeta(metaOf(line));
   return {
     container: container?.name ?? null,
     image: container?.image ?? null,
@@ -13,6 +13,7 @@ export function toJsonRow(line: HostRow): object {
     port,
     service: nameOf(line) || null,
     address: skipped === undefined ? addressOf(line) : null,
+    ...(clusterPort !== undefined && { clusterPort }),
     ...(privateTo && { privateTo }),
     tags: tagsOf(line),
     // A service without a check is reported as `passing`, because scripts expect that state for every discoverable

@@ -1,4 +1,5 @@
 /** Formats the fields of a host row for the terminal. A host row is one line of `ps`: a container port or a service. */
+import { readServiceMeta } from '../../lib/index.ts';
 import { countMisconfigured, countStates, type HostRow, hostPort, summarizeHost } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';
@@ -11,6 +12,12 @@ export const tagsOf = ({ service, own: agentService }: HostRow): readonly string
 
 export const metaOf = ({ meta, own: agentService }: HostRow): HostRow['meta'] =>
   meta ?? agentService?.Meta ?? undefined;
+
+/** Returns the port that the agent opens beside the registered one. */
+export function extraPortOf(row: HostRow): number | undefined {
+  const { clusterPort } = readServiceMeta(metaOf(row));
+  return clusterPort === (row.service?.port ?? row.own?.Port) ? undefined : clusterPort;
+}
 
 export const styleOf = (state: string): TextStyle | undefined =>
   state === 'critical' || state === 'warning' ? state : undefined;

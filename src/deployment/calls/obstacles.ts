@@ -1,9 +1,11 @@
 /** Finds the reasons in a Compose file why a call between hosts cannot work. */
+import { derivesResolver } from '../derivation/additions.ts';
 import { derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
 import { hasOnlyInternalNetworks, type Service } from '../input/project.ts';
 import { hostsLine, settingsOf, type Site, type Situation } from '../placement.ts';
 import { type Call, mayUseAgent } from './calls.ts';
 import { calledPortsOf, clusterPortsOf } from './cluster-ports.ts';
+import { describeLanRoute } from './default-route.ts';
 import { inlineConfigsOf, mentionsOf, settingsTextOf } from './mentions.ts';
 
 /** Each result completes a sentence that ends with "because". */
@@ -16,6 +18,9 @@ export function obstaclesOf(situation: Situation, call: Call): readonly string[]
   const addresses = `${settingsTextOf(caller)}\n${inlineConfigsOf(caller)}`;
   const usesOnlyFullNames = addresses.includes('.consul') && !call.usesShortName;
 
+  // A service with its own resolver or ports may be called through the LAN.
+  const derivedSites = [...(derivesResolver(caller) ? [call.from] : []), ...call.to.filter(derivesPorts).slice(0, 1)];
+  obstacles.push(...derivedSites.flatMap((site) => describeLanRoute(site) ?? []));
   if (!mayUseAgent(situation, call.from)) {
     obstacles.push(
       `it does not use the agent as its resolver. Add this line to ${caller.name}:\n  ${resolverLine(call.from)}`,

@@ -2,6 +2,7 @@
 import { formatList } from '../../views/index.ts';
 import { mayUseAgent } from '../calls/calls.ts';
 import { sharesNetwork } from '../calls/cluster-ports.ts';
+import { describeLanRoute } from '../calls/default-route.ts';
 import { inlineConfigsOf, mentionsOf, settingsTextOf, udpMentionsOf } from '../calls/mentions.ts';
 import { aliasesOf, resolverLine } from '../calls/obstacles.ts';
 import { derivesResolver } from '../derivation/additions.ts';
@@ -74,6 +75,7 @@ export function checkSeparations(situation: Situation, placements: readonly Plac
       if (!sharesNetwork(service, callee, project.services)) continue;
       checkLocalNames(situation, { from, to });
       checkUdp(situation, { from, to });
+      checkDefaultRoute(situation, { from, to });
       if (isNew({ from, to })) warnOfLimits(situation, { from, to });
     }
   }
@@ -114,6 +116,16 @@ function checkLocalNames(situation: Situation, separation: Separation): void {
       `Only the containers on ${hostNames(to)} reach ${callee.name} as ${formatList(names)}. A caller on another host must use the name ${callee.name}, or get this line:\n  ${hostsLine(to)}`,
     );
   }
+}
+
+function checkDefaultRoute(situation: Situation, { from, to }: Separation): void {
+  const site = from[0]!;
+  const obstacle = derivesResolver(site.service) ? describeLanRoute(site) : undefined;
+  if (obstacle === undefined || [...situation.refusals, ...situation.warnings].some((text) => text.endsWith(obstacle)))
+    return;
+  findingsOf(situation, groundOfCall(situation, { from: site, to, need: 'named' })).push(
+    `${site.service.name} on ${hostNames(from)} and ${to[0]!.service.name} on ${hostNames(to)} cannot call each other by name, because ${obstacle}`,
+  );
 }
 
 function checkUdp(situation: Situation, separation: Separation): void {

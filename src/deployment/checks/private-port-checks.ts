@@ -1,12 +1,14 @@
 /** Checks that each private port is closed to other machines, and open to the services that need it. */
 import { formatList } from '../../views/index.ts';
+import type { Call } from '../calls/calls.ts';
 import { clusterPortsOf, needsPrivatePort, sharesNetwork } from '../calls/cluster-ports.ts';
 import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
+import { groundOfPath, pathsTo } from '../calls/paths.ts';
 import { publishedPortsOf } from '../derivation/declared-ports.ts';
 import { derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
-import { instancesOf, type Placement, type Site, type Situation } from '../placement.ts';
+import { instancesOf, type Placement, type Site, type Situation, variablesAt } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
 
 /** A rollout does not inspect the images of the other services, which may expose a port. */
@@ -18,7 +20,10 @@ function hasPrivatePort(site: Site): boolean {
 
 export function checkPrivatePorts(situation: Situation, placements: readonly Placement[]): void {
   const instances = instancesOf(situation, placements);
-  for (const site of placements.flatMap(({ targets }) => targets)) checkPublished(situation, site);
+  for (const site of placements.flatMap(({ targets }) => targets)) {
+    checkPublished(situation, site);
+    checkProxyTags(situation, site);
+  }
   if (situation.project.isExcerpt || situation.phase === 'preparation') return;
   for (const { service, targets } of placements) {
     for (const [callee] of targets.length > 0 ? instances : [])
@@ -36,6 +41,26 @@ function checkPublished({ refusals }: Situation, site: Site): void {
   );
   refusals.push(
     `Port ${open.port} of ${site.service.name} is private, but "ports" opens it to other machines. Remove that entry, publish it only on 127.0.0.1, or make it an ordinary port:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
+  );
+}
+
+/** Traefik and Fabio dial the address in the catalog, which a private port refuses. */
+function checkProxyTags(situation: Situation, site: Site): void {
+  const { name, definition } = site.service;
+  const tags = variablesAt(site)
+    .flatMap(({ key, value }) => (key === 'tags' ? value : []))
+    .join();
+  const hasTag = /traefik\.enable=true|urlprefix-/i.test(tags);
+  // Traefik may also read such a label from Docker, and then dials the container itself.
+  const hasLabel = String(definition.labels?.['traefik.enable']) === 'true';
+  const ports = derivesPorts(site) && situation.phase !== 'preparation' ? clusterPortsOf(site) : [];
+  const named = /loadbalancer\.server\.port\W+(\d+)/i.exec(tags + JSON.stringify(definition.labels))?.[1];
+  const routed =
+    ports.find(({ port }) => port === Number(named)) ?? (needsPrivatePort(site, []) ? ports[0] : undefined);
+  if (!(hasTag || hasLabel) || routed?.isPrivate !== true) return;
+  const value = formatClusterPorts(ports.map((each) => (each === routed ? { ...each, isPrivate: false } : each)));
+  findingsOf(situation, hasTag ? 'guess' : 'hint').push(
+    `A proxy that reads the catalog, such as Traefik, cannot reach the private port ${routed.port} of ${name}. To open that port to the cluster, give ${name} this label:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
   );
 }
 
@@ -76,12 +101,23 @@ export function hostsWithPrivateCalls(situation: Situation, placements: readonly
 
 /** An older agent opens no private port, and its containers cannot call one. */
 export function checkCapabilities(situation: Situation, placements: readonly Placement[]): void {
-  const old = hostsWithPrivateCalls(situation, placements).filter((host) => host.supportsPrivatePorts !== true);
+  const old = hostsWithPrivateCalls(situation, placements).filter((host) => host.supportsPrivatePorts === undefined);
   if (old.length === 0) return;
-  const alternative = situation.project.block?.hasPrivatePorts
-    ? 'write "ports: ordinary" in x-portolan'
-    : 'remove "/private"';
   situation.refusals.push(
-    `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${alternative} to open the ports to the whole cluster:\n  cluster.sh upgrade ${old.map(({ name }) => name).join(' ')}`,
+    `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster:\n  cluster.sh upgrade ${old.map(({ name }) => name).join(' ')}`,
   );
 }
+
+/** Calls within one host need no private port, so only the hosts that call each other count. */
+export function checkKernels(situation: Situation, placements: readonly Placement[], calls: readonly Call[]): void {
+  for (const path of pathsTo(situation, placements, hasPrivatePort)) {
+    for (const { name } of [path.from, path.to[0]!.host].filter((host) => host.supportsPrivatePorts === false)) {
+      findingsOf(situation, groundOfPath(path, calls)).push(
+        `The agent on ${name} has no rules for private ports, so calls between it and other hosts fail. The kernel forbids them in unprivileged LXC, for example. Use another host, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster. This command shows the cause:\n  cluster.sh cli -host=${name} doctor`,
+      );
+    }
+  }
+}
+
+const ordinaryAdvice = ({ project }: Situation): string =>
+  project.block?.hasPrivatePorts ? 'write "ports: ordinary" in x-portolan' : 'remove "/private"';

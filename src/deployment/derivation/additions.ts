@@ -3,6 +3,7 @@
  * which Compose merges into the resolved one. It has no secrets. A service's part of it depends only on that service, its
  * image, its files and the host, so moving one service restarts no other.
  */
+import { lanRouteOf } from '../calls/default-route.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
 import type { Site } from '../placement.ts';
@@ -36,9 +37,11 @@ export function additionsOf(host: Host, sites: readonly Site[], copies: Copies):
     const volumes = (definition.volumes ?? []).flatMap((entry, index) =>
       mounts[index]!.isCopied ? { ...entry, source: pathOf(mounts[index]!) } : [],
     );
+    // The setting of the Docker daemon may name further resolvers. A LAN's router would get the queries for the agent.
+    const needsResolver =
+      derivesResolver(site.service) && host.hasAgentAsResolver !== true && lanRouteOf(site) === undefined;
     return {
-      // The setting of the Docker daemon may name further resolvers.
-      ...(derivesResolver(site.service) && host.hasAgentAsResolver !== true && { dns: [host.resolverAddress] }),
+      ...(needsResolver && { dns: [host.resolverAddress] }),
       ...(Object.keys(labels).length > 0 && { labels }),
       ...(volumes.length > 0 && { volumes }),
     };

@@ -1,6 +1,5 @@
 /** Derives the labels that give a service its cluster ports. They depend only on that service and its image. */
-import { clusterPortsMax, isTrue, shortValueLengthMax } from '../../registrator/index.ts';
-import { workerLabel } from '../input/hosts.ts';
+import { clusterPortsMax, isTrue, type PortOrigin, shortValueLengthMax, workerLabel } from '../../registrator/index.ts';
 import { allVariablesAt, settingsOf, type Site, variablesAt } from '../placement.ts';
 import { declaredPortsOf, filePortsOf, publishedPortsOf } from './declared-ports.ts';
 
@@ -75,6 +74,16 @@ export function derivedPortsOf(site: Site): { listed: readonly ClusterPort[]; om
   while (formatClusterPorts(listed).length > shortValueLengthMax) listed.pop();
   return { listed, omitted: unpublished.slice(listed.length) };
 }
+
+/** Returns what the agent is told about the service's label. */
+export function portOriginAt(site: Site): PortOrigin {
+  if (derivedPortsOf(site).listed.length === 0) return 'own';
+  return site.service.block!.hasPrivatePorts ? 'private' : 'ordinary';
+}
+
+/** Compose finds no change if the user writes the label that was derived before, although the agent treats it differently. */
+export const hasChangedPortOrigin = (site: Site): boolean =>
+  site.containers.some(({ portOrigin = 'unstated' }) => portOrigin !== 'unstated' && portOrigin !== portOriginAt(site));
 
 export function portLabelsOf(site: Site): Readonly<Record<string, string>> {
   const { listed } = derivedPortsOf(site);

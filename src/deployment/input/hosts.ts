@@ -1,13 +1,12 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { type EngineMount, isDataMount, isDrainReason } from '../../lib/index.ts';
+import { portOriginOf } from '../../registrator/index.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
+import type { Network } from './project.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
 
 /** The name of the agent's container and of its image in compose/host. */
 const agentName = 'portolan';
-
-/** Marks a container that is registered only because its ports were derived. deploy/application/hosts.sh reports it. */
-export const workerLabel = 'portolan-may-be-worker';
 
 /** One line of the template in deploy/application/hosts.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
@@ -16,8 +15,10 @@ interface InspectedContainer {
   readonly project: string;
   readonly service: string;
   readonly oneOff: string;
-  /** The value of {@link workerLabel}. */
+  /** The value of `workerLabel`. */
   readonly worker?: string;
+  /** The Compose files from which it was created. */
+  readonly configFiles?: string | null;
   readonly image: string;
   readonly imageId: string;
   readonly created: string;
@@ -38,9 +39,17 @@ interface InspectedContainer {
 /** One row of `portolan ps -format=json`. */
 interface ServiceRow {
   readonly container: string | null;
+  readonly service: string | null;
   readonly address: string | null;
+  readonly privateTo?: readonly string[];
   /** Version 0.3.0 prints no notes. */
   readonly checks: readonly { readonly id: string; readonly status: string; readonly notes?: string }[];
+}
+
+export interface PrivatePort {
+  /** The registered name, and the registered address with its port. */
+  readonly service: string;
+  readonly address: string;
 }
 
 export interface ContainerMount {
@@ -72,7 +81,10 @@ export interface Container {
   /** The first address of its own setting `dns`. */
   readonly resolver: string | undefined;
   readonly isRegistered: boolean;
-  /** Whether it has {@link workerLabel}, so that its registration does not show that it is a server. */
+  readonly portOrigin: ReturnType<typeof portOriginOf>;
+  /** The private ports that are in service. */
+  readonly privatePorts: readonly PrivatePort[];
+  /** Whether it has `workerLabel`, so that its registration does not show that it is a server. */
   readonly mayBeWorker: boolean;
   readonly isDrained: boolean;
   /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
@@ -107,6 +119,8 @@ export interface Host {
   readonly hasAgent: boolean;
   /** The Compose containers of all projects, the oldest first. */
   readonly containers: readonly Container[];
+  /** Its networks by name. They are listed only for a service with an external network. */
+  readonly networks: ReadonlyMap<string, Network>;
   readonly volumes: ReadonlySet<string>;
   /** The volumes that are known not to be empty. Compose creates all volumes of a project on each of its hosts. */
   readonly filledVolumes: ReadonlySet<string>;
@@ -121,7 +135,7 @@ export interface Host {
   readonly hasAgentAsResolver: boolean | undefined;
   /** The address of the agent's container DNS. */
   readonly resolverAddress: string | undefined;
-  /** It is undefined if the agent was not asked. */
+  /** Whether its kernel has the rules for private ports. It is undefined if the agent is too old, or was not asked. */
   readonly supportsPrivatePorts: boolean | undefined;
   /** The directory of Docker's data, and the names of the project's copied files in it. */
   readonly copies: { readonly root: string; readonly names: readonly string[] } | undefined;
@@ -136,7 +150,7 @@ export function readHosts(report: Report): readonly Host[] {
     const changed = report.of('changed-file', name).map(({ words }) => words[1]!);
     const resolver = report.find('resolver', name);
     const resolverAddress = resolver && gatewayOf(resolver.text);
-    const capabilities = report.find('capabilities', name);
+    const capability = linesOf(report.find('capabilities', name)).find((line) => line.endsWith('private-ports'));
     const [root, ...copies] = linesOf(report.find('copies', name));
     const containers = linesOf(section)
       .map((line) => containerOf(parseJson(line, `the containers of ${name}`), rows, dryRun, changed))
@@ -151,13 +165,14 @@ export function readHosts(report: Report): readonly Host[] {
       isMeasured: report.find('volume-sizes', name) !== undefined,
       hasAgent: services !== undefined,
       containers,
+      networks: networksOf(report, name),
       volumes,
       images: imagesOf(report, name),
       failedPulls: new Set(report.of('failed-pull', name).map(({ words }) => words[1]!)),
       dryRun,
       hasAgentAsResolver: resolver && /^nameserver\s+(\S+)/m.exec(resolver.text)?.[1] === (resolverAddress ?? ''),
       resolverAddress,
-      supportsPrivatePorts: capabilities && linesOf(capabilities).includes('private-ports'),
+      supportsPrivatePorts: capability === undefined ? undefined : capability === 'private-ports',
       copies: root === undefined ? undefined : { root, names: copies },
     };
   });
@@ -229,6 +244,10 @@ function containerOf(
     ),
     resolver: inspected.dns?.[0],
     isRegistered: rows.length > 0,
+    portOrigin: portOriginOf(inspected.configFiles ?? ''),
+    privatePorts: rows
+      .filter((row) => row.privateTo !== undefined && row.checks.every(({ status }) => status === 'passing'))
+      .map(({ service, address }) => ({ service: service!, address: address! })),
     mayBeWorker: inspected.worker === 'true',
     isDrained: drains.length > 0,
     isInMaintenance: maintenance.length > drains.length,
@@ -249,6 +268,15 @@ export function agentImageOf({ containers }: Host): string {
 }
 
 export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));
+
+function networksOf(report: Report, host: string): ReadonlyMap<string, Network> {
+  return new Map(
+    linesOf(report.find('networks', host)).map((line) => {
+      const [name = '', driver = '', internal, ipv6] = line.split('\t');
+      return [name, { name, driver, internal: internal === 'true', enable_ipv6: ipv6 === 'true' }];
+    }),
+  );
+}
 
 /** The heading lists the references in the order of the lines. */
 function imagesOf(report: Report, host: string): ReadonlyMap<string, Image> {

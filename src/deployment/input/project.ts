@@ -43,6 +43,7 @@ interface ServiceDefinition {
   readonly networks?: Dictionary<{
     readonly ipv4_address?: string;
     readonly ipv6_address?: string;
+    readonly gw_priority?: number;
     readonly aliases?: readonly string[];
   } | null>;
   readonly ipc?: string;
@@ -69,11 +70,12 @@ interface ServiceDefinition {
 
 type FileDefinitions = Dictionary<{ readonly file?: string; readonly content?: string; readonly environment?: string }>;
 
-interface Network {
+export interface Network {
   /** The name in Docker. */
   readonly name: string;
   readonly driver?: string;
   readonly internal?: boolean;
+  readonly enable_ipv6?: boolean;
   readonly external?: boolean;
 }
 

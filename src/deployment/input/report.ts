@@ -20,6 +20,7 @@ const kinds = [
   'unlisted',
   'cluster',
   'containers',
+  'networks',
   'volumes',
   'volume-sizes',
   'services',

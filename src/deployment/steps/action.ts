@@ -1,4 +1,5 @@
 /** Builds the rows of a plan. */
+import { portOriginAt } from '../derivation/port-labels.ts';
 import { agentImageOf } from '../input/hosts.ts';
 import { isStateful, type Site } from '../placement.ts';
 import { namesOf } from './leftovers.ts';
@@ -26,6 +27,8 @@ export function action(site: Site, description: string, effect: Effect, steps: r
   const start: Step[] = [['begin', host.name, service.project, service.name, description]];
   if (steps.some(([kind]) => kind === 'reload_proxies'))
     start.push(['set_networks', agentImageOf(host), ...service.networks.map(({ name }) => name)]);
+  if (service.block !== undefined && steps.some(([kind]) => kind === 'up'))
+    start.push(['set_port_origin', portOriginAt(site)]);
   return { site, description, effect, steps: steps.length > 0 ? [...start, ...steps] : [] };
 }
 

@@ -1,4 +1,5 @@
 /** Decides what one service needs on one host. */
+import { hasChangedPortOrigin } from '../derivation/port-labels.ts';
 import type { Container } from '../input/hosts.ts';
 import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts';
 import { type Action, action, type Effect } from './action.ts';
@@ -33,7 +34,10 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
     return result(service.isJob ? 'run' : 'create', 'update', ...steps, ...probes.afterStart);
   }
 
-  const isForced = containers.some((each) => each.hasChangedFile) || isReplacedAnyway(situation, site, earlier);
+  const isForced =
+    containers.some((each) => each.hasChangedFile) ||
+    hasChangedPortOrigin(site) ||
+    isReplacedAnyway(situation, site, earlier);
   const mustRecreate = isForced || hasLostNetwork(site);
   // If there were too many containers, Compose has compared only some of them.
   const isChanged =

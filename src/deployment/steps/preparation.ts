@@ -41,6 +41,9 @@ export function preparationSteps(
       ? calls.map(({ from }) => from).filter(({ service }) => needsDefaultResolver(service))
       : [];
   const withoutResolver = new Set((awaitsAdditions ? targets : callers).map(({ host }) => host));
+  const withExternalNetwork = targets.filter(
+    ({ service }) => awaitsAdditions && service.networks.some(({ external }) => external),
+  );
   // Only the hosts that take part receive the token with which their agents are asked.
   const involved = new Set(
     placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host.name)),
@@ -53,6 +56,7 @@ export function preparationSteps(
       ...(awaitsAdditions ? [] : comparisonSteps(project, host, sites)),
     ]),
     ...listingSteps(situation),
+    ...[...new Set(withExternalNetwork.map(({ host }) => host.name))].map((host) => ['list_networks', host] as const),
     ...[...withoutResolver].map((host) => ['read_resolver', host.name, agentImageOf(host)] as const),
     ...[...involved].map((host) => ['list_services', host] as const),
   ];

@@ -1,4 +1,5 @@
 /** The steps that deploy/application.sh can take. Each is a function of that script, and one line of the planner's output. */
+import type { PortOrigin } from '../../registrator/index.ts';
 
 type Names = readonly string[];
 
@@ -11,7 +12,7 @@ export type PreparationStep =
   /** Each image has one of the services that use it. `images` lists the images for the output. */
   | readonly [ImageStepKind, host: string, images: string, ...services: Names]
   | readonly ['inspect_images', host: string, ...images: Names]
-  | readonly ['measure_volumes' | 'list_services' | 'read_capabilities', host: string]
+  | readonly ['measure_volumes' | 'list_networks' | 'list_services' | 'read_capabilities', host: string]
   | readonly ['read_resolver' | 'list_copies', host: string, agentImage: string]
   /** Computes the digest of a file or a directory on the workstation. */
   | readonly ['describe_file', host: '-', index: number, path: string, mebibytesMax: number, entriesMax: number]
@@ -58,6 +59,10 @@ export type Step =
       failure: 'error' | 'warning',
       declared: string,
     ]
+  /** Connects to private ports. The last words alternate between another host and its target for `deployment-probe -private`. */
+  | readonly ['check_paths', host: string, failure: 'error' | 'warning', ...destinations: Names]
+  /** Tells the agent where the cluster ports of the next new containers come from. */
+  | readonly ['set_port_origin', PortOrigin]
   | readonly ['copy_file', host: string, agentImage: string, directory: string, digest: string, path: string]
   /** Removes the copies, except those that a container mounts. */
   | readonly ['remove_copies', host: string, agentImage: string, directory: string, ...names: Names]
@@ -79,7 +84,7 @@ export type Step =
   | readonly ['stop' | 'remove' | 'resume', host: string, ...containers: Names]
   | readonly ['rename', host: string, from: string, to: string];
 
-/** The first version of the report whose script has a step. These steps only add checks, so an older script goes without them. */
+/** The first version of the report whose script has a step. An older script works without it. */
 const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number>>> = {
   read_resolver: 2,
   read_capabilities: 2,
@@ -91,6 +96,9 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   require: 4,
   observe: 4,
   limit_restarts: 4,
+  list_networks: 4,
+  check_paths: 4,
+  set_port_origin: 4,
 };
 
 /** Returns the steps in the form that a script can run. */

@@ -18,6 +18,7 @@ async function list(api: EndpointContext, request: ApiRequest): Promise<HttpResp
   const isReadable = ({ service }: VirtualAddress): boolean => authorizer?.may('service:read', service) !== false;
   const view: VirtualAddressesView = {
     enabled: virtualAddresses !== undefined,
+    ...(virtualAddresses && { hasPrivatePorts: virtualAddresses.hasPrivatePorts }),
     addresses: all.filter(isReadable).map((each) => ({
       ...each,
       instances: each.instances?.filter(({ node }) => authorizer?.may('node:read', node) !== false) ?? null,

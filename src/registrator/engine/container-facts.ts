@@ -28,6 +28,8 @@ export interface ContainerFacts {
   readonly task?: TaskAddress;
   /** The other containers of its ECS task, without their state. They are read only for `name_from = "ecs-family"`. */
   readonly siblings?: readonly ContainerInspect[];
+  /** The subnets of the engine's bridge networks. They are read if a deployed container publishes a port on one address. */
+  readonly bridgeSubnets?: readonly string[];
   /** The repository tags of the image. They are fetched if the container was started by image ID. */
   readonly imageTags?: readonly string[];
   /**
@@ -54,6 +56,7 @@ export const composeLabels = {
   project: 'com.docker.compose.project',
   service: 'com.docker.compose.service',
   oneOff: 'com.docker.compose.oneoff',
+  configFiles: 'com.docker.compose.project.config_files',
 } as const;
 export const swarmLabels = {
   service: 'com.docker.swarm.service.id',

@@ -16,13 +16,14 @@ import {
   isUnknownContainer,
   type NetworkInspect,
 } from '../../interfaces/index.ts';
-import { BoundedMap } from '../../lib/index.ts';
+import { BoundedMap, isLoopback, isUnspecified } from '../../lib/index.ts';
 import { isImageId } from '../mapping/naming.ts';
 import { ingressNetwork } from '../mapping/addresses/network-selection.ts';
+import { portOriginOf } from '../mapping/ports/derived-ports.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
-import { type ContainerFacts, networkModeOf, networkOwnerOf } from './container-facts.ts';
+import { composeLabels, type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from './container-facts.ts';
 import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
 import { withRestoredHealth } from './inferred-state.ts';
 import { SwarmServices } from './swarm-services.ts';
@@ -195,6 +196,7 @@ export class EngineInspector {
     const isIsolated = this.#isolatesHostNetwork && networkModeOf(owner ?? inspect) === 'host';
     const task = isAwsvpcPause(owner) ? await this.#ecsAgent?.taskAddress(inspect.Id, this.#stopping) : undefined;
     const siblings = this.#options.nameFrom.includes('ecs-family') ? await this.#taskSiblings.of(inspect) : [];
+    const bridgeSubnets = needsBridgeSubnets(inspect) ? await this.#bridgeSubnets() : undefined;
     return {
       inspect,
       everHealthy: inspect.State?.Health?.Status === 'healthy' || healthyRun === run,
@@ -204,9 +206,20 @@ export class EngineInspector {
       ...(isIsolated ? { hasIsolatedHostNetwork: true } : {}),
       ...(task === undefined ? {} : { task }),
       ...(siblings.length === 0 ? {} : { siblings }),
+      ...(bridgeSubnets === undefined ? {} : { bridgeSubnets }),
       ...(imageTags === undefined ? {} : { imageTags }),
       ...(note === undefined ? {} : { note }),
     };
+  }
+
+  async #bridgeSubnets(): Promise<readonly string[] | undefined> {
+    const networks = await this.#unlessRejected(
+      this.#request('network list', async (signal) => this.#engine.listNetworks?.(signal)),
+    );
+    return networks
+      ?.flatMap(({ Driver, IPAM }) => (Driver === 'bridge' ? (IPAM?.Config ?? []) : []))
+      .flatMap(({ Subnet }) => Subnet ?? [])
+      .sort();
   }
 
   async #imageTags(image: string): Promise<readonly string[] | undefined> {
@@ -238,6 +251,12 @@ async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
     if (error instanceof EngineError && !error.isOutage) return undefined;
     throw error;
   }
+}
+
+function needsBridgeSubnets(inspect: ContainerInspect): boolean {
+  if (portOriginOf(labelsOf(inspect)[composeLabels.configFiles]) === undefined) return false;
+  const bindings = Object.values(inspect.NetworkSettings?.Ports ?? {}).flatMap((each) => each ?? []);
+  return bindings.some(({ HostIp }) => HostIp && !isUnspecified(HostIp) && !isLoopback(HostIp));
 }
 
 function isRootless(info: EngineInfo | undefined): boolean {

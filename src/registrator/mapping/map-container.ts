@@ -27,6 +27,7 @@ import {
 } from './container-filter.ts';
 import { readClusterPortLabel } from './ports/cluster-port-label.ts';
 import type { PortSettings } from './ports/declared-port.ts';
+import { withRealBindings } from './ports/derived-ports.ts';
 import { parsePortList, parsePorts, formatPorts, portMatcher } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { LabelTags } from './label-tags.ts';
@@ -105,7 +106,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   }
   const labelTags = new LabelTags(inspect, settings.tagsFromLabels, notes);
   const bridge = bridgeEndpointOf(facts, settings.engine);
-  const clusterLabel = readClusterPortLabel(variables, notes);
+  const listed = readClusterPortLabel(variables, notes);
+  const clusterLabel = listed && withRealBindings(listed, facts, variables, settings.hostAddress().ipv4);
   const portSettings: PortSettings = {
     declared: general.nonEmpty('port'),
     clusterLabel,

@@ -7,7 +7,7 @@ import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText, outermost } from '../ipv4.ts';
 import { PrivateCalls, type PrivateCallsOptions } from '../private/private-calls.ts';
 import { tagsOf } from '../private/tags.ts';
-import { interfaceElement, markElements, memberElements, portElements } from '../table/elements.ts';
+import { interfaceElement, isOpenToAll, markElements, memberElements, portElements } from '../table/elements.ts';
 import { readInterfaces, readMarking } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import { endpointText } from '../table/routes.ts';
@@ -248,8 +248,7 @@ export class HostRules {
     const previous = this.part;
     const part = (this.part = hostPartOf(snapshot, preparation, previous));
     this.#byEndpoint = new Map([...part.paths.values()].map(({ port }) => [endpointText(port), port]));
-    if (snapshot.ports.some(({ publishedOn }) => publishedOn === undefined))
-      this.#firstMembers ??= this.#followMembers();
+    if (!snapshot.ports.every(isOpenToAll)) this.#firstMembers ??= this.#followMembers();
     this.#writeChanges(previous, part);
     this.privateCalls.writeGrants();
     const realNetworks = outermost(part.realNetworks.map(({ destination }) => destination));
@@ -267,7 +266,13 @@ export class HostRules {
       return old?.port !== path?.port || old?.kind !== path?.kind;
     });
     onChange(changed);
-    for (const id of changed) this.#writePort(id, after.paths.get(id));
+    for (const id of changed) {
+      const path = after.paths.get(id);
+      // An earlier version has left this port open to all. The members' calls would fail until the table knows them.
+      if (path?.port.isRestricted === true && before.paths.has(id) && this.#members.length === 0)
+        void this.#firstMembers?.then(() => this.#writePort(id, this.part.paths.get(id)));
+      else this.#writePort(id, path);
+    }
     for (const name of new Set([...after.bridges, ...before.bridges]))
       kernel.set(bridgeOwner(name), () => (after.bridges.includes(name) ? [interfaceElement(name)] : []));
   }

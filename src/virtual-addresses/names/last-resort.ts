@@ -6,7 +6,7 @@ import type { VirtualName } from '../../dns/index.ts';
 import type { SocketAddress } from '../../interfaces/index.ts';
 import { readServiceMeta } from '../../lib/index.ts';
 import { type CheckServiceNode, serfHealthCheckId } from '../../model/index.ts';
-import { hasReusableHostPort, looksReusable } from '../../registrator/index.ts';
+import { hasReusableHostPort } from '../../registrator/index.ts';
 import { endpointText } from '../table/routes.ts';
 import type { Candidate, HostFacts } from './targets.ts';
 
@@ -64,10 +64,7 @@ export const hasFailedNode = ({ Checks }: CheckServiceNode): boolean =>
 
 /** Returns whether neither Docker nor a scheduler is expected to give the target's port or address to another container. */
 function hasStablePort({ Node, Service }: CheckServiceNode, target: SocketAddress): boolean {
-  const { container, containerPort, clusterPort } = readServiceMeta(Service.Meta);
-  if (container === undefined) return true;
-  if (clusterPort !== undefined) return target.port === clusterPort;
-  // A scheduler such as Nomad chooses a port itself, and Docker then reports it as fixed.
-  if (looksReusable(target.port, containerPort)) return false;
-  return !hasReusableHostPort({ meta: Service.Meta ?? {}, port: Service.Port }) && target.address === Node.Address;
+  const { container, clusterPort } = readServiceMeta(Service.Meta);
+  const isOnHost = container === undefined || clusterPort !== undefined || target.address === Node.Address;
+  return isOnHost && !hasReusableHostPort({ meta: Service.Meta ?? {}, port: target.port });
 }

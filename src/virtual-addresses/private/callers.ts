@@ -11,6 +11,8 @@ import { type BridgePortSearchOptions, findBridgePorts, lookupsMax } from '../ho
 
 /** The pause after a failed search for the containers, in ms. The engine may be starting. */
 const surveyRetryMs = 5000;
+/** The shortest time between two searches that a container's queries cause, in ms. Each one starts a program. */
+const searchAgainMs = 5000;
 
 /** One interface of a container with several networks. */
 export interface Caller {
@@ -34,6 +36,7 @@ interface Endpoint {
   readonly container: HostContainer;
   bridgePort?: string | undefined;
   lookups: number;
+  searchedAgainAtMs?: number;
 }
 
 export class Callers {
@@ -42,7 +45,9 @@ export class Callers {
   readonly #options: CallersOptions;
   readonly #onSurvey: () => void;
   #endpoints = new Map<string, Endpoint>();
-  /** The callers of an earlier process. They count until the engine has listed its containers. */
+  /** The endpoints whose bridge port was not found, by address. */
+  #unidentified: ReadonlyMap<string, Endpoint> = new Map();
+  /** The callers of an earlier process. They count until this one has found their containers. */
   #restored: { readonly callers: readonly Caller[]; readonly generation: number } | undefined;
   /** Containers that started before the agent may make no query and cause no event, so all are listed once. */
   #survey: 'done' | 'running' | { readonly dueAtMs: number } = { dueAtMs: -Infinity };
@@ -71,14 +76,45 @@ export class Callers {
     const missing = containers.flat().filter(({ bridgePort, lookups }) => !bridgePort && lookups < lookupsMax);
     try {
       await this.#find(missing);
-      if (isSurveyed) this.#restored = undefined;
+      if (isSurveyed)
+        this.#restored &&= { ...this.#restored, callers: this.#stillNeeded(this.#restored.callers, containers) };
     } finally {
+      this.#unidentified = new Map(
+        containers.flat().flatMap((each) => (each.bridgePort ? [] : [[each.address, each]])),
+      );
       const { callers = [], generation = 0 } = this.#restored ?? {};
       const restored = callers.filter(({ bridgePort }) => this.#exists(bridgePort, generation));
       const current = [...restored, ...containers.flatMap((endpoints) => this.#callersOf(endpoints))];
       const all = [...new Map(current.map((caller) => [caller.bridgePort, caller])).values()];
       if (!isDeepStrictEqual(all, this.all)) this.all = all;
     }
+  }
+
+  /** A query has shown the bridge where its container is. @returns whether the next update looks for that container again. */
+  searchAgain(address: string): boolean {
+    const endpoint = this.#unidentified.get(address);
+    const nowMs = this.#options.clock.monotonicMs();
+    if (endpoint === undefined || nowMs - (endpoint.searchedAgainAtMs ?? -Infinity) < searchAgainMs) return false;
+    endpoint.searchedAgainAtMs = nowMs;
+    endpoint.lookups = Math.min(endpoint.lookups, lookupsMax - 1);
+    return true;
+  }
+
+  /**
+   * A bridge forgets a quiet container, and a firewall may drop the datagram that would make it reply. Its saved entry then
+   * stays. It gains no network, because another container can choose the same hardware address.
+   */
+  #stillNeeded(saved: readonly Caller[], containers: readonly (readonly Endpoint[])[]): readonly Caller[] {
+    return saved.flatMap((caller) => {
+      const isMissing = (each: Endpoint): boolean =>
+        !each.bridgePort && each.hardwareAddress === caller.hardwareAddress;
+      const endpoints = containers.find((all) => all.some(isMissing));
+      if (endpoints === undefined) return [];
+      return {
+        ...caller,
+        networks: caller.networks.filter((name) => endpoints.some(({ network }) => network === name)),
+      };
+    });
   }
 
   #startSurvey(): void {

@@ -82,7 +82,8 @@ export class PrivateCalls {
     if (!this.isUsed || host.interfaces.has(client)) return undefined;
     const { generation } = host.refresh().interfaces;
     const known = this.#clients.get(client);
-    if (known?.generation === generation) return known.pending ?? this.#grantsApplied();
+    const isSearchDue = this.#callers.searchAgain(client);
+    if (known?.generation === generation && !isSearchDue) return known.pending ?? this.#grantsApplied();
     const identify = async (): Promise<void> => {
       const [container] = await Promise.all([host.containers.find(client), host.networks.refresh()]);
       if (container !== undefined && container.networks.size > 1) await this.#updateHost();

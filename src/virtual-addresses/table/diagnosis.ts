@@ -28,6 +28,17 @@ export async function acceptedParts(nft: Nft, layout: Layout): Promise<ReadonlyS
   return accepted;
 }
 
+export function remedyForMissing(parts: readonly Part[]): string {
+  const upgrade = 'upgrade the host and restart the agent.';
+  if (!parts.includes('private')) return `Calls by name work without these parts. To get them, ${upgrade}`;
+  const consequence =
+    'Calls to private ports fail between this host and others. Use ordinary ports (with x-portolan, write "ports: ordinary" there), or';
+  // The rules for containers need the same kernel options, so only the permission is missing if those are accepted.
+  return parts.includes('containers')
+    ? `${consequence} ${upgrade}`
+    : `${consequence} run Docker in a virtual machine or a privileged container. Newer kernels forbid changing packets in a user namespace, as in unprivileged LXC.`;
+}
+
 /** Returns the owners whose elements nft rejects, by bisection. */
 export async function rejectedOwners(
   nft: Nft,

@@ -7,7 +7,14 @@ import type { Clock, Logger, LoopbackProbe, ProblemReporter, Random } from '../.
 import { waitAtMost } from '../../lib/index.ts';
 import { reportLimit } from '../limits.ts';
 import { changeCommands, replaceCommands } from './commands.ts';
-import { acceptedParts, allParts, explainFailure, rejectedOwners, requireKernel } from './diagnosis.ts';
+import {
+  acceptedParts,
+  allParts,
+  explainFailure,
+  rejectedOwners,
+  remedyForMissing,
+  requireKernel,
+} from './diagnosis.ts';
 import type { Element, NumberOf } from './elements.ts';
 import { connectionsOf, type Inheritance, readInheritance } from './inheritance.ts';
 import type { Nft } from './nft.ts';
@@ -264,7 +271,7 @@ export class KernelTable {
       'kernel',
       missing.length > 0 && {
         cause: `This host's kernel or nft does not support ${missing.map((part) => optionalParts[part]).join('; ')}.`,
-        remedy: 'Calls by name work without these parts. To get them, upgrade the host and restart the agent.',
+        remedy: remedyForMissing(missing),
       },
     );
     for (const owner of await rejectedOwners(nft, this.#ruleset(), this.#content)) {

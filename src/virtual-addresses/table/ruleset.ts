@@ -142,7 +142,7 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   set name_owners { typeof ip daddr . ether saddr; }
   map cluster_ports { typeof tcp dport : meta priority; }
   set port_owners { typeof meta priority . ether saddr; }
-  # The cluster port of a published port is open to all. The others are for members and the configured networks.
+  # The cluster port of a published port is open to all, unless it is derived. The others are for members and the configured networks.
   set open_ports { typeof ip daddr . tcp dport; }
   set members { typeof ip saddr; }
   # The protocols whose packets get the mark for Docker's filter. It is empty wherever the label is enough.

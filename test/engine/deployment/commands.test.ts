@@ -1,7 +1,9 @@
 // Runs deploy/cluster.sh on two real hosts, for what depends on Compose's version, on Docker or on real connections.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { composeConfigDirs } from '../../helpers/engine/engine-programs.ts';
 import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
+import { pollCommand } from '../support/poll-command.ts';
+import { exampleAddress } from '../support/router.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
 const timeout = 600_000;
@@ -20,6 +22,14 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
   }, timeout);
 
   afterAll(() => cluster?.close(), timeout);
+
+  test('an ordinary start or restart of a client logs no error', async () => {
+    await cluster.hosts[1].docker('restart', 'portolan');
+    await pollCommand('the leader', () =>
+      cluster.hosts[1].sh('docker exec portolan portolan health -leader').catch(() => false as const),
+    );
+    expect((await cluster.hosts[1].sh('docker logs portolan 2>&1')).match(/.*\bERROR\b.*/g)).toBeNull();
+  });
 
   /** With a `container_name`, the second version is tried with `compose run`, which builds too. */
   async function expectBuildOnHost(version: string): Promise<void> {
@@ -92,6 +102,56 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     );
     expect(await cluster.containersOf('lost')).toEqual(before);
   });
+
+  test(
+    'a network that clears the mark is a warning, and an error for a dependency or with --strict',
+    { tags: 'release' },
+    async () => {
+      const db = { 'x-hosts': client, image: 'acme/app', expose: [4000] };
+      // Nothing listens on the worker's port.
+      const worker = { image: 'acme/app', command: 'sleep 1d' };
+      const fileWith = (settings: object): string =>
+        cluster.write({
+          name: 'marks',
+          'x-portolan': { hosts: server },
+          services: { db, worker: { ...worker, ...settings } },
+        });
+      expect((await run(`deploy --strict ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
+        `==> ${server}: private calls reach ${client}`,
+      ]);
+
+      const rule = 'type filter hook prerouting priority -300; tcp flags == syn tcp ackseq set 0;';
+      await cluster.hosts[1].sh(`nft 'table ip scrub { chain scrub { ${rule} }; }'`);
+      onTestFinished(async () => void (await cluster.hosts[1].sh('nft delete table ip scrub')));
+      const finding = `${server} cannot connect to the private ports of ${client}`;
+      expect(await run(`deploy ${fileWith({})}`)).toContain(`Warning: ${finding}`);
+      await expect(run(`deploy --strict ${fileWith({})}`)).rejects.toThrow(finding);
+      await expect(run(`deploy ${fileWith({ depends_on: ['db'] })}`)).rejects.toThrow(finding);
+    },
+  );
+
+  test(
+    'a service on macvlan resolves outside names, and calls other hosts with the advised line',
+    { tags: 'release' },
+    async () => {
+      const [host] = cluster.hosts;
+      await host.sh(
+        'docker network create -d macvlan --subnet 10.0.0.0/24 --gateway 10.0.0.1 --ip-range 10.0.0.128/28 -o parent=eth0 lan',
+      );
+      const deploy = (options: object, settings: object = {}): Promise<string> => {
+        const hub = { image: 'acme/app', networks: { default: options, lan: {} }, ...settings };
+        const services = { hub, db: { 'x-hosts': client, image: 'acme/app' } };
+        return run(
+          `deploy ${cluster.write({ name: 'smart', 'x-portolan': { hosts: server }, services, networks: { lan: { external: true } } })}`,
+        );
+      };
+      expect(await deploy({})).toContain('default: { gw_priority: 1 }');
+      expect(await host.docker('exec', 'smart-hub-1', 'nslookup', '-type=a', 'www.example.org')).toContain(
+        exampleAddress,
+      );
+      expect(await deploy({ gw_priority: 1 }, { depends_on: ['db'] })).toContain('hub connects to db:8000');
+    },
+  );
 
   test("doctor accepts a pasted message, and a password does not appear in Docker's events", async () => {
     const db = ['-l', 'SERVICE_NAME=db', '-l', 'SERVICE_CLUSTER_PORTS=8000', 'acme/app'];

@@ -70,7 +70,9 @@ export function plan(sample: Sample, planner = planDeployment) {
     copies,
     actions: rows.map((row) => row.slice(0, 3).join(' ')),
     steps: steps
-      .filter(([name]) => !['begin', 'advise', 'on_return', 'connect', 'limit_restarts'].includes(name))
+      .filter(
+        ([name]) => !['begin', 'advise', 'on_return', 'connect', 'limit_restarts', 'set_port_origin'].includes(name),
+      )
       .map((step) => step.join(' ')),
     allSteps: steps.map((step) => step.join(' ')),
     connections: steps.filter(([name]) => name === 'connect').map((step) => step.slice(1).join(' ')),

@@ -112,7 +112,50 @@ describe("the service's host", () => {
     expect(host.kernel.ruleset).toContain('ct status dnat ip daddr . tcp dport @private_targets goto admit');
     expect(/chain admit \{[^}]*\}/.exec(host.kernel.ruleset)![0]).not.toContain('return');
     expect(host.problems.current).toMatchObject([
-      { subject: 'kernel', cause: expect.stringContaining('private ports') },
+      {
+        subject: 'kernel',
+        cause: expect.stringContaining('private ports'),
+        remedy: expect.stringMatching(/ports: ordinary.*LXC/),
+      },
+    ]);
+    expect(host.virtual.hasPrivatePorts).toBe(false);
+  });
+});
+
+describe('the cluster port of a derived, published port', () => {
+  const Meta = containerMeta('web', 80, {
+    'portolan-cluster-port': '56001',
+    'portolan-cluster-access': 'members',
+    'portolan-derived': 'true',
+  });
+
+  test('is closed to other machines only once the table has the members', async () => {
+    const [service, port] = [
+      { Service: 'web', Port: 8080, Meta },
+      { serviceId: 'web', clusterPort: 56_001 },
+    ];
+    await host.single.call('Catalog.Register', {
+      Node: 'peer',
+      ID: '00000000-0000-4000-8000-000000000001',
+      Address: '10.0.0.1',
+    });
+    await host.setLocal([service], [port]);
+    const admitted: boolean[] = [];
+    host.kernel.onWrite = () =>
+      admitted.push([...host.kernel.keys('open_ports'), ...host.kernel.keys('members')].length > 0);
+    await host.setLocal([service], [{ ...port, isRestricted: true }]);
+    expect([host.kernel.keys('open_ports'), host.kernel.keys('cluster_ports'), new Set(admitted)]).toEqual([
+      [],
+      ['56001'],
+      new Set([true]),
+    ]);
+  });
+
+  test('is replaced by the published port for another datacenter', async () => {
+    await host.register('web', '10.0.0.1', { Port: 8080, Meta });
+    expect([await host.targets('web'), await host.targets('web', 1, { datacenter: 'dc2' })]).toEqual([
+      ['10.0.0.1:56001'],
+      ['10.0.0.1:8080'],
     ]);
   });
 });
@@ -157,6 +200,30 @@ describe("a caller's host", () => {
     await host.clock.advance(1000);
     await prepared;
     expect(host.virtual.prepareFor(client)).toBeUndefined();
+  });
+
+  test('keeps the grant of a quiet container that the bridge has forgotten, across restarts', async () => {
+    host.kernel.fdb = {};
+    for (let restarts = 0; restarts < 2; restarts++) {
+      await host.restart();
+      await host.clock.advance(30_000);
+      expect(permitted()).toEqual(['br-back', 'veth2edge']);
+    }
+  });
+
+  test('looks for an unidentified container again when it makes a query', async () => {
+    const client = startContainer(4, 'edge', 'back');
+    const learned = host.kernel.fdb;
+    const query = async (): Promise<string[]> => {
+      await host.clock.advance(200);
+      void host.virtual.prepareFor(client);
+      await host.clock.advance(30_000);
+      return permitted();
+    };
+    host.kernel.fdb = {};
+    expect(await query()).not.toContain('veth4edge');
+    host.kernel.fdb = learned;
+    expect(await query()).toContain('veth4edge');
   });
 
   test('ends the grant of a container that leaves the network, without an event', async () => {

@@ -10,10 +10,10 @@ import type { Attempt, Endpoint, ProbeSystem } from './system.ts';
 const portCount = probeSourcePorts.last - probeSourcePorts.first + 1;
 
 export const dialMarked = (system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> =>
-  dial({ ...system, connect: () => connectFromFreePort(system, endpoint) }, endpoint);
+  dial({ ...system, connect: () => connectMarked(system, endpoint) }, endpoint);
 
 /** The first port is random, because the kernel keeps the port of an earlier test in the state TIME_WAIT. */
-async function connectFromFreePort(system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> {
+export async function connectMarked(system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> {
   const start = randomInt(portCount);
   for (let tried = 1; ; tried++) {
     const attempt = await system.connect(endpoint, probeSourcePorts.first + ((start + tried) % portCount));

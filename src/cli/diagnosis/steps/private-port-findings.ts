@@ -120,7 +120,7 @@ export function markFinding(traced: TracedInstance, observed: string): Explanati
   return {
     code: 'marked_syn_refused',
     cause: `${observed} ${evidence} ${mark} ${node} refuses a SYN without a valid mark. A firewall between the hosts may alter the mark or reject the port, this host's agent may be version 0.4.0 or earlier, or the two agents may have different gossip keys.`,
-    remedy: `Upgrade this host's agent, compare the keys with "portolan keyring -list", and allow TCP port ${attempt!.port} from this host. If a firewall alters the mark, ${firewallRemedy}.`,
+    remedy: `Upgrade this host's agent, compare the keys with "portolan keyring -list", and allow TCP port ${attempt!.port} from this host. If a router translates this host's address, add the router's to cluster_ports.allowed_networks on ${node}. If a firewall alters the mark, ${firewallRemedy}.`,
   };
 }
 

@@ -35,6 +35,11 @@ export function bridgeEndpointOf(facts: ContainerFacts, engine: EngineIdentity):
   const endpoints = Object.entries(container.NetworkSettings?.Networks ?? {})
     .flatMap(([name, endpoint]) => (endpoint?.IPAddress ? [{ ...endpoint, name }] : []))
     .filter(({ name }) => name !== ingressNetwork && driverOf(name) !== 'overlay')
+    .map((endpoint) => ({
+      ...endpoint,
+      priority: endpoint.GwPriority ?? 0,
+      hasIpv6: Boolean(endpoint.GlobalIPv6Address),
+    }))
     .sort(byGatewayOrder);
   if (onlyInternalNetworks({ ...facts, inspect: container })) {
     // Podman and Docker's nftables backend block an internal network in a way that the agent cannot overrule.
@@ -74,10 +79,13 @@ function hasHostAddress(network: NetworkInspect | undefined): boolean {
   return network?.Driver === 'bridge' && !isIsolated;
 }
 
-type NamedEndpoint = EndpointSettings & { readonly name: string };
+interface Gateway {
+  readonly name: string;
+  readonly priority: number;
+  readonly hasIpv6: boolean;
+}
 
 /** Docker prefers the highest gateway priority, then a network with IPv6, and then the first name. */
-function byGatewayOrder(a: NamedEndpoint, b: NamedEndpoint): number {
-  const hasIpv6 = ({ GlobalIPv6Address }: NamedEndpoint): number => (GlobalIPv6Address ? 1 : 0);
-  return (b.GwPriority ?? 0) - (a.GwPriority ?? 0) || hasIpv6(b) - hasIpv6(a) || (a.name < b.name ? -1 : 1);
+export function byGatewayOrder(a: Gateway, b: Gateway): number {
+  return b.priority - a.priority || Number(b.hasIpv6) - Number(a.hasIpv6) || (a.name < b.name ? -1 : 1);
 }

@@ -14,18 +14,22 @@ export function callMeta(
   draft: ServiceDraft,
   translation: Translation | undefined,
 ): Record<string, string> {
-  const { facts, settings } = context;
+  const { facts, settings, clusterLabel } = context;
   const { baseName, shortName, applied } = draft;
   const pairs = [
     [callMetaKeys.clusterPort, translation?.clusterPort?.toString()],
     [callMetaKeys.privateTo, translation?.privateTo && (translation.privateTo.join(',') || hostNetwork)],
-    [callMetaKeys.access, translation?.isPublished === false ? settings.clusterPortAccess : undefined],
+    [
+      callMetaKeys.access,
+      translation?.isPublished === false || translation?.isRestricted ? settings.clusterPortAccess : undefined,
+    ],
     [callMetaKeys.hostPort, translation?.clusterPort === undefined ? hostPortKind(context, draft) : undefined],
     [callMetaKeys.address, isDynamicAddress(facts, draft.located.address) ? 'dynamic' : undefined],
     [callMetaKeys.baseName, baseName],
     [callMetaKeys.sharedName, applied.flag('shared_name')?.value === true ? 'true' : undefined],
     [callMetaKeys.project, labelsOf(facts.inspect)[composeLabels.project]],
     [callMetaKeys.shortName, shortName],
+    [callMetaKeys.derived, clusterLabel?.derived && 'true'],
     [callMetaKeys.separateVolumes, applied.flag('separate_volumes')?.value === true ? 'true' : undefined],
     [callMetaKeys.volumes, volumesDigest(facts.inspect)],
   ] as const;

@@ -10,6 +10,11 @@ export interface ClusterPortLabel extends Pick<Variable, 'source'> {
   readonly ports: readonly ContainerPort[];
   /** Returns whether a port is listed with the suffix `/private`. That entry wins if there is also one without it. */
   readonly isPrivate: (port: ContainerPort) => boolean;
+  /** It is set if the user has not written the label (derived-ports.ts). */
+  readonly derived?: {
+    /** Returns whether no other machine can reach a port's bindings. */
+    readonly staysOnHost: (port: ContainerPort) => boolean;
+  };
 }
 
 /** Version 0.4.0 takes the suffix for an unknown protocol, and so opens no port. */

@@ -26,14 +26,15 @@ export function isReusableHostPort(
 }
 
 /**
- * Returns the decision of {@link isReusableHostPort} for a registered service, on any host. The metadata states it only
- * where the port's number suggests the opposite. Releases before 0.4.0 never state it.
+ * Returns whether a registered service's host port may belong to another container while its agent cannot tell.
+ * A scheduler such as Nomad chooses a port itself, and Docker then reports it as fixed, so its number counts too.
+ * @param port The registered port, or the cluster port if the calls go there.
  */
 export function hasReusableHostPort({ meta, port }: Pick<RegisteredService, 'meta' | 'port'>): boolean {
-  const { container, containerPort, clusterPort, hostPort } = readServiceMeta(meta);
+  const { container, containerPort, clusterPort, hostPort = 'fixed' } = readServiceMeta(meta);
   if (container === undefined) return false;
-  if (hostPort !== undefined) return hostPort !== 'fixed';
-  return clusterPort === undefined ? looksReusable(port, containerPort) : port !== clusterPort;
+  if (clusterPort !== undefined) return port !== clusterPort;
+  return hostPort !== 'fixed' || looksReusable(port, containerPort);
 }
 
 /** Returns the value of `callMetaKeys.hostPort` for a published port without a cluster port, if it needs one. */
@@ -44,7 +45,7 @@ export function hostPortMeta(context: ContainerContext, port: ContainerPort, hos
 }
 
 /** Returns whether the port's number suggests that a program has chosen it. */
-export function looksReusable(hostPort: number, containerPort: number): boolean {
+function looksReusable(hostPort: number, containerPort: number): boolean {
   return hostPort >= dynamicPortMin && hostPort !== containerPort;
 }
 

@@ -129,7 +129,7 @@ export function* findCandidatesSliced(
     const isOpen = isPrivate
       ? isOpenToOthers(reported)
       : bindings.some(({ ipv4 }) => ipv4 !== undefined && !isLoopbackHost(ipv4.address));
-    if (isClusterPort(port) && !isOpen) {
+    if (isClusterPort(port) && (!isOpen || clusterLabel?.derived?.staysOnHost(port) === true)) {
       if ('address' in bridge || (isPrivate && bridge.forPrivatePorts !== undefined)) return { kind: 'cluster' };
       const reason = `it cannot have a cluster port, because ${bridge.reason}`;
       if (bindings.length === 0) return { kind: 'unpublished', reason, hint: bridge.hint, set: [], meant: false };

@@ -8,6 +8,7 @@ const omittedKeys = new Set<string>([
   callMetaKeys.project,
   callMetaKeys.baseName,
   callMetaKeys.shortName,
+  callMetaKeys.derived,
   callMetaKeys.clusterPort,
   callMetaKeys.privateTo,
   callMetaKeys.volumes,

@@ -15,7 +15,16 @@ test.each([
   { rights: ['service:read db', 'service:read web', 'node:read a', 'node:read b'], visible: addresses },
 ])('a token with $rights sees only the services and nodes that it may read', async ({ rights, visible }) => {
   const may = (permission: string, name: string) => rights.includes(`${permission} ${name}`);
-  const acl = { enabled: true, defaultToken: () => '', resolve: async () => ({ may }) } as unknown as AgentAcl;
-  const { get } = await start({}, {}, { virtualAddresses: { status: async () => addresses as never }, acl });
+  const acl = {
+    enabled: true,
+    hasPrivatePorts: true,
+    defaultToken: () => '',
+    resolve: async () => ({ may }),
+  } as unknown as AgentAcl;
+  const { get } = await start(
+    {},
+    {},
+    { virtualAddresses: { hasPrivatePorts: true, status: async () => addresses as never }, acl },
+  );
   expect(JSON.parse((await get('/v1/agent/virtual-addresses')).body)).toEqual({ enabled: true, addresses: visible });
 });

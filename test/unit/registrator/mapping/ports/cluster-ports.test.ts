@@ -50,7 +50,9 @@ describe('published ports', () => {
     });
     expect(assigned!.port).toBe(Number(spec.publish![80]![0]));
     expect(assigned!.meta['portolan-cluster-port']).toBe(isReusable ? '56080' : undefined);
-    expect([hasReusableHostPort(assigned!), hasReusableHostPort(unassigned!)]).toEqual([isReusable, isReusable]);
+    // A scheduler may have chosen a high port, although Docker reports it as fixed.
+    const isDistrusted = isReusable || assigned!.port === 40_000;
+    expect([hasReusableHostPort(assigned!), hasReusableHostPort(unassigned!)]).toEqual([isDistrusted, isDistrusted]);
   });
 
   test.each<[string, ...Parameters<typeof mapped>]>([

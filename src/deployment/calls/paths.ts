@@ -1,0 +1,36 @@
+/** Lists the pairs of hosts between which calls are possible, whatever the Compose file mentions. */
+import { groupBy } from '../../views/index.ts';
+import type { Host } from '../input/hosts.ts';
+import { instancesOf, type Placement, type Site, type Situation } from '../placement.ts';
+import type { Ground } from '../severity.ts';
+import type { Call } from './calls.ts';
+import { sharesNetwork } from './cluster-ports.ts';
+
+export interface Path {
+  readonly from: Host;
+  /** The services of one other host that share a network with a service on the first one. */
+  readonly to: readonly Site[];
+}
+
+export function pathsTo(
+  situation: Situation,
+  placements: readonly Placement[],
+  isCallee: (site: Site) => boolean,
+): readonly Path[] {
+  const sites = instancesOf(situation, placements).flat();
+  const callees = sites.filter(isCallee);
+  return [...groupBy(sites, ({ host }) => host.name).values()].flatMap((callers) => {
+    const from = callers[0]!.host;
+    const reachable = callees.filter(
+      ({ host, service }) =>
+        host !== from && callers.some((caller) => sharesNetwork(caller.service, service, situation.project.services)),
+    );
+    return [...groupBy(reachable, ({ host }) => host.name).values()].map((to) => ({ from, to }));
+  });
+}
+
+export function groundOfPath({ from, to }: Path, calls: readonly Call[]): Ground {
+  const usesPath = (call: Call): boolean =>
+    call.from.host === from && to.some(({ service }) => service === call.to[0]!.service);
+  return calls.some((call) => call.need === 'declared' && usesPath(call)) ? 'declared' : 'guess';
+}

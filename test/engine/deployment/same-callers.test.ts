@@ -1,0 +1,191 @@
+// Runs random applications with plain Compose on one host and with `deploy` on two, and compares who reaches which port.
+// The callers are the application's services, another project on each host, and a machine outside of the cluster.
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { runSeed, seedsOf } from '../../helpers/settings.ts';
+import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
+import type { Machine } from '../production/machine.ts';
+import { projectOf, type RandomService, randomServices, undeclaredPort } from './random-application.ts';
+import { skipReason, TwoHosts } from './two-hosts.ts';
+
+const timeout = 900_000;
+/** A denied call times out, and so can a permitted one on a busy machine. A success in any of these rounds counts. */
+const rounds = 2;
+const callAll =
+  'for target; do { echo "$target $(busybox timeout 5 busybox wget -Y off -qO- http://$target/ 2>/dev/null)"; } & done; wait';
+
+interface Caller {
+  readonly name: string;
+  /** The outside machine has no host, and only the application's containers have a service. */
+  readonly host?: 0 | 1;
+  readonly service?: RandomService;
+}
+
+/** A caller has got the response of a port, by its short name or in any way. */
+interface Access {
+  readonly caller: Caller;
+  readonly callee: RandomService;
+  readonly port: number;
+  readonly way: 'short name' | 'any way';
+}
+
+const isRemote = ({ caller, callee }: Access): boolean => caller.host !== undefined && caller.host !== callee.host;
+const textOf = ({ caller, callee, port, way }: Access): string =>
+  `${caller.name} reaches ${callee.name}:${port} by ${way}`;
+
+/** The permitted differences. Each key is in the table "What changes" of docs/guides/split-compose.md. */
+const lostAcrossHosts: Readonly<Record<string, (access: Access) => boolean>> = {
+  'Only declared TCP ports are': ({ port }) => port === undeclaredPort,
+  'A caller needs a network that is not `internal`': ({ caller }) => caller.service?.networks.join() === 'inner',
+  'That address leads to it only on its own host': ({ callee, way }) =>
+    callee.binding === 'bridge' && way === 'any way',
+};
+const gainedAcrossHosts = 'A port that is published to other machines is also reachable by name';
+
+test('the manual lists each permitted difference', () => {
+  const table = /## What changes[^]*?\n## /.exec(readFileSync('docs/guides/split-compose.md', 'utf8'))![0];
+  expect([...Object.keys(lostAcrossHosts), gainedAcrossHosts].filter((text) => !table.includes(text))).toEqual([]);
+});
+
+let cluster: TwoHosts;
+let plainHost: Machine;
+
+async function setUp(release: Release): Promise<void> {
+  cluster = await TwoHosts.create();
+  plainHost = cluster.addMachine('plain');
+  await cluster.setUp(release);
+  const filtered = randomServices(runSeed).find(({ binding }) => binding === 'filtered')!.hostPort;
+  for (const host of [...cluster.hosts, plainHost]) {
+    await host.sh(`iptables -I DOCKER-USER -i eth0 -p tcp -m conntrack --ctorigdstport ${filtered} --ctdir ORIGINAL -j DROP
+      docker network create other_default
+      docker run -d --name other --network other_default ${host === plainHost ? '' : '--dns 172.17.0.1'} \\
+        -l com.docker.compose.project=other busybox sleep 1d`);
+  }
+}
+
+/** Reads the ports from the kernel, so that it also finds those that no command shows. */
+async function portsOfAgent(host: Machine): Promise<readonly string[]> {
+  const maps = await host.sh('for map in cluster_ports private_cluster_ports; do nft list map ip portolan $map; done');
+  return maps.match(/\d{5}(?= : )/g) ?? [];
+}
+
+/** Lets each caller try every name and every port of the hosts. */
+async function observe(
+  project: string,
+  services: readonly RandomService[],
+  hosts: readonly [Machine, Machine],
+): Promise<Map<string, Access>> {
+  const addresses: string[] = [];
+  for (const host of new Set(hosts)) {
+    const published = (await host.docker('ps', '--format={{.Ports}}')).match(/\d+(?=->)/g) ?? [];
+    const opened = host === plainHost ? [] : await portsOfAgent(host);
+    addresses.push(...[...published, ...opened].map((port) => `${host.address}:${port}`));
+  }
+  const names = services.flatMap(({ name, ports, hostPort }) => [
+    ...[...ports, undeclaredPort].map((port) => `${name}:${port}`),
+    ...ports.map((port) => `${project}-${name}.virtual.consul:${port}`),
+    `172.17.0.1:${hostPort}`,
+  ]);
+  const callers: Caller[] = [
+    ...services.map((service) => ({ name: service.name, host: service.host, service })),
+    ...([0, 1] as const).map((host) => ({ name: `another project on host ${host}`, host })),
+    { name: 'an outside machine' },
+  ];
+  const call = ({ host, service }: Caller): Promise<string> =>
+    host === undefined
+      ? cluster.lan.sh(callAll, ...new Set(addresses))
+      : hosts[host].docker(
+          'exec',
+          service ? `${project}-${service.name}-1` : 'other',
+          'sh',
+          '-c',
+          callAll,
+          '-',
+          ...new Set([...addresses, ...names]),
+        );
+
+  const accesses: Access[] = [];
+  const record = async (caller: Caller): Promise<void> => {
+    for (const [, target, name, port] of (await call(caller)).matchAll(/^(\S+) (\S+):(\d+)$/gm)) {
+      const access = { caller, callee: services.find((each) => each.name === name)!, port: Number(port) };
+      accesses.push({ ...access, way: 'any way' });
+      if (target!.includes('.')) continue;
+      expect.soft(`${name}:${port}`, `the program that ${caller.name} has reached`).toBe(target);
+      accesses.push({ ...access, way: 'short name' });
+    }
+  };
+  for (let round = 0; round < rounds; round++) await Promise.all(callers.map(record));
+  return new Map(accesses.map((access) => [textOf(access), access]));
+}
+
+async function expectSameCallers(
+  seed: number,
+  deploy: (file: string, project: string) => Promise<unknown>,
+): Promise<void> {
+  const [project, services] = [`shop${seed}`, randomServices(seed)];
+  const file = cluster.write(
+    projectOf(
+      project,
+      services,
+      cluster.hosts.map(({ address }) => address),
+    ),
+  );
+  onTestFinished(async () => {
+    await Promise.all([...cluster.hosts, plainHost].map((host) => host.docker('compose', '-p', project, 'down')));
+  });
+  await plainHost.docker('compose', '-f', file, 'up', '-d');
+  await deploy(file, project);
+  const onOne = await observe(project, services, [plainHost, plainHost]);
+  const onTwo = await observe(project, services, cluster.hosts);
+  expect([...onOne.keys()]).toContain('an outside machine reaches same-port:8001 by any way');
+
+  const mayBeLost = (access: Access): boolean =>
+    isRemote(access) && Object.values(lostAcrossHosts).some((applies) => applies(access));
+  // The name admits no new caller, because the comparison of any way has no such exception.
+  const mayBeGained = ({ caller, callee, port, way }: Access): boolean =>
+    way === 'short name' &&
+    caller.service !== undefined &&
+    port === callee.ports[0] &&
+    ['same', 'filtered', 'dynamic'].includes(callee.binding);
+  const lost = [...onOne].filter(([text, access]) => !onTwo.has(text) && !mayBeLost(access));
+  const gained = [...onTwo].filter(([text, access]) => !onOne.has(text) && !mayBeGained(access));
+  expect({ lost: lost.map(([text]) => text), gained: gained.map(([text]) => text) }).toEqual({ lost: [], gained: [] });
+
+  for (const host of cluster.hosts) {
+    const table = await cluster.run(await releaseUnderTest(), `cli -host=${host.address} ps`);
+    expect(
+      (await portsOfAgent(host)).filter((port) => !table.includes(port)),
+      table,
+    ).toEqual([]);
+  }
+}
+
+describe.skipIf(skipReason !== undefined)('a deployed application', { timeout }, () => {
+  beforeAll(async () => setUp(await releaseUnderTest()), timeout);
+  afterAll(() => cluster?.close(), timeout);
+
+  const title = 'admits the same callers as on one host (seed %i)';
+  const compare = (seed: number) =>
+    expectSameCallers(seed, async (file) => cluster.run(await releaseUnderTest(), `deploy ${file}`));
+  const seeds = seedsOf({ quick: 3, soak: 40 });
+  test.each(seeds.slice(0, 1))(title, compare);
+  test.each(seeds.slice(1))(title, { tags: 'release' }, compare);
+});
+
+describe.skipIf(skipReason !== undefined)(
+  'an application that 0.5.0 has deployed',
+  { tags: 'release', timeout },
+  () => {
+    beforeAll(async () => setUp(await earlierRelease('0.5.0')), timeout);
+    afterAll(() => cluster?.close(), timeout);
+
+    test(`admits the same callers after an upgrade of the agents, with its old containers (seed ${runSeed})`, () =>
+      expectSameCallers(runSeed, async (file, project) => {
+        await cluster.run(await earlierRelease('0.5.0'), `deploy ${file}`);
+        const before = await cluster.containersOf(project);
+        await cluster.upgrade(await releaseUnderTest());
+        await cluster.run(await releaseUnderTest(), `deploy ${file}`);
+        expect(await cluster.containersOf(project)).toEqual(before);
+      }));
+  },
+);
