@@ -5,8 +5,8 @@
 
 # This is set if Compose gets the user's own files. Each line is a path.
 own_files=''
-# The lines that `docker compose config` printed for those files, and the service that it was given.
-planned_lines='' planned_service=''
+# The lines that `docker compose config` printed for those files, and the services that it was given.
+planned_lines='' planned_services=()
 # The Docker daemon on which the current command may build.
 build_host=''
 # The folder through which Compose reads the additions.
@@ -47,10 +47,10 @@ compose_with_own_files() (
 # Compose prints some lists in a random order.
 sorted_lines() { LC_ALL=C sed '/^$/d' | LC_ALL=C sort; }
 
-# Compares the copy with the user's files. Usage: choose_definition FILES JSON [SERVICE]
+# Compares the copy with the user's files. Usage: choose_definition FILES JSON [SERVICE...]
 choose_definition() {
   [ "$(compose_with_copy '' '' config --format json "${@:3}" 2>/dev/null || true)" != "$2" ] || return 0
-  own_files=$1 planned_service=${3:-}
+  own_files=$1 planned_services=("${@:3}")
   planned_lines=$(printf '%s\n' "$printed" | sorted_lines)
   echo 'services: {}' >"$scratch/no-additions.yaml"
   # The script extends its PATH, which the files may use.
@@ -61,8 +61,8 @@ choose_definition() {
 # Usage: require_planned_files ADDITIONS
 require_planned_files() {
   local build_host='' lines
-  lines=$(compose_with_own_files '' "${1:+$scratch/no-additions.yaml}" config ${planned_service:+"$planned_service"} 2>/dev/null |
-    sorted_lines) || true
+  lines=$(compose_with_own_files '' "${1:+$scratch/no-additions.yaml}" \
+    config ${planned_services[@]+"${planned_services[@]}"} 2>/dev/null | sorted_lines) || true
   [ "$lines" = "$planned_lines" ] || die 'the Compose files or their variables have changed since the plan was made. Run the command again.'
 }
 

@@ -172,8 +172,12 @@ resolve_input() {
   [ -n "$project_directory" ] || project_directory=$(dirname "${files%%$'\n'*}")
   [ -d "$project_directory" ] || project_directory=$(pwd)
 
-  # Naming the service activates its profile, but omits the services that wait for it.
-  if [ $# = 1 ] && compose config --services 2>/dev/null | grep -xF "$1" >/dev/null; then shift; fi
+  # Naming the service activates its profile, but omits the others, which may wait for it or build its image.
+  if [ $# = 1 ]; then
+    services=$(compose config --services 2>/dev/null) || true
+    # shellcheck disable=SC2086
+    if grep -qxF -e "$1" <<<"$services"; then shift; else set -- "$1" $services; fi
+  fi
   # The dot keeps the line breaks at the end of the last value.
   printed=$(compose config "$@" && echo .)
   printed=${printed%$'\n'.}

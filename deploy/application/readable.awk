@@ -36,6 +36,8 @@ function print_line(line, indent, value) {
 
 in_yaml {
   gsub("\342\200\250|\342\200\251", "\n")
+  # It does not indent a closing quote.
+  sub(/\n+'/, "'")
   count = split($0 "\n", lines, "\n")
   for (number = 1; number < count; number++) print_line(lines[number])
   next

@@ -15,6 +15,7 @@ import {
   checkUnknownHosts,
   warnOfEmptyRemoval,
 } from './checks/project-checks.ts';
+import { checkProxyRoutes } from './checks/proxy-checks.ts';
 import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.ts';
 import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
 import { additionsOf } from './derivation/additions.ts';
@@ -95,7 +96,10 @@ export function planDeployment(report: string, request: Request): Plan {
   checkSeparations(situation, placements);
   checkChangedNetworks(situation);
   warnOfChangedVolumes(situation);
-  for (const placement of placements) checkImages(situation, placement);
+  for (const placement of placements) {
+    checkImages(situation, placement);
+    checkProxyRoutes(situation, placement);
+  }
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
   const changes = [
@@ -137,7 +141,10 @@ export function planVerification(report: string, request: Request): Plan {
     );
   }
   const waits = actions.filter(({ effect }) => effect === 'wait').flatMap(({ steps }) => steps);
-  return { ...planOf(examination, [...waits, ...finalSteps(examination)]), warnings: [] };
+  // The plan has already printed all other warnings.
+  situation.warnings.length = 0;
+  for (const placement of placements) checkProxyRoutes(situation, placement);
+  return planOf(examination, [...waits, ...finalSteps(examination)]);
 }
 
 function finalSteps({ situation, placements, calls }: Examination): readonly Step[] {

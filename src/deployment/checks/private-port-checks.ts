@@ -8,7 +8,7 @@ import { publishedPortsOf } from '../derivation/declared-ports.ts';
 import { derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
-import { instancesOf, type Placement, type Site, type Situation, variablesAt } from '../placement.ts';
+import { instancesOf, type Placement, type Site, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
 
 /** A rollout does not inspect the images of the other services, which may expose a port. */
@@ -20,10 +20,7 @@ function hasPrivatePort(site: Site): boolean {
 
 export function checkPrivatePorts(situation: Situation, placements: readonly Placement[]): void {
   const instances = instancesOf(situation, placements);
-  for (const site of placements.flatMap(({ targets }) => targets)) {
-    checkPublished(situation, site);
-    checkProxyTags(situation, site);
-  }
+  for (const site of placements.flatMap(({ targets }) => targets)) checkPublished(situation, site);
   if (situation.project.isExcerpt || situation.phase === 'preparation') return;
   for (const { service, targets } of placements) {
     for (const [callee] of targets.length > 0 ? instances : [])
@@ -41,26 +38,6 @@ function checkPublished({ refusals }: Situation, site: Site): void {
   );
   refusals.push(
     `Port ${open.port} of ${site.service.name} is private, but "ports" opens it to other machines. Remove that entry, publish it only on 127.0.0.1, or make it an ordinary port:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
-  );
-}
-
-/** Traefik and Fabio dial the address in the catalog, which a private port refuses. */
-function checkProxyTags(situation: Situation, site: Site): void {
-  const { name, definition } = site.service;
-  const tags = variablesAt(site)
-    .flatMap(({ key, value }) => (key === 'tags' ? value : []))
-    .join();
-  const hasTag = /traefik\.enable=true|urlprefix-/i.test(tags);
-  // Traefik may also read such a label from Docker, and then dials the container itself.
-  const hasLabel = String(definition.labels?.['traefik.enable']) === 'true';
-  const ports = derivesPorts(site) && situation.phase !== 'preparation' ? clusterPortsOf(site) : [];
-  const named = /loadbalancer\.server\.port\W+(\d+)/i.exec(tags + JSON.stringify(definition.labels))?.[1];
-  const routed =
-    ports.find(({ port }) => port === Number(named)) ?? (needsPrivatePort(site, []) ? ports[0] : undefined);
-  if (!(hasTag || hasLabel) || routed?.isPrivate !== true) return;
-  const value = formatClusterPorts(ports.map((each) => (each === routed ? { ...each, isPrivate: false } : each)));
-  findingsOf(situation, hasTag ? 'guess' : 'hint').push(
-    `A proxy that reads the catalog, such as Traefik, cannot reach the private port ${routed.port} of ${name}. To open that port to the cluster, give ${name} this label:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
   );
 }
 

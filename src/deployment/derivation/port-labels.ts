@@ -20,7 +20,7 @@ type Variable = ReturnType<typeof variablesAt>[number];
 const portCheckKey = /^check_(?:\d+_)?(?:tcp|http|https|grpc)$/;
 const isPortCheck = ({ key, value }: Variable): boolean => portCheckKey.test(key) && isTrue(value);
 
-function appliesTo({ scope }: Variable, port: number): boolean {
+export function appliesTo({ scope }: Variable, port: number): boolean {
   if (scope.kind === 'range') return port >= scope.from && port <= scope.to;
   return scope.kind === 'all' || (scope.port === String(port) && scope.protocol !== 'udp');
 }

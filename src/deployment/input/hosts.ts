@@ -39,6 +39,7 @@ interface InspectedContainer {
 /** One row of `portolan ps -format=json`. */
 interface ServiceRow {
   readonly container: string | null;
+  readonly port: string;
   readonly service: string | null;
   readonly address: string | null;
   readonly privateTo?: readonly string[];
@@ -47,6 +48,8 @@ interface ServiceRow {
 }
 
 export interface PrivatePort {
+  /** The port in the container. */
+  readonly port: number;
   /** The registered name, and the registered address with its port. */
   readonly service: string;
   readonly address: string;
@@ -247,7 +250,7 @@ function containerOf(
     portOrigin: portOriginOf(inspected.configFiles ?? ''),
     privatePorts: rows
       .filter((row) => row.privateTo !== undefined && row.checks.every(({ status }) => status === 'passing'))
-      .map(({ service, address }) => ({ service: service!, address: address! })),
+      .map(({ port, service, address }) => ({ port: parseInt(port, 10), service: service!, address: address! })),
     mayBeWorker: inspected.worker === 'true',
     isDrained: drains.length > 0,
     isInMaintenance: maintenance.length > drains.length,

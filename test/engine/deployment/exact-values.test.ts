@@ -52,7 +52,7 @@ const prelude = `set -euo pipefail
   on() { docker "\${@:2}"; }
   source "$repository/deploy/application.sh"
   parse_arguments "$@"
-  resolve_input
+  resolve_input "\${operands[@]}"
   share_connections
   step_set_additions derived '{ "services": { "web": { "dns": ["172.17.0.1"] } } }' web
 `;
@@ -110,6 +110,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined).each(Obje
 
     test.each<[string, object, ...string[]]>([
       ['a text that begins with a line break', { command: ['\n  a\n  b', '\n  a\nb'] }],
+      ['line separators', { command: ['a\u2028', 'a\nb\u2028', '\u2028a'] }],
       ['only the file that -f names', { labels: { price$: 'low' } }, '-f', 'compose.yaml'],
       ['unlimited swap and no core dumps', { memswap_limit: -1, ulimits: { core: 0 } }],
       ['a dollar sign in a key, and the PATH', { labels: { price$: '${PATH}' } }],
@@ -121,6 +122,14 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined).each(Obje
     test('gets an SSH key for the build, which it cannot print as JSON', async () => {
       const run = projectWith({ build: { context: '.', ssh: ['git=./key'] } });
       expect(await run(`${prelude} compose_on plain config`)).toBe(await run('docker compose config'));
+    });
+
+    test('keeps the active services for the rollout of an inactive one, because they may build its image', async () => {
+      const report = await projectWith({ labels: { price$: 'low' } })(
+        `${prelude} compose_on plain config --quiet; print_report`,
+        'tool',
+      );
+      expect([...readProject(new Report(report)).services.keys()]).toEqual(['tool', 'web']);
     });
 
     test('an edit after the plan has no effect on a copy, and otherwise stops the deployment', async () => {

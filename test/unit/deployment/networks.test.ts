@@ -76,7 +76,7 @@ test("a private port with Traefik's tag gets the label that opens it", () => {
     refusal: '',
     warning: expect.stringContaining('SERVICE_CLUSTER_PORTS: "5000/private,8000"'),
   });
-  expect(planDerived({ ...sample({}), strict: true }).refusal).toContain('Traefik');
+  expect(planDerived({ ...sample({}), strict: true }).refusal).toContain('Remove "loadbalancer.server.port"');
   expect(planDerived(sample({ SERVICE_CLUSTER_PORTS: '5000/private,8000' })).warning).toBe('');
 });
 
@@ -88,4 +88,23 @@ test.each([
   const running = { a: [{ ...web, configFiles: `-,/tmp/portolan.aB3xYz/${folder}a.json` }] };
   const { allSteps } = planDerived({ services: { web: { labels: { SERVICE_CLUSTER_PORTS: '80' } } }, running });
   expect(allSteps.filter((step) => step.startsWith('set_port_origin'))).toEqual(steps);
+});
+
+test("Traefik's tag is also noticed for one port, and for a port that its real binding has made private", () => {
+  const ports = [{ target: 81, published: '8081' }];
+  const scoped = { web: { ports, expose: ['80', '9000'], labels: { SERVICE_80_TAGS: 'traefik.enable=true' } } };
+  expect(planDerived({ services: scoped }).warning).toContain('SERVICE_CLUSTER_PORTS: "80,9000/private"');
+
+  const services = { web: { ports, labels: { SERVICE_TAGS: 'traefik.enable=true' } } };
+  const row = {
+    container: web.name,
+    port: '81',
+    service: 'shop-web',
+    address: '10.0.0.11:56000',
+    privateTo: [],
+    checks: [],
+  };
+  expect(planDerived({ services }).warning).toBe('');
+  const deployed = derived({ services, running: { a: [web] }, sections: { 'services a': JSON.stringify([row]) } });
+  expect(verify(deployed).warning).toContain('SERVICE_CLUSTER_PORTS: "81"');
 });

@@ -96,7 +96,7 @@ function projectFinding(trace: CallTrace): Explanation | undefined {
 }
 
 export const shortNameRemedy =
-  'Give that Compose service the label SERVICE_CLUSTER_PORTS with its port, and no label that sets its name. SERVICE_ALIAS adds further names.';
+  'Give that Compose service the label SERVICE_CLUSTER_PORTS with its port (with x-portolan, list the port in "expose" instead), and no label that sets its name. SERVICE_ALIAS adds further names.';
 
 function tagFinding(trace: CallTrace): Explanation | undefined {
   const { service, tag } = trace.called;

@@ -12,7 +12,7 @@ export interface ClusterPortLabel extends Pick<Variable, 'source'> {
   readonly isPrivate: (port: ContainerPort) => boolean;
   /** It is set if the user has not written the label (derived-ports.ts). */
   readonly derived?: {
-    /** Returns whether no other machine can reach a port's bindings. */
+    /** Returns whether no other machine can reach a port's bindings with IPv4. */
     readonly staysOnHost: (port: ContainerPort) => boolean;
   };
 }

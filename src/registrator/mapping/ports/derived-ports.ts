@@ -2,6 +2,7 @@
  * Corrects a `SERVICE_CLUSTER_PORTS` that deploy/cluster.sh has derived. The script knows only the Compose file, whereas
  * the container's real bindings decide who could reach a port on one host.
  */
+import { isIPv6 } from 'node:net';
 import type { ContainerInspect, PortBinding } from '../../../interfaces/index.ts';
 import { inNetwork } from '../../../lib/index.ts';
 import { composeLabels, type ContainerFacts, labelsOf } from '../../engine/container-facts.ts';
@@ -38,8 +39,11 @@ export function withRealBindings(
   const stated = portOriginOf(labelsOf(inspect)[composeLabels.configFiles]);
   const origin = stated === 'unstated' ? inferOrigin(label, inspect, variables) : stated;
   if (origin === undefined || origin === 'own') return label;
+  // Calls by name use only IPv4.
   const isLocalBinding = ({ HostIp = '' }: PortBinding): boolean =>
-    isLoopbackHost(HostIp) || (HostIp !== hostAddress && bridgeSubnets.some((subnet) => inNetwork(HostIp, subnet)));
+    isIPv6(HostIp) ||
+    isLoopbackHost(HostIp) ||
+    (HostIp !== hostAddress && bridgeSubnets.some((subnet) => inNetwork(HostIp, subnet)));
   const isLocal = ({ text }: ContainerPort): boolean =>
     (inspect.NetworkSettings?.Ports?.[text] ?? []).every(isLocalBinding);
   // The script omits a port that the file publishes on another number, because it expects other hosts to use that one.

@@ -17,7 +17,6 @@ test.each([
   const may = (permission: string, name: string) => rights.includes(`${permission} ${name}`);
   const acl = {
     enabled: true,
-    hasPrivatePorts: true,
     defaultToken: () => '',
     resolve: async () => ({ may }),
   } as unknown as AgentAcl;
@@ -26,5 +25,9 @@ test.each([
     {},
     { virtualAddresses: { hasPrivatePorts: true, status: async () => addresses as never }, acl },
   );
-  expect(JSON.parse((await get('/v1/agent/virtual-addresses')).body)).toEqual({ enabled: true, addresses: visible });
+  expect(JSON.parse((await get('/v1/agent/virtual-addresses')).body)).toEqual({
+    enabled: true,
+    hasPrivatePorts: true,
+    addresses: visible,
+  });
 });

@@ -43,6 +43,7 @@ test.each<[keyof typeof files, string, string, ContainerSpec]>([
   ['private', '80', 'private', onLoopbackByDefault],
   ['private', '443/private', 'private', onLoopbackByDefault],
   ['private', '80', 'private', published('172.17.0.1:80')],
+  ['private', '443/private', 'private', published('[::]:8080')],
   ['private', '80', 'all', published('80')],
   ['ordinary', '80', 'members', published('8080')],
   ['ordinary', '80', 'members', published('172.17.0.1:80')],
