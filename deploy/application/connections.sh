@@ -40,14 +40,20 @@ step_require() {
   for target in "${@:3}"; do echo "$1 $target $2"; done >>"$scratch/required"
 }
 
-# Requires the connections that a service can make before the change. Usage: step_observe HOST SERVICE AGENT_IMAGE TARGET...
-step_observe() {
+# Prints the targets to which a service can connect now. Usage: working_targets HOST SERVICE AGENT_IMAGE TARGET...
+working_targets() {
   local container output target
-  stop_if_interrupted
-  container=$(calling_container "$1" "$2") && [ -n "$container" ] || return 0
+  [ $# -gt 3 ] && container=$(calling_container "$1" "$2") && [ -n "$container" ] || return 0
   output=$(run_helper "$1" --network "container:$container" "$3" -- portolan deployment-probe "${@:4}" 2>/dev/null) || true
   [[ $output == *connected || $output == 'failed '* ]] || return 0
-  for target in "${@:4}"; do [[ $output == *"failed $target "* ]] || step_require "$2" regression "$target"; done
+  for target in "${@:4}"; do [[ $output == *"failed $target "* ]] || echo "$target"; done
+}
+
+# Requires the connections that a service can make before the change. Usage: step_observe HOST SERVICE AGENT_IMAGE TARGET...
+step_observe() {
+  stop_if_interrupted
+  # shellcheck disable=SC2046
+  step_require "$2" regression $(working_targets "$@")
 }
 
 # Usage: failure_of SERVICE TARGET
@@ -147,11 +153,12 @@ step_check_ports() {
 probe_private() { agent "$1" deploy deployment-probe -private "-timeout=$2s" "${@:3}" 2>&1 || true; }
 
 # Tests whether the network and the kernels carry private calls from a host to others.
-# Usage: step_check_paths HOST error|warning [OTHER_HOST TARGET]...
+# Usage: step_check_paths HOST error|warning [OTHER_HOST TARGET 'SERVICE AGENT_IMAGE NAMED_TARGET...']...
+# shellcheck disable=SC2086
 step_check_paths() {
   local from=$1 failure=$2 index all=() output reason text is_broken=''
   shift 2
-  for ((index = 2; index <= $#; index += 2)); do all+=("${!index}"); done
+  for ((index = 2; index <= $#; index += 3)); do all+=("${!index}"); done
   output=$(probe_private "$from" 0 "${all[@]}")
   if [[ $output != connected && $output != 'failed '* ]]; then
     [[ $output != *-private* ]] || output="its agent is too old. Run 'cluster.sh upgrade'."
@@ -162,8 +169,9 @@ step_check_paths() {
     reason=connected
     # A port that refuses its own host has no program, and shows nothing about the path.
     if [[ $output == *"failed $2 "* ]]; then
-      [ "$(probe_private "$1" 0 "$2")" = connected ] || { shift 2 && continue; }
-      reason=$(probe_private "$from" "$probe_s" "$2")
+      [ "$(probe_private "$1" 0 "$2")" = connected ] || { shift 3 && continue; }
+      # The host's firewall may block its own programs, and let its containers pass.
+      [ -n "$(working_targets "$from" $3)" ] || reason=$(probe_private "$from" "$probe_s" "$2")
     fi
     text="$from cannot connect to the private ports of $1, although a program listens there: ${reason#"failed $2 "}."
     text+=" A firewall may block the cluster ports, the network may alter the mark in the SYN, or a router may translate the address."
@@ -174,7 +182,7 @@ step_check_paths() {
       error:*) say "$text" && is_broken=1 ;;
       *) say "Warning: $text" ;;
     esac
-    shift 2
+    shift 3
   done
   [ -z "$is_broken" ] || die "the services on $from cannot call those on other hosts"
 }

@@ -8,6 +8,8 @@ import { sharesNetwork } from './cluster-ports.ts';
 
 export interface Path {
   readonly from: Host;
+  /** The services on that host. */
+  readonly callers: readonly Site[];
   /** The services of one other host that share a network with a service on the first one. */
   readonly to: readonly Site[];
 }
@@ -25,7 +27,7 @@ export function pathsTo(
       ({ host, service }) =>
         host !== from && callers.some((caller) => sharesNetwork(caller.service, service, situation.project.services)),
     );
-    return [...groupBy(reachable, ({ host }) => host.name).values()].map((to) => ({ from, to }));
+    return [...groupBy(reachable, ({ host }) => host.name).values()].map((to) => ({ from, callers, to }));
   });
 }
 

@@ -1,4 +1,4 @@
-/** Finds the derived private ports to which Traefik or Fabio would route. These dial the address in the catalog, which refuses them. */
+/** Finds the derived private ports to which Traefik or Fabio would route. Such a port refuses their direct connections. */
 import { calledPortsOf, clusterPortsOf } from '../calls/cluster-ports.ts';
 import { appliesTo, derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
 import { type Placement, type Site, type Situation, variablesAt } from '../placement.ts';

@@ -33,8 +33,8 @@ export function readBlock(file: object): BlockReading {
     : { block: undefined, ownBlockErrors: block.errors };
 }
 
-function parseBlock(block: NonNullable<unknown>): Block {
-  if (typeof block !== 'object' || Array.isArray(block))
+function parseBlock(block: unknown): Block {
+  if (typeof block !== 'object' || block === null || Array.isArray(block))
     return { hosts: undefined, hasPrivatePorts: true, errors: [`${blockKey} must be a mapping, as in:\n  ${example}`] };
   const { hosts, ports = 'private' } = block as Readonly<Record<string, unknown>>;
   const errors = Object.keys(block)

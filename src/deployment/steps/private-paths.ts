@@ -1,9 +1,10 @@
 /** Plans one connection to a private port for each pair of hosts, which shows whether their network carries private calls. */
 import { groupBy } from '../../views/index.ts';
 import type { Call } from '../calls/calls.ts';
+import { sharesNetwork } from '../calls/cluster-ports.ts';
 import { groundOfPath, type Path, pathsTo } from '../calls/paths.ts';
-import type { PrivatePort } from '../input/hosts.ts';
-import type { Placement, Site, Situation } from '../placement.ts';
+import { agentImageOf, type PrivatePort } from '../input/hosts.ts';
+import { isActive, type Placement, type Site, sitesOf, type Situation } from '../placement.ts';
 import { isError } from '../severity.ts';
 import type { Step } from './step.ts';
 
@@ -28,7 +29,7 @@ export function pathChecks(
     'check_paths',
     all[0]!.from.name,
     failureOf(all[0]!),
-    ...all.flatMap(({ to }) => [to[0]!.host.name, targetOf(to)]),
+    ...all.flatMap((path) => [path.to[0]!.host.name, targetOf(path.to), namedCallOf(situation, path)]),
   ]);
 }
 
@@ -40,4 +41,16 @@ function targetOf(sites: readonly Site[]): string {
     .slice(0, portsMax)
     .map(({ service, address }) => `${service}@${address}`)
     .join(',');
+}
+
+/** Returns a container's calls that can take only this path. One of them outweighs a failure of the host's own connection. */
+function namedCallOf(situation: Situation, { from, callers, to }: Path): string {
+  const single = to.filter(({ service }) => sitesOf(situation, service).filter(isActive).length === 1);
+  for (const { service } of callers.filter(isActive)) {
+    const targets = single
+      .filter((site) => sharesNetwork(service, site.service, situation.project.services))
+      .flatMap((site) => privatePortsOf(site).map(({ port }) => `${site.service.name}:${port}`));
+    if (targets.length > 0) return [service.name, agentImageOf(from), ...targets.slice(0, portsMax)].join(' ');
+  }
+  return '';
 }

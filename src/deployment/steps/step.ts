@@ -59,7 +59,7 @@ export type Step =
       failure: 'error' | 'warning',
       declared: string,
     ]
-  /** Connects to private ports. The last words alternate between another host and its target for `deployment-probe -private`. */
+  /** Connects to private ports. Each destination has three words: its host, its ports, and a container's calls to them. */
   | readonly ['check_paths', host: string, failure: 'error' | 'warning', ...destinations: Names]
   /** Tells the agent where the cluster ports of the next new containers come from. */
   | readonly ['set_port_origin', PortOrigin]

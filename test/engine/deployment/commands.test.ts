@@ -120,6 +120,14 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
         `==> ${server}: private calls reach ${client}`,
       ]);
 
+      // This rule blocks only the host's own programs.
+      const egress = `OUTPUT -p tcp -d ${client} --syn --dport 56000:60999 -j REJECT`;
+      await cluster.hosts[0].sh(`iptables -I ${egress}`);
+      const output = await run(`deploy --strict ${fileWith({})}`).finally(() =>
+        cluster.hosts[0].sh(`iptables -D ${egress}`),
+      );
+      expect(output).toContain('private calls reach');
+
       const rule = 'type filter hook prerouting priority -300; tcp flags == syn tcp ackseq set 0;';
       await cluster.hosts[1].sh(`nft 'table ip scrub { chain scrub { ${rule} }; }'`);
       onTestFinished(async () => void (await cluster.hosts[1].sh('nft delete table ip scrub')));

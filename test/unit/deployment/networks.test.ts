@@ -7,7 +7,14 @@ const db = { ...at('b'), expose: ['5432'] };
 const dependent = { depends_on: { db: {} } };
 
 describe('the path to a private port', () => {
-  const row = { container: 'shop-db-1', service: 'shop-db', address: '10.0.0.12:56000', privateTo: [], checks: [] };
+  const row = {
+    container: 'shop-db-1',
+    port: '5432',
+    service: 'shop-db',
+    address: '10.0.0.12:56000',
+    privateTo: [],
+    checks: [],
+  };
   const sample = (caller: object, strict = false): Sample => ({
     services: { web: caller, db },
     running: { a: [web], b: [{ name: 'shop-db-1' }] },
@@ -21,7 +28,7 @@ describe('the path to a private port', () => {
     [dependent, false, 'error'],
   ])('of the caller %j with strict=%s is tested, and a failure is of the kind %s', (caller, strict, failure) => {
     expect(verify(derived(sample(caller, strict))).steps).toEqual([
-      `check_paths a ${failure} b shop-db@10.0.0.12:56000`,
+      `check_paths a ${failure} b shop-db@10.0.0.12:56000 web portolan db:5432`,
     ]);
     const { refusal, warning } = planDerived({
       ...sample(caller, strict),
