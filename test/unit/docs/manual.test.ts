@@ -8,6 +8,7 @@ import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
+import { tiersIn } from '../../runner/tiers.ts';
 import { keyNames } from './tables.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
@@ -73,15 +74,21 @@ test.each(pages)('the commands in $name exist and have valid flags', ({ text }) 
   expect(lines.map(problemOf).filter(Boolean)).toEqual([]);
 });
 
-test.each(pages)('each command block in $name is marked as run by CI, or states why it is not run', ({ text }) => {
-  const all = blocksOf(text, 'sh').length + blocksOf(text, 'console').length;
-  expect(commandBlocks(text)).toHaveLength(all);
-  const isSettled = ({ mark, detail }: ReturnType<typeof commandBlocks>[number]): boolean => {
-    if (mark === 'run by') return existsSync(join(root, detail));
-    return ['run prints', 'run beside', 'run for', 'not run'].includes(mark) && detail !== '';
-  };
-  expect(commandBlocks(text).filter((block) => !isSettled(block))).toEqual([]);
-});
+test.each(pages)(
+  'each command block in $name names the test and the tier that run it, or states why it is not run',
+  ({ text }) => {
+    const all = blocksOf(text, 'sh').length + blocksOf(text, 'console').length;
+    expect(commandBlocks(text)).toHaveLength(all);
+    const isSettled = ({ mark, detail }: ReturnType<typeof commandBlocks>[number]): boolean => {
+      if (mark === 'run by') {
+        const [, file = '', suffix] = /^test\/(\S+?)(, before a release)?$/.exec(detail) ?? [];
+        return tiersIn(file).includes(suffix === undefined ? 'ci' : 'release');
+      }
+      return ['run prints', 'run beside', 'run for', 'not run'].includes(mark) && detail !== '';
+    };
+    expect(commandBlocks(text).filter((block) => !isSettled(block))).toEqual([]);
+  },
+);
 
 const flagNames = new Set([
   ...Object.keys(agentFlags),
