@@ -11,7 +11,7 @@ export default defineConfig({
   test: {
     isolate: false,
     include: ['test/**/*.test.ts'],
-    // These tags move a case to a later tier than that of its file (test/runner/tiers.ts).
+    // These tags move a case to a later tier than that of its file (test/helpers/tiers.ts).
     tags: [{ name: 'ci' }, { name: 'release' }],
     setupFiles: ['test/helpers/seed-properties.ts', 'test/helpers/byte-equality.ts'],
     env: {

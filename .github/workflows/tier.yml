@@ -1,4 +1,4 @@
-# Runs one tier of the tests, with a machine for each of its parts (test/runner/tiers.ts).
+# Runs one tier of the tests, with a machine for each of its parts (test/helpers/tiers.ts).
 name: Tier
 
 on:

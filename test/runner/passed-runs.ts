@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { parts } from './tiers.ts';
+import { parts } from '../helpers/tiers.ts';
 
 const requiredRuns = ['fast', 'check', ...['ci', 'release'].flatMap((tier) => parts.map((part) => `${tier}:${part}`))];
 

@@ -4,7 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { testFiles } from './files.ts';
 import type { CaseResult, TestEvent } from './reporter.ts';
 import { durationKey, type Step } from './steps.ts';
-import { commandOfTier, type Tier, tierOf, tiers, tiersAfter } from './tiers.ts';
+import { commandOfTier, type Tier, tierOf, tiers, tiersAfter } from '../helpers/tiers.ts';
 
 /** The interval of the progress line, in ms. */
 const progressIntervalMs = 60_000;

@@ -2,7 +2,7 @@
 import { writeSync } from 'node:fs';
 import { relative } from 'node:path';
 import type { Reporter, TestCase, TestModule, TestSuite } from 'vitest/node';
-import { type Tier, tierOf, tiersIn } from './tiers.ts';
+import { type Tier, tierOf, tiersIn } from '../helpers/tiers.ts';
 
 export interface CaseResult {
   readonly tier: Tier;

@@ -3,7 +3,7 @@ import { isInProcess, suiteOf, testFiles } from './files.ts';
 import { currentNode, installedNode, oldestMajor } from './runtimes.ts';
 import { soakFiles } from './soak-files.ts';
 import { checkSteps, manualStep, type Step, systemSteps, testSteps } from './steps.ts';
-import { type Part, partOf, parts, smokeFiles, type Tier, tiersIn } from './tiers.ts';
+import { type Part, partOf, parts, smokeFiles, type Tier, tiersIn } from '../helpers/tiers.ts';
 
 /** The fuzzers whose only size is the number of inputs. */
 const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];

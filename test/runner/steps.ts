@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
 import { isInProcess, suiteOf } from './files.ts';
 import { fastestNode, imageMajor, installedNode, type Runtime } from './runtimes.ts';
-import { tagFilter, type Tier, tierOf } from './tiers.ts';
+import { tagFilter, type Tier, tierOf } from '../helpers/tiers.ts';
 
 type Environment = Readonly<Record<string, string>>;
 

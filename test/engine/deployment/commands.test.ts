@@ -123,10 +123,9 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
       // This rule blocks only the host's own programs.
       const egress = `OUTPUT -p tcp -d ${client} --syn --dport 56000:60999 -j REJECT`;
       await cluster.hosts[0].sh(`iptables -I ${egress}`);
-      const output = await run(`deploy --strict ${fileWith({})}`).finally(() =>
-        cluster.hosts[0].sh(`iptables -D ${egress}`),
-      );
-      expect(output).toContain('private calls reach');
+      const output = await run(`deploy --strict ${fileWith({})}`).catch(String);
+      await cluster.hosts[0].sh(`iptables -D ${egress}`);
+      expect(output).toMatch(/private calls reach[^]*Everything is up to date/);
 
       const rule = 'type filter hook prerouting priority -300; tcp flags == syn tcp ackseq set 0;';
       await cluster.hosts[1].sh(`nft 'table ip scrub { chain scrub { ${rule} }; }'`);

@@ -8,7 +8,7 @@ import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
-import { tiersIn } from '../../runner/tiers.ts';
+import { tiersIn } from '../../helpers/tiers.ts';
 import { keyNames } from './tables.ts';
 
 const root = resolve(import.meta.dirname, '../../..');

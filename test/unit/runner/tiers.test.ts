@@ -6,13 +6,14 @@ import { dirname, join, resolve } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { testFiles } from '../../runner/files.ts';
 import { isStandardRun, missingRuns, recordFile, recordPassedRuns } from '../../runner/passed-runs.ts';
-import { allPrefixes, tierOf } from '../../runner/tiers.ts';
+import { allPrefixes, tierOf } from '../../helpers/tiers.ts';
 
 /** Creates a repository with the runner, the release script and some files. */
 function repositoryWith(files: Readonly<Record<string, string>> = {}) {
   const root = mkdtempSync(join(tmpdir(), 'portolan-tiers-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
-  for (const path of ['test/run.mjs', 'test/runner', '.ci']) cpSync(path, join(root, path), { recursive: true });
+  for (const path of ['test/run.mjs', 'test/runner', 'test/helpers/tiers.ts', '.ci'])
+    cpSync(path, join(root, path), { recursive: true });
   symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
   const defaults = {
     '.gitignore': '.cache\nnode_modules',

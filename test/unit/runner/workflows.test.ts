@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { parts } from '../../runner/tiers.ts';
+import { parts } from '../../helpers/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');
 
