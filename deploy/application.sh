@@ -1,11 +1,12 @@
 # shellcheck shell=bash disable=SC2154,SC2034
-# The commands `deploy`, `rollout`, `remove` and `config` of cluster.sh, which sources this file.
-# docs/reference/deployments.md describes them.
+# The commands of cluster.sh for applications. docs/reference/deployments.md describes them.
 #
 # The script reports the resolved Compose file and the state of the hosts to `portolan deployment-plan`, which makes all
 # decisions (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the
 # folder `application`. Afterwards, a new report and a new plan decide the exit code.
 
+# shellcheck source=deploy/application/options.sh
+source "$repository/deploy/application/options.sh"
 # shellcheck source=deploy/application/input.sh
 source "$repository/deploy/application/input.sh"
 # shellcheck source=deploy/application/compose.sh
@@ -16,6 +17,8 @@ source "$repository/deploy/application/hosts.sh"
 source "$repository/deploy/application/lock.sh"
 # shellcheck source=deploy/application/planner.sh
 source "$repository/deploy/application/planner.sh"
+# shellcheck source=deploy/application/guards.sh
+source "$repository/deploy/application/guards.sh"
 # shellcheck source=deploy/application/preparation.sh
 source "$repository/deploy/application/preparation.sh"
 # shellcheck source=deploy/application/files.sh
@@ -26,49 +29,15 @@ source "$repository/deploy/application/steps.sh"
 source "$repository/deploy/application/connections.sh"
 # shellcheck source=deploy/application/proxies.sh
 source "$repository/deploy/application/proxies.sh"
+# shellcheck source=deploy/application/inspection.sh
+source "$repository/deploy/application/inspection.sh"
+# shellcheck source=deploy/application/tasks.sh
+source "$repository/deploy/application/tasks.sh"
 
 # What a failure outside the steps means for the application.
 outcome='no container was changed'
-
-# Sets the options, and puts the other arguments into the array operands.
-parse_arguments() {
-  operands=() has_files='' named_project='' is_dry_run='' is_strict='' ignores_unlisted='' removes_orphans='' skipped_hosts=''
-  while [ $# -gt 0 ]; do
-    [[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
-    case $1 in
-      -f | --file | -p | --project-name | --profile | --env-file | --project-directory | --confirm-volumes | --skip-host)
-        [ $# -gt 1 ] || die "$1 needs a value"
-        parse_option "$1" "$2"
-        shift
-        ;;
-      --force-recreate) plan_options+=(-force-recreate) ;;
-      --strict) plan_options+=(-strict) is_strict=1 ;;
-      --remove-orphans) removes_orphans=1 ;;
-      --dry-run) is_dry_run=1 ;;
-      --ignore-unlisted) ignores_unlisted=1 ;;
-      -*) die "unknown option $1. See: cluster.sh --help" ;;
-      *) operands+=("$1") ;;
-    esac
-    shift
-  done
-}
-
-# Usage: parse_option OPTION VALUE
-parse_option() {
-  case $1 in
-    --confirm-volumes) plan_options+=("-confirm-volumes=$2") && return ;;
-    --skip-host) skipped_hosts+=" ${2//,/ }" && return ;;
-    -f | --file) has_files=1 && set -- -f "$2" ;;
-    --project-directory) has_files=1 ;;
-    -p | --project-name) named_project=$2 ;;
-    --profile) profile_options+=("$1" "$2") ;;
-    --env-file)
-      [[ $2 == /* ]] || set -- "$1" "$(pwd)/$2"
-      env_file_options+=("$1" "$2")
-      ;;
-  esac
-  compose_options+=("$1" "$2")
-}
+# The process that writes to the user's output, or its group as a negative number, and the terminal's settings before it.
+attached='' terminal_settings=''
 
 # The directory is in /tmp, because the path of a socket must be short. It holds no secret.
 create_scratch_directory() {
@@ -76,9 +45,15 @@ create_scratch_directory() {
   trap clean_up EXIT
 }
 
+# A second Ctrl-C must not leave the lock or a container behind.
 clean_up() {
+  trap '' HUP INT TERM PIPE
+  set +e
+  remove_one_off
+  [ -z "$attached" ] || { disown -a && kill -- "$attached"; } 2>/dev/null
   release_lock
   close_connections
+  [ -z "$terminal_settings" ] || stty "$terminal_settings" <&6
   rm -rf "$scratch"
 }
 
@@ -93,7 +68,7 @@ examine() {
   report=$(set -e && in_parallel report_part "${reachable[@]}" -members)
   complete_report -prepare
   needs_derivation || return 0
-  [ -z "$has_old_planner" ] || die "the agents are too old for private ports, so $outcome. Run 'cluster.sh upgrade' first."
+  [ "$planner_release" -gt 4 ] || die "the agents are too old for private ports, so $outcome. Run '$host_command upgrade' first."
   complete_report -derive
 }
 
@@ -125,6 +100,7 @@ verify() {
 # Usage: lock_and_examine [SERVICE [HOST...]]
 lock_and_examine() {
   share_connections
+  say "examining the hosts for $project"
   find_hosts
   find_planner_hosts "$@"
   lock_hosts=("${planner_hosts[@]-${agents[0]}}")
@@ -146,10 +122,10 @@ deploy_project() {
     result='Everything is up to date.'
   else
     run_protected "$steps"
-    [ -n "$has_old_planner" ] || verify
+    [ "$planner_release" = 4 ] || verify
   fi
-  [ -z "$has_old_planner" ] || say "Warning: the agents are too old to check the result. Run 'cluster.sh upgrade'."
-  say "$result" || true
+  [ "$planner_release" -gt 4 ] || say "Warning: the agents are too old to check the result. Run '$host_command upgrade'."
+  say "$result It took ${SECONDS}s." || true
 }
 
 cmd_deploy() {
@@ -202,15 +178,10 @@ cmd_remove() {
   command=removal
   parse_arguments "$@"
   [ ${#operands[@]} -le 1 ] || die 'remove takes one file, or -p with the name of a project'
-  [ ${#operands[@]} = 0 ] || select_file "${operands[0]}"
+  [ ${#operands[@]} = 0 ] || { select_file "${operands[0]}" && has_files=1; }
   removes_orphans=''
   plan_options+=(-remove)
   create_scratch_directory
-  if [ -n "$named_project" ] && [ ${#operands[@]} = 0 ] && [ -z "$has_files" ]; then
-    [[ $named_project =~ ^[a-z0-9][a-z0-9_-]*$ ]] || die "'$named_project' is not the name of a Compose project"
-    project=$named_project resolved="name: '$named_project'" resolved_with_relative_paths=$resolved
-  else
-    resolve_input
-  fi
+  resolve_input_or_name
   deploy_project
 }

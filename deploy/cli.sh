@@ -64,7 +64,7 @@ client_node() {
   # A host that is named by another address is the only member that no other host accounts for.
   [ -n "$node" ] || node=$(unlisted_members deploy "$2" "$1") || exit
   [[ $node =~ ^[[:alnum:]_.-]+$ && $'\n'$clients == *$'\n'"$node "* ]] ||
-    die "the servers do not show which client agent runs on $1. Check that 'cluster.sh cli members' lists it as alive." \
+    die "the servers do not show which client agent runs on $1. Check that '$host_command cli members' lists it as alive." \
       "If it has another address there, write PORTOLAN_ADVERTISE_ADDR=ADDRESS to $directory/$1.env."
   echo "$node"
 }
@@ -74,7 +74,7 @@ client_node() {
 run_with_temporary_token() (
   host=$1 admin_token=$2 accessor=''
   server=$(first_server)
-  has_leader "$server" || die 'this command needs a token from the servers, but they have no leader. Run: cluster.sh cli doctor'
+  has_leader "$server" || die "this command needs a token from the servers, but they have no leader. Run: $host_command cli doctor"
   node=$(client_node "$host" "$server")
   rules="agent \"$node\" { policy = \"write\" }"
   [ "$3" = agent ] || rules="agent \"$node\" { policy = \"read\" } node \"$node\" { policy = \"write\" }"
@@ -102,7 +102,7 @@ replace_token_advice() {
   local line
   while IFS= read -r line || [ -n "$line" ]; do
     case $line in
-      'This command needs the token in admin.token'*) echo "cluster.sh: $1" ;;
+      'This command needs the token in admin.token'*) echo "$program: $1" ;;
       'Pass it into a container with'* | 'If you did, run "portolan doctor"'*) ;;
       *) printf '%s\n' "$line" ;;
     esac

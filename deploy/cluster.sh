@@ -19,25 +19,39 @@ Usage: cluster.sh COMMAND [ARGUMENT...]
   rollout FILE SERVICE [HOST...]  Deploy one service to the named hosts, or to those on which it runs
   remove [FILE]                   Remove an application's containers, networks and copied files, and keep its volumes
   config [FILE]                   Print the file that each host gets, with the derived resolver, ports and files
+  ps [SERVICE...]                 List the hosts, images and states of an application's services
+  logs [SERVICE...]               Print the logs of all hosts
+  exec SERVICE COMMAND...         Run a command in a running container
+  run SERVICE [COMMAND...]        Run a command in a new container, with the image that a deployment would use
   backup FILE                     Save a snapshot of the cluster's data. A failure leaves the file as it was
   rotate deploy|viewer            Replace a token, and revoke the previous one
   cli [-host=HOST] ARGUMENT...    Run a portolan command, by default on the first server that responds
 
-deploy and rollout take Compose's options -f, -p, --profile, --env-file and --project-directory, and these:
+The commands for applications take Compose's options -f, -p, --profile, --env-file and --project-directory. deploy and
+rollout also take these:
 
   --dry-run                  Pull and build the images, print the plan, and change no container
   --force-recreate           Also replace the containers that have not changed
+  --pull=POLICY              Pull the images always, if they are missing, or never
+  --build, --no-build        Build each image that can be built, or none
   --confirm-volumes=SERVICE  Let a service with a writable volume get another host or another volume
   --ignore-unlisted          Ignore the members of the cluster that the list of hosts lacks
   --remove-orphans           Remove the services that are no longer in the file
   --skip-host=HOST           Leave out a host that does not respond
-  --strict                   Also stop for what is only probably wrong, such as an unreachable host in a variable
+  --strict, --no-strict      Give each service one image, and also stop for a failed pull and for what is probably wrong
+
+The other options have the meanings that they have in Compose, and --host selects a host:
+
+  For ps:    --format=table|json
+  For logs:  --host, --follow (-f, so write --file for a file), --since, --until, --tail, --timestamps
+  For exec:  --host, --env, --user, --workdir, -T, --index, --privileged, --detach
+  For run:   --host, --env, --user, --workdir, -T, --entrypoint, --pull, --build, --no-build, --strict
 
 HOST is an SSH destination, such as 10.0.0.11 or admin@10.0.0.11. Environment variables:
 
   PORTOLAN_CLUSTER_DIR   The directory of the secrets and of the list of hosts (~/cluster)
   PORTOLAN_IMAGE         A local image to install instead of a build of this clone
-  PORTOLAN_TIMEOUT       The seconds to wait for a new agent or container (120)
+  PORTOLAN_TIMEOUT       The seconds to wait for a new agent or container (120, or a healthcheck's longer start)
   PORTOLAN_DRAIN_WAIT    The seconds for requests to finish before a container or host is removed (10)
 END
 }
@@ -50,12 +64,22 @@ timeout_s=${PORTOLAN_TIMEOUT:-120}
 drain_wait_s=${PORTOLAN_DRAIN_WAIT:-10}
 built_architecture=''
 
+# The installed command `portolan` starts this script with the paths of its own program. Advice names what the user types.
+is_installed=${PORTOLAN_CLI_PROGRAM:+1}
+program=cluster.sh host_command=cluster.sh help_command='cluster.sh --help'
+if [ -n "$is_installed" ]; then
+  program=portolan host_command='portolan host' help_command="portolan host ${1:-} --help"
+  [[ ! ${1:-} =~ ^(deploy|rollout|remove|config|ps|logs|exec|run)$ ]] || help_command="portolan app $1 --help"
+fi
+
 say() { echo "==> $*" >&2; }
 die() {
-  echo "cluster.sh: $*" >&2
+  echo "$program: $*" >&2
   exit 1
 }
 
+# shellcheck source=deploy/remote.sh
+source "$repository/deploy/remote.sh"
 # shellcheck source=deploy/cluster-directory.sh
 source "$repository/deploy/cluster-directory.sh"
 # shellcheck source=deploy/addresses.sh
@@ -65,16 +89,10 @@ source "$repository/deploy/application.sh"
 # shellcheck source=deploy/cli.sh
 source "$repository/deploy/cli.sh"
 
-# Usage: on HOST DOCKER_ARGUMENT...
-on() { docker -H "ssh://$1" "${@:2}"; }
-
 require_docker() {
   [[ $1 =~ ^([[:alnum:]_][[:alnum:]_.-]*@)?[[:alnum:]][[:alnum:]_.-]*$ ]] || die "'$1' is not of the form [USER@]HOST"
   ssh -n "$1" docker compose ls >/dev/null || die "cannot run 'docker compose' on $1 over SSH"
 }
-
-# Runs a shell script on a host, with arguments that need no quoting. Usage: shell_on HOST SCRIPT [ARGUMENT...]
-shell_on() { ssh -n "$1" "PATH=\$PATH:/usr/sbin:/sbin; set -- ${*:3}; $2"; }
 
 # Usage: agent_with_token HOST TOKEN PORTOLAN_ARGUMENT...
 # The token is passed in the environment, because every user of a machine can read command lines.
@@ -158,16 +176,16 @@ in_agent_directory() {
   local path
   path=$(container_directory "$1" </dev/null) || die "cannot run 'docker' on $1 over SSH"
   [ "$path" != none ] || die "Compose did not start the container portolan on $1. Remove that container first."
-  ssh "$1" "set -e; umask 077; directory=$(printf %q "${path:-agent}")
+  ssh "$1" "$(remote_command "set -e; umask 077; directory=\$1
     if ! { mkdir -p \"\$directory\" && cd \"\$directory\" && [ -w . ]; } 2>/dev/null; then
-      echo \"cluster.sh: the agent on $1 is installed in \$directory. Log in as the owner of that directory.\" >&2
+      echo \"$program: the agent on $1 is installed in \$directory. Log in as the owner of that directory.\" >&2
       exit 1
     elif [ -e compose.yaml ] && [ ! -e cluster.secret ]; then
-      echo \"cluster.sh: the directory \$PWD on $1 belongs to another application\" >&2
+      echo \"$program: the directory \$PWD on $1 belongs to another application\" >&2
       exit 1
     fi
     flock . true
-    $2"
+    $2" "${path:-agent}")"
 }
 
 # Fails unless this user can manage the agent of a host.
@@ -291,7 +309,7 @@ require_other_servers() {
     [ "$other" = "$1" ] || has_leader "$other" || die "the server $other is not working. Repair or upgrade it first."
   done
   failed=$(members "$1" viewer | awk '$3 == "failed" && $4 == "server" { print $1 }' | xargs)
-  [ -z "$failed" ] || die "the server $failed has failed. Repair it first, or run: cluster.sh cli force-leave -prune NODE"
+  [ -z "$failed" ] || die "the server $failed has failed. Repair it first, or run: $host_command cli force-leave -prune NODE"
 }
 
 # Usage: upgrade_agent HOST [SECONDS]
@@ -424,7 +442,7 @@ cmd_retire() {
   [[ -n $host && $host != *' '* ]] || die 'retire needs one host, and its only option is --confirm-data'
   require_member "$host"
   if is_server "$host" && [ "$(hosts server | wc -l)" -le 3 ]; then
-    die "$host is a server. Add its replacement first: cluster.sh add NEW_HOST server"
+    die "$host is a server. Add its replacement first: $host_command add NEW_HOST server"
   fi
   require_agent_directory "$host"
   require_other_servers "$host"
@@ -433,10 +451,10 @@ cmd_retire() {
     [ -z "$data" ] || die "$host still holds the data of applications:
 $data
 A deployment does not see the data of a retired host, and would start these services empty on another one. Move or delete
-the data first, or leave it on the host with: cluster.sh retire --confirm-data $host"
+the data first, or leave it on the host with: $host_command retire --confirm-data $host"
   fi
   if ! is_running "$host"; then
-    say "$host: the agent is not running. If it is listed as failed, run: cluster.sh cli force-leave -prune NODE"
+    say "$host: the agent is not running. If it is listed as failed, run: $host_command cli force-leave -prune NODE"
   elif is_server "$host"; then
     retire_server "$host"
   else
@@ -498,12 +516,16 @@ cmd_rotate() {
 
 case ${1:-}:$# in
   setup:* | uninstall:2) require_valid_inventory ;;
-  add:[23] | upgrade:* | retire:[23] | deploy:* | config:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:??)
+  add:[23] | upgrade:* | retire:[23] | deploy:* | config:* | remove:* | rollout:[3-9] | rollout:?? | backup:2 | rotate:2 | cli:[2-9] | cli:?? | \
+    ps:* | logs:* | exec:* | run:*)
     require_valid_inventory
-    has_hosts || die "$inventory lists no hosts. Run 'cluster.sh setup' first, or set PORTOLAN_CLUSTER_DIR."
+    has_hosts || die "$inventory lists no hosts. Run '$host_command setup' first, or set PORTOLAN_CLUSTER_DIR."
     ;;
   -h:1 | --help:1 | help:1) usage && exit ;;
-  *) usage >&2 && exit 1 ;;
+  *)
+    [ -z "$is_installed" ] || die "$1 has the wrong number of arguments. See: $help_command"
+    usage >&2 && exit 1
+    ;;
 esac
 [[ $timeout_s$drain_wait_s =~ ^[0-9]+$ ]] || die 'PORTOLAN_TIMEOUT and PORTOLAN_DRAIN_WAIT must be whole numbers of seconds'
 "cmd_$1" "${@:2}"

@@ -91,7 +91,7 @@ test_connections() {
       [ -n "$kept" ] || say "$1: $2 connects to ${*:5}"
       return
     elif [[ $output == *'Available commands are'* ]]; then
-      say "Warning: the connections of $2 on $1 were not tested, because its agent is too old. Run 'cluster.sh upgrade'."
+      say "Warning: the connections of $2 on $1 were not tested, because its agent is too old. Run '$host_command upgrade'."
       return
     fi
     if [ "$4" = unless-refused ]; then
@@ -114,7 +114,7 @@ test_connections() {
       reason="$2 on $1 cannot connect to $target: $reason."
       [ "$4" != regression ] || reason+=' That worked before this deployment.'
       [ "$4 $failure" != 'unless-refused warning' ] || reason+=' That is harmless if depends_on only orders their start.'
-      [ -n "$kept" ] || reason+=" Find the cause with:"$'\n'"  cluster.sh cli -host=$1 doctor -from=$container ${target%%,*}"
+      [ -n "$kept" ] || reason+=" Find the cause with:"$'\n'"  $host_command cli -host=$1 doctor -from=$container ${target%%,*}"
     fi
     if [ "$failure" = error ]; then say "$reason"; else say "Warning: $reason"; fi
   done < <(grep '^failed ' <<<"$output")
@@ -129,7 +129,7 @@ step_check_ports() {
     [ -n "$container" ] || return 0
     output=$(run_helper "$1" --network "container:$container" "$3" -- portolan deployment-probe "-declared=$5" 2>&1) || true
     if [[ $output == *'Available commands are'* ]]; then
-      say "Warning: the ports of $2 on $1 were not checked, because its agent is too old. Run 'cluster.sh upgrade'."
+      say "Warning: the ports of $2 on $1 were not checked, because its agent is too old. Run '$host_command upgrade'."
       return
     elif [[ $output != *'undeclared '*'listening'* ]]; then
       say "Warning: the ports of $2 on $1 were not checked, because the probe did not run: ${output%%$'\n'*}"
@@ -161,7 +161,7 @@ step_check_paths() {
   for ((index = 2; index <= $#; index += 3)); do all+=("${!index}"); done
   output=$(probe_private "$from" 0 "${all[@]}")
   if [[ $output != connected && $output != 'failed '* ]]; then
-    [[ $output != *-private* ]] || output="its agent is too old. Run 'cluster.sh upgrade'."
+    [[ $output != *-private* ]] || output="its agent is too old. Run '$host_command upgrade'."
     say "Warning: the private calls of $from were not tested: ${output%%$'\n'*}"
     return
   fi
@@ -175,7 +175,7 @@ step_check_paths() {
     fi
     text="$from cannot connect to the private ports of $1, although a program listens there: ${reason#"failed $2 "}."
     text+=" A firewall may block the cluster ports, the network may alter the mark in the SYN, or a router may translate the address."
-    text+=" Find the cause with:"$'\n'"  cluster.sh cli -host=$from doctor ${2%%@*}"
+    text+=" Find the cause with:"$'\n'"  $host_command cli -host=$from doctor ${2%%@*}"
     case $failure:$reason in
       *:connected) say "$from: private calls reach $1" ;;
       *'does not resolve') say "Warning: the private calls from $from to $1 were not tested, because the agent did not resolve ${2%%@*}." ;;

@@ -1,6 +1,6 @@
 # Reduces the output of `docker compose config` to what a host may know if it runs only the service `own`: that service,
 # and the networks, volumes, configs and secrets that it uses. Of the other services, it keeps the names, how they depend
-# on each other, and whether they build the image of `own`.
+# on each other, and whether they build the image of `own`. If `own` is "*", it also keeps where and how often they run.
 
 function unquoted(text) {
   gsub(/["']/, "", text)
@@ -28,6 +28,8 @@ function print_other_service(line, field) {
   if (field == "") print line "\n    x-omitted: true"
   else if (line == "    build:") print "    build: {}"
   else if (field ~ /^(depends_on|volumes_from|pull_policy)$/ || line == own_image) print line
+  else if (own == "*" && field ~ /^(x-hosts|image|scale|restart)$/) print line
+  else if (own == "*" && field == "deploy" && line ~ /^      replicas: /) print "    deploy:\n" line
   else if (line ~ /^    (network_mode|ipc|pid): service:/) print line
 }
 

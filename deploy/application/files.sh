@@ -43,6 +43,8 @@ digest_of() { print_manifest "$1" | "${sha256[@]}" | cut -c 1-32; }
 step_describe_file() {
   local path=$3 sha256 print_modes print_sizes entries special bytes digest
   local remedy='Put it into the image, or onto the hosts and mount it by its absolute path.'
+  require_mounted_path "$path"
+  require_numbers "$4" "$5"
   choose_file_programs
   [ -e "$path" ] || die "the Compose file mounts $path, which does not exist. Create it, or correct the path."
   # `head` ends the search early, so that a huge directory is refused at once.
@@ -93,6 +95,7 @@ print_archive() {
 step_copy_file() {
   stop_if_interrupted
   require_lock
+  require_mounted_path "$5"
   say "$1: copying $5"
   print_archive "$5" "$4" | run_file_helper "$1" "$2" "--volume=${3%/*}:/files" \
     sh -c "$(cat "$repository/deploy/application/receive-file.sh")" sh "${3##*/}" "$4" || die "cannot copy $5 to $1"

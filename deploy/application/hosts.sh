@@ -5,6 +5,8 @@
 reachable=() agents=()
 # The sections of the hosts that are not examined.
 absent_sections=''
+# This is set for a command that changes no service. It continues without a host that does not respond within this time.
+is_inspection='' inspection_timeout_s=10
 
 # Each container is one line of JSON. Its environment and other labels are omitted, because they can hold secrets.
 container_format='{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Config.Image}},"imageId":{{json .Image}}'
@@ -20,8 +22,10 @@ container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBin
 # host, which makes a deployment several times faster.
 # shellcheck disable=SC2016
 share_connections() {
+  local connect_s=30
+  [ -z "$is_inspection" ] || connect_s=$inspection_timeout_s
   printf '#!/bin/sh\nexec "$PORTOLAN_SSH" %s "$@"\n' \
-    "-o ControlMaster=auto -o ControlPersist=60 -o ServerAliveInterval=10 -o ConnectTimeout=30 -o ControlPath=$scratch/%C.socket" >"$scratch/ssh"
+    "-o ControlMaster=auto -o ControlPersist=60 -o ServerAliveInterval=10 -o ConnectTimeout=$connect_s -o ControlPath=$scratch/%C.socket" >"$scratch/ssh"
   chmod +x "$scratch/ssh"
   PORTOLAN_SSH=$(command -v ssh) || die 'ssh is not installed'
   export PORTOLAN_SSH PATH=$scratch:$PATH
@@ -53,49 +57,55 @@ run_helper() {
     --tmpfs /portolan/data --user 0 --cap-drop ALL --entrypoint tini "${@:2}"
 }
 
-# The exit code 255 is an error of SSH itself.
+# Prints the state of a host, its name, and how Docker is reached there. The exit code 255 is an error of SSH itself.
 print_state() {
-  local status=0 name
+  local status=0 name version script='docker --version' transport=api
   for name in $skipped_hosts; do [ "${name#*@}" != "${1#*@}" ] || { echo "skipped $1" && return; }; done
-  ssh -n "$1" true >/dev/null || status=$?
-  if [ "$status" = 255 ]; then echo "unreachable $1"; elif has_leader "$1"; then echo "agent $1"; else echo "reachable $1"; fi
+  [ -z "$is_inspection" ] || script+="; timeout $inspection_timeout_s docker version >/dev/null 2>&1; [ \$? != 124 ] || exit 255"
+  version=$(ssh -nT "$1" "$(remote_command "$script")") || status=$?
+  [ "$status" != 255 ] || { echo "unreachable $1" && return; }
+  [[ $version != 'Docker version '* ]] || transport=cli hosts_with_cli+="$1 "
+  if [ -z "$is_inspection" ] && has_leader "$1"; then echo "agent $1 $transport"; else echo "reachable $1 $transport"; fi
 }
 
 find_hosts() {
-  local states state name servers=() clients=()
+  local states state name transport servers=() clients=()
   for name in $skipped_hosts; do
     hosts | sed 's/.*@//' | grep -xF -e "${name#*@}" >/dev/null || die "$name is not listed in $inventory"
   done
   # shellcheck disable=SC2046
   states=$(set -e && in_parallel print_state $(hosts))
-  while read -r state name; do
+  while read -r state name transport; do
     case $state in
       agent) if is_server "$name"; then servers+=("$name"); else clients+=("$name"); fi ;;
       skipped | unreachable) absent_sections+=$(section "$state $name")$'\n' && continue ;;
     esac
     reachable+=("$name")
+    [ "$transport" != cli ] || hosts_with_cli+="$name "
   done <<<"$states"
   agents=(${servers[@]+"${servers[@]}"} ${clients[@]+"${clients[@]}"})
-  [ ${#agents[@]} != 0 ] || die "no host in $inventory has an agent with a leader"
+  [ ${#reachable[@]} != 0 ] || die "no host in $inventory responds"
+  [ ${#agents[@]} != 0 ] || [ -n "$is_inspection" ] || die "no host in $inventory has an agent with a leader"
 }
 
-# shellcheck disable=SC2086
+# A container of any project can be removed between the two commands, so a failure counts only if the list is unchanged.
+# shellcheck disable=SC2016
 report_host() {
-  local ids failed_ids='' containers volumes
-  # A container of any project can be removed between the two commands, so a failure counts only if the list is unchanged.
-  while :; do
-    if ! ids=$(on "$1" ps --all --quiet --filter label=com.docker.compose.config-hash); then
-      section "unreachable $1"
-      return
-    fi
-    containers=''
-    if [ -z "$ids" ] || containers=$(on "$1" inspect --format "$container_format" $ids); then break; fi
-    [ "$ids" != "$failed_ids" ] || die "the containers of $1 cannot be inspected, so $outcome"
-    failed_ids=$ids
-  done
-  volumes=$(on "$1" volume ls --quiet)
-  section "containers $1" "$containers"
-  section "volumes $1" "$volumes"
+  local sections status=0
+  sections=$(script_on "$1" 'failed_ids=
+    while ids=$(docker ps --all --quiet --filter label=com.docker.compose.config-hash) || exit 255; do
+      containers=
+      if [ -z "$ids" ] || containers=$(docker inspect --format "$2" $ids); then break; fi
+      [ "$ids" != "$failed_ids" ] || exit 1
+      failed_ids=$ids
+    done
+    printf "### containers %s\n%s\n### volumes %s\n" "$1" "$containers" "$1"
+    docker volume ls --quiet' "$1" "$container_format") || status=$?
+  case $status in
+    0) printf '%s\n' "$sections" ;;
+    255) section "unreachable $1" ;;
+    *) die "the containers of $1 cannot be inspected, so $outcome" ;;
+  esac
 }
 
 print_node_name() { node_name "$1" deploy 2>/dev/null || true; }

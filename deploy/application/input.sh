@@ -164,6 +164,12 @@ report_first_file() {
   done <<<"$1"
 }
 
+# Ends the command after a failure of Compose. Usage: exit_after_compose EXIT_CODE
+exit_after_compose() {
+  docker compose version >/dev/null 2>&1 || die 'this command needs the Docker CLI with its Compose plugin, version 2.26 or later'
+  exit "$1"
+}
+
 # Usage: resolve_input [SERVICE]
 resolve_input() {
   local files services json
@@ -179,7 +185,7 @@ resolve_input() {
     if grep -qxF -e "$1" <<<"$services"; then shift; else set -- "$1" $services; fi
   fi
   # The dot keeps the line breaks at the end of the last value.
-  printed=$(compose config "$@" && echo .)
+  printed=$(compose config "$@" && echo .) || exit_after_compose $?
   printed=${printed%$'\n'.}
   # Compose cannot print the SSH keys of a build as JSON.
   json=$(compose config --format json "$@" 2>/dev/null) || json=unavailable
@@ -198,6 +204,13 @@ resolve_input() {
     input_sections+=$'\n'$(section all-services "$services")
   fi
   [ "$command" != deployment ] || whole_file_sections=$(report_first_file "$files")
+}
+
+# The name of a project is enough to find its containers.
+resolve_input_or_name() {
+  [ -n "$named_project" ] && [ -z "$has_files" ] || { resolve_input; return; }
+  [[ $named_project =~ ^[a-z0-9][a-z0-9_-]*$ ]] || die "'$named_project' is not the name of a Compose project"
+  project=$named_project resolved="name: '$named_project'" resolved_with_relative_paths=$resolved
 }
 
 # Prints the sections that describe the files. With a service, they omit the settings of all others.

@@ -47,7 +47,7 @@ acquire_lock() {
   done
   case $state in
     locked) start_lock_keeper && return ;;
-    outdated) detail="the agents are older than this script. Run 'cluster.sh upgrade'." ;;
+    outdated) detail="the agents are older than this script. Run '$host_command upgrade'." ;;
   esac
   lock_holder=''
   say "Warning: $project is not locked, so do not start another deployment of it until this one has ended. The cause: $detail"
@@ -79,4 +79,5 @@ require_lock() { [ ! -e "$scratch/lock-lost" ] || die "the lock of $project has 
 release_lock() {
   [ -z "$lock_keeper" ] || kill -- "-$lock_keeper" 2>/dev/null || true
   [ -z "$lock_holder" ] || ask_lock -release >/dev/null || true
+  lock_keeper='' lock_holder=''
 }

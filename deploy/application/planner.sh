@@ -4,12 +4,17 @@
 plan_options=()
 # The command that runs the planner, and the hosts that may run it.
 planner=() planner_hosts=()
-# This is set if only the planner of version 0.4.0 is available, which cannot verify a deployment.
-has_old_planner=''
+# The minor version of the planner, and the lowest one that knows the options. 0.4.0 cannot verify a deployment.
+planner_release=6 planner_release_min=4
 # If the planner must not see the whole file, this array holds the only service that it gets.
 excerpt=()
 # The sections that describe the hosts.
 report=''
+# The number of a host's independent steps that run at once. By default, sshd permits 10 sessions on a connection.
+lane_count=4
+
+# Adds options that only the planner of this version knows.
+require_planner_option() { plan_options+=("$@") planner_release_min=6; }
 
 # A server is already trusted with the cluster's keys. Any other host may see only the services that it will run.
 # Usage: may_plan HOST [SERVICE [HOST...]]
@@ -26,16 +31,22 @@ may_plan() {
 # Usage: find_planner_hosts [SERVICE [HOST...]]
 find_planner_hosts() {
   local name
+  # They then get only the requests for the lock.
+  [ -z "$is_installed" ] || { planner_hosts=("${agents[@]}") && return; }
   for name in "${agents[@]}"; do ! is_server "$name" || planner_hosts+=("$name"); done
   [ ${#planner_hosts[@]} = 0 ] || return 0
   for name in "${agents[@]}"; do ! may_plan "$name" "$@" || planner_hosts+=("$name"); done
 }
 
-planner_has() { "${planner[@]}" deployment-plan -help </dev/null 2>&1 | grep -e "$1" >/dev/null; }
-
-# Succeeds if the planner has the features that this command needs beyond those of version 0.4.0.
+# The options in the planner's help show its version.
 is_planner_sufficient() {
-  if [ -n "$is_strict" ]; then planner_has -strict; else ! needs_derivation || planner_has -derive; fi
+  case $("${planner[@]}" deployment-plan -help </dev/null 2>&1) in
+    *-no-build*) planner_release=6 ;;
+    *-derive*) planner_release=5 ;;
+    *-prepare*) planner_release=4 ;;
+    *) return 1 ;;
+  esac
+  [ "$planner_release" -ge "$planner_release_min" ]
 }
 
 use_host() {
@@ -48,8 +59,10 @@ use_workstation() {
   say 'no agent can plan this deployment, so the image of this clone does'
   [ -n "${PORTOLAN_IMAGE:-}" ] || docker build --quiet -t "$image" "$repository" >/dev/null || return
   planner=(docker run --rm -i --network none --log-driver none "$image")
-  if [ -n "$is_strict" ]; then planner_has -strict; else planner_has -derive; fi
+  is_planner_sufficient
 }
+
+use_installed_command() { [ -n "$is_installed" ] && planner=("$PORTOLAN_CLI_NODE" "$PORTOLAN_CLI_PROGRAM"); }
 
 # Prints the report's sections of one kind, with their headings.
 reported() { printf '%s\n' "$report" | awk -v kind="$1" '/^### / { inside = $2 == kind } inside'; }
@@ -65,6 +78,10 @@ needs_derivation() {
 # An agent that has responded about the lock can also verify a deployment. Usage: choose_planner [SERVICE]
 choose_planner() {
   local name
+  if use_installed_command; then return; fi
+  if [ "$planner_release_min" = 4 ] && { [[ $command == removal || -n $removes_orphans$skipped_hosts ]] || needs_derivation; }; then
+    planner_release_min=5
+  fi
   for name in ${planner_hosts[@]+"${planner_hosts[@]}"}; do
     [ "$name" = "$lock_host" ] || continue
     use_host "$name" "$@"
@@ -74,25 +91,38 @@ choose_planner() {
   if use_workstation; then return; fi
   [ ${#planner_hosts[@]} != 0 ] ||
     die "this $command needs a server to plan it, because no listed host will run all that it deploys. List a server in $inventory, run Docker here, or roll out one service."
-  if [ "$command" != removal ] && [ -z "$removes_orphans$skipped_hosts$is_strict" ] && ! needs_derivation; then
-    for name in "${planner_hosts[@]}"; do
-      use_host "$name" "$@"
-      if planner_has -prepare; then has_old_planner=1 && return; fi
-    done
-  fi
-  die "the agents are too old to plan this $command, and Docker does not run here. Run 'cluster.sh upgrade' first."
+  for name in "${planner_hosts[@]}"; do
+    use_host "$name" "$@"
+    if is_planner_sufficient; then return; fi
+  done
+  die "the agents are too old to plan this $command, and Docker does not run here. Run '$host_command upgrade' first."
+}
+
+# Any host may plan an inspection, because it gets no settings of the services.
+choose_inspecting_planner() {
+  local name
+  if use_installed_command; then return; fi
+  for name in "${reachable[@]}"; do
+    use_host "$name"
+    excerpt=('*')
+    if is_planner_sufficient; then return; fi
+  done
+  use_workstation || die "no agent runs a version that has this command, and Docker does not run here. Run '$host_command upgrade' first."
 }
 
 print_report() {
   section version 4
+  section workstation "$(echo "program $program" && date '+time %s')"
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'
 }
 
-# The planner of version 0.4.0 refuses a section that it does not know.
+# A planner refuses a section that it does not know.
 omit_new_sections() {
-  [ -n "$has_old_planner" ] || { cat && return; }
-  awk '/^### / { is_new = $2 ~ /^(version|home|excerpt|project-without-overrides|failed-pull)$/ } !is_new'
+  local kinds=workstation
+  [ "$planner_release" -lt 6 ] || { cat && return; }
+  [ "$planner_release" = 5 ] || kinds+='|version|home|excerpt|project-without-overrides|failed-pull'
+  awk -v kinds="^($kinds)\$" '/^### / { is_new = $2 ~ kinds } !is_new'
 }
 
 # Prints the steps. The last line is checked, because `docker exec` can report success after it has lost its connection.
@@ -114,14 +144,24 @@ run_steps() {
       arguments+=("$text")
     done
     [ $# = 1 ] || [ "${arguments[1]}" = "$2" ] || continue
+    require_permitted_step "${arguments[@]}"
     "step_${arguments[0]}" "${arguments[@]:1}" </dev/null
   done
 }
 
-# Runs the steps of each host in order, and those of different hosts at the same time.
+# Runs the steps of different hosts at the same time.
 run_steps_by_host() {
   local parallel_steps=$1
   in_parallel run_steps_of_host "${reachable[@]}"
 }
 
-run_steps_of_host() { run_steps "$parallel_steps" "$1"; }
+# Lane 0 has the steps whose order matters. Those that only ask a question are spread over the other lanes.
+run_steps_of_host() {
+  local lane_host=$1 lane_steps
+  lane_steps=$(printf '%s\n' "$parallel_steps" | awk -v lanes="$lane_count" \
+    'NF { print (/^(list_|read_|connect |check_ports |check_paths )/ ? 1 + count[$2]++ % lanes : 0), $0 }')
+  # shellcheck disable=SC2046
+  in_parallel run_lane $(printf '%s\n' "$lane_steps" | awk 'NF && !seen[$1]++ { print $1 }')
+}
+
+run_lane() { run_steps "$(printf '%s\n' "$lane_steps" | sed -n "s/^$1 //p")" "$lane_host"; }

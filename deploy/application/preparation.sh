@@ -55,6 +55,7 @@ step_list_services() {
   for _ in 1 2 3; do
     services=$(agent "$1" deploy ps -format=json 2>/dev/null) || true
     [[ $services != '['*']' ]] || { section "services $1" "$services" && return; }
+    [ -z "$is_inspection" ] || return 0
   done
 }
 
@@ -79,6 +80,8 @@ step_read_capabilities() {
 
 # The additions have no secrets. Usage: step_set_additions HOST TEXT SERVICE...
 step_set_additions() {
+  [[ $1 != */* ]] || reject_plan "the host $1"
+  require_permitted_additions "$2"
   printf '%s\n' "$2" >"$scratch/$1.json"
   echo "${*:3}" >"$scratch/$1.services"
 }
@@ -136,6 +139,7 @@ container_file() {
 # Usage: step_compare_content HOST CONTAINER PATH CONTENT
 step_compare_content() {
   local content
+  require_names "$2"
   content=$(container_file "$@")
   [ "$content" = "$4." ] || section "changed-file $1 $2"
 }

@@ -12,11 +12,17 @@ kept='' drained=''
 # What is printed after a failure, and the steps that follow a return to the kept containers.
 advice='' return_checks=''
 is_interrupted=''
+# The time at which the current row of the plan began.
+begun_s=''
 
 state_format='{{.Name}} is {{.State.Status}}{{if not .State.Running}} with code {{.State.ExitCode}}{{end}}'
 state_format+=', {{.RestartCount}} restarts{{with index .State "Health"}}, {{.Status}}{{end}}'
 
-stop_if_interrupted() { if [ -n "$is_interrupted" ] || ! kill -0 $$ 2>/dev/null; then exit 130; fi; }
+# SIGKILL ends only the process that the user has started, which is this script or the installed command.
+stop_if_interrupted() {
+  [ -z "$is_interrupted" ] && kill -0 $$ 2>/dev/null || exit 130
+  [ -z "$is_installed" ] || kill -0 "$PPID" 2>/dev/null || exit 130
+}
 
 # Prints the service's containers on the host, except those that are kept.
 new_containers() {
@@ -27,10 +33,14 @@ new_containers() {
     awk -v except=" $except " '!index(except, " " $0 " ")'
 }
 
+say_duration() { [ -z "$begun_s" ] || say "$host: $service: done in $((SECONDS - begun_s))s"; }
+
 step_begin() {
+  say_duration
   stop_if_interrupted
   require_lock
   host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies='' origin_folder=''
+  begun_s=$SECONDS
   say "$host: $service: $4"
 }
 
@@ -48,7 +58,8 @@ step_remove() { step_stop "$@" && on "$1" rm "${@:2}" >/dev/null; }
 step_remove_networks() {
   local names name
   require_lock
-  host=$1 service='the networks'
+  say_duration
+  host=$1 service='the networks' begun_s=''
   names=$(on "$1" network ls --format '{{.Name}}' "--filter=label=com.docker.compose.project=$project")
   for name in $names; do on "$1" network rm "$name" >/dev/null || say "Warning: $1 keeps the network $name."; done
 }
@@ -67,8 +78,8 @@ step_start_new() {
 }
 
 step_trial() {
-  # Unlike `up`, `run` has no option that prevents the build of this policy.
-  [[ $resolved != *'pull_policy: build'* ]] || local build_host=$host
+  local override=$scratch/trial.yaml
+  write_run_override "$service"
   trial=$1
   compose_on "$host" --progress quiet run --detach --no-deps --service-ports --use-aliases --name "$trial" \
     --label SERVICE_REGISTER=true "$service" >/dev/null
@@ -91,6 +102,7 @@ step_drain() {
 # it prints their logs. Usage: step_await CONDITION STABLE_SECONDS
 step_await() {
   local new name
+  require_numbers "$2"
   new=$(new_containers)
   [ -n "$new" ] || die "$service has no new container on $host"
   if await_condition "$@" $new; then return; fi
@@ -195,6 +207,7 @@ run_protected() {
     trap recover EXIT
     run_steps "$1"
     trap - EXIT
+    say_duration
     reload_outdated_proxies
   ) </dev/null >&4 2>&4 &
   worker=$!

@@ -1,8 +1,11 @@
 export { ReportError } from './input/report.ts';
+export { planExec, planListing, planListingPreparation, planLogs } from './inspection/plan.ts';
+export type { ApplicationRow } from './inspection/rows.ts';
 export {
   planDeployment,
   planDerivation,
   planPreparation,
+  planTask,
   planVerification,
   planVerificationPreparation,
 } from './plan.ts';

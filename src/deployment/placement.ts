@@ -5,6 +5,7 @@ import { blockKey, namesIn } from './input/block.ts';
 import type { Container, Host } from './input/hosts.ts';
 import type { Project, Service } from './input/project.ts';
 import { isSameHost, type UnknownHost } from './input/unknown-hosts.ts';
+import type { Workstation } from './input/workstation.ts';
 
 /** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
 const stoppedExitCodes = [0, 137, 143];
@@ -12,7 +13,9 @@ const stoppedExitCodes = [0, 137, 143];
 export interface Request {
   /** The one service of a rollout. Without it, the whole project is deployed to the hosts in `x-hosts`. */
   readonly service: string | undefined;
-  /** The hosts that a rollout names. */
+  /** Whether that service only runs one command, in a container of its own. */
+  readonly isTask?: boolean;
+  /** The hosts that a rollout or a task names. */
   readonly hosts: readonly string[];
   /** The services that may get other volumes than they have. */
   readonly confirmedVolumes: readonly string[];
@@ -27,6 +30,7 @@ export interface Situation {
   readonly request: Request;
   /** The report grows with each phase. For `verification`, it was made again after the steps. */
   readonly phase: 'preparation' | 'deployment' | 'verification';
+  readonly workstation: Workstation;
   readonly project: Project;
   readonly hosts: readonly Host[];
   readonly unknownHosts: readonly UnknownHost[];
@@ -90,6 +94,18 @@ export function isStateful({ service, host, containers }: Site): boolean {
 export const hostsLine = (sites: readonly Site[]): string =>
   `x-hosts: ${sites.map(({ host }) => host.name).join(', ')}`;
 
+export const isNamedHost = (host: Host, name: string): boolean =>
+  [host.name, ...host.aliases].some((each) => isSameHost(each, name));
+
+/** Returns the position of a site's host in the service's `x-hosts`. Other hosts come last. */
+export function rankOf({ service, host }: Site): number {
+  const names = namesIn(service.hosts);
+  const index = names.findIndex((name) => isNamedHost(host, name));
+  return index === -1 ? names.length : index;
+}
+
+export const isListed = (site: Site): boolean => rankOf(site) < namesIn(site.service.hosts).length;
+
 export const hostNames = (sites: readonly Site[]): string => formatList(sites.map(({ host }) => host.name));
 
 /** Returns the `SERVICE_` variables that the user has given the new version, as the registrator reads them. */
@@ -125,6 +141,7 @@ export function place(situation: Situation): readonly Placement[] {
     return placements.map((each) => (each.service.isJob ? withSingleRun(each, placements) : each));
   }
   const service = project.services.get(request.service);
+  if (service !== undefined && request.isTask === true) return [placeTask(situation, service)];
   if (service !== undefined && service.replicas > 0) return [placeRollout(situation, service)];
   refusals.push(`${request.service} has no replicas in the Compose file.`);
   return [];
@@ -188,16 +205,30 @@ function placeRollout(situation: Situation, service: Service): Placement {
     warnings.push(`${service.name} is stopped on ${hostNames(stopped)}, and is not updated there.`);
   if (targets.length === 0) {
     refusals.push(
-      `${service.name} runs on no host yet. Name its hosts:\n  cluster.sh rollout FILE ${service.name} HOST...`,
+      `${service.name} runs on no host yet. Name its hosts:\n  ${situation.workstation.appCommand} rollout FILE ${service.name} HOST...`,
     );
   }
   return { service, sites, targets, leaving: [] };
 }
 
+/** A task runs where the service's data is, which is not yet the host in the file if the service is about to move. */
+function placeTask(situation: Situation, service: Service): Placement {
+  const { request, refusals } = situation;
+  const sites = sitesOf(situation, service);
+  const ranked = sites.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const candidates =
+    request.hosts.length > 0
+      ? select(situation, sites, request.hosts, 'the arguments')
+      : [...ranked.filter(({ containers }) => containers.length > 0), ...ranked.filter(isListed)];
+  if (candidates.length === 0 && refusals.length === 0)
+    refusals.push(`${service.name} has no host that responds. Name one with --host.`);
+  return { service, sites, targets: candidates.slice(0, 1), leaving: [] };
+}
+
 function select(situation: Situation, sites: readonly Site[], names: readonly string[], origin: string): Site[] {
   const { unknownHosts, refusals, warnings } = situation;
   const selected = names.flatMap((name) => {
-    const site = sites.find(({ host }) => [host.name, ...host.aliases].some((each) => isSameHost(each, name)));
+    const site = sites.find(({ host }) => isNamedHost(host, name));
     if (site !== undefined) return site;
     const cause = unknownHosts.find((host) => isSameHost(host.name, name))?.cause;
     const subject = `The host ${name} in ${origin}`;
@@ -206,7 +237,7 @@ function select(situation: Situation, sites: readonly Site[], names: readonly st
       refusals.push(`${subject} does not respond. To leave it out, add --skip-host=${name}`);
     else {
       refusals.push(
-        `${subject} is not in the cluster's file "hosts". Write one of ${hostNames(sites)}, or add the host first with "cluster.sh add".`,
+        `${subject} is not in the cluster's file "hosts". Write one of ${hostNames(sites)}, or add the host first with "${situation.workstation.hostCommand} add".`,
       );
     }
     return [];

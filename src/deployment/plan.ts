@@ -1,8 +1,7 @@
 /** Turns the report of deploy/application.sh into its next steps. */
 import { groupBy } from '../views/index.ts';
-import { type Call, findCalls } from './calls/calls.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
-import { checkBlock, checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
+import { checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
 import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
@@ -20,41 +19,16 @@ import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.
 import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
 import { additionsOf } from './derivation/additions.ts';
 import { cleaningSteps, copyingOf, readCopies } from './derivation/copies.ts';
-import { type Host, readHosts } from './input/hosts.ts';
-import { formerService, type Project, readProject } from './input/project.ts';
-import { linesOf, Report, ReportError } from './input/report.ts';
-import { readUnknownHosts } from './input/unknown-hosts.ts';
-import { place, type Placement, type Request, type Situation } from './placement.ts';
+import { type Examination, examine, type Plan, planOf } from './examination.ts';
+import { shortIdOf } from './input/hosts.ts';
+import type { Request, Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
 import { capabilitySteps, comparisonSteps, preparationSteps, servesVerification } from './steps/preparation.ts';
 import { pathChecks } from './steps/private-paths.ts';
 import { withRestartLimit } from './steps/proxies.ts';
 import { schedule } from './steps/schedule.ts';
-import { type PreparationStep, type Step, stepsForVersion } from './steps/step.ts';
-
-/** The length of an image ID as Docker prints it. */
-const shortIdLength = 12;
-/** The first version of the report whose script can apply the derivation. */
-const derivingVersion = 3;
-
-export interface Plan {
-  /** If there is a refusal, there are no steps. */
-  readonly refusals: readonly string[];
-  readonly warnings: readonly string[];
-  /** The service, the host, the action and the images, in the order of the steps. */
-  readonly rows: readonly (readonly string[])[];
-  /** The path, the host and the number of bytes of each file or directory that is copied. */
-  readonly copies: readonly (readonly string[])[];
-  readonly steps: readonly (Step | PreparationStep)[];
-}
-
-interface Examination {
-  readonly report: Report;
-  readonly situation: Situation;
-  readonly placements: readonly Placement[];
-  readonly calls: readonly Call[];
-}
+import type { PreparationStep, Step } from './steps/step.ts';
 
 /** Checks the deployment, and plans the steps that complete the report for {@link planDeployment}. */
 export function planPreparation(report: string, request: Request): Plan {
@@ -117,6 +91,20 @@ export function planDeployment(report: string, request: Request): Plan {
   return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows };
 }
 
+/** Plans what a one-off container needs on its host. Its own command shows whether its calls work. */
+export function planTask(report: string, request: Request): Plan {
+  const examination = examine(report, request, 'deployment');
+  const { situation, placements } = examination;
+  check(examination);
+  checkChangedNetworks(situation);
+  const site = placements[0]?.targets[0];
+  if (site === undefined || situation.refusals.length > 0) return planOf(examination, []);
+  const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
+  // Docker also resolves a container's host name, so the service's own would lead calls to the task.
+  const hostname = site.service.definition.hostname === undefined ? [] : [`${site.service.name}-run`];
+  return planOf(examination, [...copying.steps, ['select_task', site.host.name, ...hostname]]);
+}
+
 /** Plans the steps that complete a new report for {@link planVerification}. */
 export function planVerificationPreparation(report: string, request: Request): Plan {
   const examination = examine(report, request, 'verification');
@@ -155,44 +143,11 @@ function finalSteps({ situation, placements, calls }: Examination): readonly Ste
   ];
 }
 
-function examine(text: string, request: Request, phase: Situation['phase']): Examination {
-  const report = new Report(text);
-  const hosts = readHosts(report);
-  const situation: Situation = {
-    request,
-    phase,
-    project: withRemovals(report, request, hosts),
-    hosts,
-    unknownHosts: readUnknownHosts(report),
-    refusals: [],
-    warnings: [],
-  };
-  if (situation.project.block !== undefined && report.version < derivingVersion)
-    throw new ReportError('The file has the block x-portolan, which needs a newer cluster.sh. Update the clone.');
-  checkBlock(situation);
-  const placements = situation.refusals.length > 0 ? [] : place(situation);
-  const calls = findCalls(situation, placements);
-  return { report, situation, placements, calls };
-}
-
-/** Returns the project, in which each service that the request removes has no replicas. */
-function withRemovals(report: Report, { removal }: Request, hosts: readonly Host[]): Project {
-  const project = readProject(report);
-  if (removal === undefined) return project;
-  const services = new Map(project.services);
-  const inFile = new Set(linesOf(report.find('all-services')));
-  for (const { project: owner, service, isOneOff } of hosts.flatMap(({ containers }) => containers)) {
-    if (owner === project.name && !isOneOff && !services.has(service) && !inFile.has(service))
-      services.set(service, formerService(project.name, service));
-  }
-  if (removal === 'application') for (const [name, each] of services) services.set(name, { ...each, replicas: 0 });
-  return { ...project, services };
-}
-
 function check({ situation, placements, calls }: Examination): void {
   checkDuplicateHosts(situation);
   checkProjectName(situation, placements);
-  checkUnknownHosts(situation, placements);
+  const isTask = situation.request.isTask === true;
+  if (!isTask) checkUnknownHosts(situation, placements);
   for (const placement of placements) {
     if (situation.request.service === undefined) checkAppendedHosts(situation, placement);
     checkHostsKey(situation, placement);
@@ -204,6 +159,7 @@ function check({ situation, placements, calls }: Examination): void {
     // The correction of a path, such as ":ro", decides whether the service has data at all.
     if (situation.refusals.length === refusalCount) checkVolumes(situation, placement, placements);
   }
+  if (isTask) return;
   checkDependencies(situation, calls);
   checkPrivatePorts(situation, placements);
   checkOrphans(situation, placements);
@@ -214,19 +170,9 @@ function networkRemovals({ request, hosts }: Situation): readonly Step[] {
   return request.removal === 'application' ? hosts.map(({ name }) => ['remove_networks', name]) : [];
 }
 
-function planOf({ report, situation: { refusals, warnings } }: Examination, steps: Plan['steps']): Plan {
-  return {
-    refusals: [...new Set(refusals)],
-    warnings: [...new Set(warnings)],
-    rows: [],
-    copies: [],
-    steps: refusals.length > 0 ? [] : stepsForVersion(steps, report.version),
-  };
-}
-
 function rowOf({ site: { service, host, containers }, description }: Action): readonly string[] {
   const ids = new Set([containers[0]?.imageId, host.images.get(service.image)?.id].filter((id) => id !== undefined));
-  const shortIds = [...ids].map((id) => id.replace('sha256:', '').slice(0, shortIdLength)).join(' -> ');
+  const shortIds = [...ids].map(shortIdOf).join(' -> ');
   return [
     service.name,
     host.name,

@@ -2,6 +2,7 @@ import type { AgentClient } from '../../api-client/index.ts';
 import type { VirtualAddressesView } from '../../model/index.ts';
 import { CliError, command } from '../command.ts';
 import { loadText } from '../input.ts';
+import { formatApplicationTable } from '../shared/application-table.ts';
 import { formatTable } from '../text-formatting.ts';
 
 export const deploymentPlan = command({
@@ -17,6 +18,13 @@ export const deploymentPlan = command({
       kind: 'bool',
       help: 'Print the steps that add resolvers, cluster ports and copied files to the Compose file.',
     },
+    command: { kind: 'string', value: 'NAME', help: 'Plan ps, logs, exec or run instead of a deployment.' },
+    only: { kind: 'list', value: 'NAME', help: 'A service for ps, logs or exec. Can be repeated.' },
+    index: { kind: 'int', value: 'NUMBER', help: 'The position of the container for exec, from 1.' },
+    format: { kind: 'string', value: 'FORMAT', help: 'The format of ps: table (default) or json.' },
+    pull: { kind: 'string', value: 'POLICY', help: 'Pull the images always, if they are missing, or never.' },
+    build: { kind: 'bool', help: 'Build each image that can be built.' },
+    'no-build': { kind: 'bool', help: 'Build no image.' },
     service: { kind: 'string', value: 'NAME', help: 'Plan the rollout of this service. Default: all services.' },
     host: { kind: 'list', value: 'HOST', help: 'A host of the rollout. Can be repeated.' },
     'confirm-volumes': {
@@ -41,15 +49,26 @@ export const deploymentPlan = command({
       return 0;
     }
     const { formatStep, ReportError, ...planners } = await import('../../deployment/index.ts');
-    const [prepare, plan] =
-      values.verify === true
-        ? [planners.planVerificationPreparation, planners.planVerification]
-        : [planners.planPreparation, planners.planDeployment];
     const report = await loadText('Error reading the report', '-', io);
+    const isJson = choiceOf('format', values.format, ['table', 'json']) === 'json';
+    const planListing: typeof planners.planLogs = (...input) =>
+      planners.planListing(...input, isJson ? (rows) => JSON.stringify(rows, undefined, 2) : formatApplicationTable);
+    const subject = choiceOf('command', values.command, ['ps', 'logs', 'exec', 'run']);
+    const { prepare, plan } = {
+      deployment: { prepare: planners.planPreparation, plan: planners.planDeployment },
+      verification: { prepare: planners.planVerificationPreparation, plan: planners.planVerification },
+      run: { prepare: planners.planPreparation, plan: planners.planTask },
+      ps: { prepare: planners.planListingPreparation, plan: planListing },
+      logs: { prepare: planners.planListingPreparation, plan: planners.planLogs },
+      exec: { prepare: planners.planListingPreparation, plan: planners.planExec },
+    }[subject ?? (values.verify === true ? 'verification' : 'deployment')];
     try {
       const planner = values.derive === true ? planners.planDerivation : values.prepare === true ? prepare : plan;
       const { refusals, warnings, rows, copies, steps } = planner(report, {
         service: values.service,
+        isTask: subject === 'run',
+        only: values.only ?? [],
+        index: values.index,
         hosts: values.host ?? [],
         confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
         forcesRecreation: values['force-recreate'] === true,
@@ -68,6 +87,17 @@ export const deploymentPlan = command({
     }
   },
 });
+
+/** The message names the script's option, which is what the user has typed. */
+function choiceOf<const T extends string>(
+  flag: string,
+  value: string | undefined,
+  choices: readonly T[],
+): T | undefined {
+  const choice = choices.find((each) => each === value);
+  if (choice !== value) throw new CliError(`--${flag} is "${value}", but must be one of these: ${choices.join(', ')}`);
+  return choice;
+}
 
 /** Earlier scripts pass no token. They get the feature of this version, and their connections show whether it works. */
 function hasPrivatePorts(agent: AgentClient): Promise<boolean> {

@@ -52,13 +52,13 @@ export function checkBlock(situation: Situation): void {
 }
 
 /** Checks that the preparation has found what the additions need. */
-export function checkDerivable({ refusals }: Situation, placements: readonly Placement[]): void {
+export function checkDerivable({ workstation, refusals }: Situation, placements: readonly Placement[]): void {
   for (const { service, host } of placements.flatMap(({ targets }) => targets)) {
     const lacksResolver = derivesResolver(service) && host.resolverAddress === undefined;
     const lacksCopies = service.mounts.some(({ isCopied }) => isCopied) && host.copies === undefined;
     if (!lacksResolver && !lacksCopies) continue;
     refusals.push(
-      `A container of the agent's image could not read ${lacksResolver ? "the address of Docker's default bridge" : 'the copied files'} on ${host.name}. Find the cause with:\n  cluster.sh cli -host=${host.name} doctor`,
+      `A container of the agent's image could not read ${lacksResolver ? "the address of Docker's default bridge" : 'the copied files'} on ${host.name}. Find the cause with:\n  ${workstation.hostCommand} cli -host=${host.name} doctor`,
     );
   }
 }

@@ -4,7 +4,7 @@ import type { Host } from '../input/hosts.ts';
 import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
 
 /** Compose would stop the containers of one service and then fail, because the other services still use the network. */
-export function checkChangedNetworks({ project, hosts, refusals }: Situation): void {
+export function checkChangedNetworks({ workstation, project, hosts, refusals }: Situation): void {
   const affected = hosts.filter(({ dryRun }) => dryRun.changedNetworks.size > 0);
   if (affected.length === 0) return;
   const commandOf = ({ name, dryRun }: Host): string => {
@@ -13,7 +13,7 @@ export function checkChangedNetworks({ project, hosts, refusals }: Situation): v
   };
   const networks = formatList([...new Set(affected.flatMap(({ dryRun }) => [...dryRun.changedNetworks]))]);
   refusals.push(
-    `The settings of the network ${networks} have changed, and Docker cannot change a network that containers use. Restore the settings, or stop the application and remove the network. No volume is deleted. Then run "cluster.sh deploy", or roll out each service:${affected.map(commandOf).join('')}`,
+    `The settings of the network ${networks} have changed, and Docker cannot change a network that containers use. Restore the settings, or stop the application and remove the network. No volume is deleted. Then run "${workstation.appCommand} deploy", or roll out each service:${affected.map(commandOf).join('')}`,
   );
 }
 

@@ -81,7 +81,7 @@ export function checkCapabilities(situation: Situation, placements: readonly Pla
   const old = hostsWithPrivateCalls(situation, placements).filter((host) => host.supportsPrivatePorts === undefined);
   if (old.length === 0) return;
   situation.refusals.push(
-    `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster:\n  cluster.sh upgrade ${old.map(({ name }) => name).join(' ')}`,
+    `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster:\n  ${situation.workstation.hostCommand} upgrade ${old.map(({ name }) => name).join(' ')}`,
   );
 }
 
@@ -90,7 +90,7 @@ export function checkKernels(situation: Situation, placements: readonly Placemen
   for (const path of pathsTo(situation, placements, hasPrivatePort)) {
     for (const { name } of [path.from, path.to[0]!.host].filter((host) => host.supportsPrivatePorts === false)) {
       findingsOf(situation, groundOfPath(path, calls)).push(
-        `The agent on ${name} has no rules for private ports, so calls between it and other hosts fail. The kernel forbids them in unprivileged LXC, for example. Use another host, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster. This command shows the cause:\n  cluster.sh cli -host=${name} doctor`,
+        `The agent on ${name} has no rules for private ports, so calls between it and other hosts fail. The kernel forbids them in unprivileged LXC, for example. Use another host, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster. This command shows the cause:\n  ${situation.workstation.hostCommand} cli -host=${name} doctor`,
       );
     }
   }

@@ -103,11 +103,11 @@ export function checkDuplicateHosts(situation: Situation): void {
   }
 }
 
-export function checkAgents({ hosts, refusals }: Situation, placements: readonly Placement[]): void {
+export function checkAgents({ workstation, hosts, refusals }: Situation, placements: readonly Placement[]): void {
   const used = new Set(placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host)));
   for (const { name } of hosts.filter((host) => used.has(host) && !host.hasAgent)) {
     refusals.push(
-      `The agent on ${name} does not list its services. Find the cause with:\n  cluster.sh cli -host=${name} doctor`,
+      `The agent on ${name} does not list its services. Find the cause with:\n  ${workstation.hostCommand} cli -host=${name} doctor`,
     );
   }
 }

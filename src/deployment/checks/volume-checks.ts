@@ -14,8 +14,9 @@ import {
   sitesOf,
   type Situation,
 } from '../placement.ts';
-import { findingsOf } from '../severity.ts';
+import { findingsOf, isError } from '../severity.ts';
 import { unknownHostsOf } from './project-checks.ts';
+import { describeSecondCopy } from './second-copy.ts';
 
 const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
 
@@ -78,12 +79,12 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
   if (situation.request.confirmedVolumes.includes(name)) return;
   const separation = changedHost(situation, placement);
   const split = splitVolume(situation, placement, all);
-  const isRollout = situation.request.service !== undefined;
+  const isLenient = !isError(situation, 'declared');
   const refusal =
     changedSource(placement) ??
     volumeInUse(situation, placement) ??
-    (!isRollout || maySplitData(situation, placement) ? separation : undefined) ??
-    (isRollout ? undefined : split);
+    (!isLenient || maySplitData(situation, placement) ? separation : undefined) ??
+    (isLenient ? undefined : split);
   if (refusal !== undefined)
     situation.refusals.push(`${refusal}\n  To deploy it as it is, add --confirm-volumes=${name}`);
   else situation.warnings.push(...[separation, split].filter((text) => text !== undefined));
@@ -195,6 +196,11 @@ function changedHost(situation: Situation, placement: Placement): string | undef
   // A job has no instances that callers could confuse, and zero replicas state that the service is to be removed.
   if (service.isJob || targets.length === 0) return undefined;
   const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
+  const existing = targets.find(({ containers }) => containers.length > 0);
+  if (abandoned.length > 0 && existing !== undefined && !declaresSeparateVolumes(existing))
+    return describeSecondCopy(situation, existing, abandoned[0]!);
+  if (abandoned.length > 0 && existing !== undefined)
+    return `${service.name} has a writable volume on ${hostNames(abandoned)}, whose data would not move to ${hostNames(targets)}. Copy what you need of it first.`;
   if (abandoned.length > 0) {
     return `${service.name} has a writable volume on ${hostNames(abandoned)}, which would not move to ${hostNames(targets)}. Copy the data first, or keep the service there:\n  ${hostsLine(abandoned)}`;
   }

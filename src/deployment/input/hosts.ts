@@ -7,6 +7,8 @@ import { linesOf, parseJson, type Report } from './report.ts';
 
 /** The name of the agent's container and of its image in compose/host. */
 const agentName = 'portolan';
+/** The length of an image ID as Docker prints it. */
+const shortIdLength = 12;
 
 /** One line of the template in deploy/application/hosts.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
@@ -70,8 +72,12 @@ export interface Container {
   readonly service: string;
   /** Whether `docker compose run` has created it. */
   readonly isOneOff: boolean;
+  /** Whether the script is known to have created it, and not a command that the user has given to Compose. */
+  readonly isDeployed: boolean;
   readonly image: string;
   readonly imageId: string;
+  /** The state of its `healthcheck`, if it has one. */
+  readonly health: string | undefined;
   /** Docker's state, such as `created`, `running`, `restarting` or `exited`. */
   readonly status: string;
   readonly exitCode: number;
@@ -229,6 +235,8 @@ function containerOf(
     project: inspected.project,
     service: inspected.service,
     isOneOff: inspected.oneOff.toLowerCase() === 'true',
+    isDeployed: /(?:^|\/)-(?:,|$)|\/portolan\.\w{6}\//.test(inspected.configFiles ?? ''),
+    health: state.Health?.Status,
     image: inspected.image,
     imageId: inspected.imageId,
     status: state.Status,
@@ -269,6 +277,8 @@ function containerOf(
 export function agentImageOf({ containers }: Host): string {
   return containers.find(({ name }) => name === agentName)?.image ?? agentName;
 }
+
+export const shortIdOf = (id: string): string => id.replace('sha256:', '').slice(0, shortIdLength);
 
 export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));
 

@@ -8,6 +8,7 @@ export class ReportError extends Error {}
 
 const kinds = [
   'version',
+  'workstation',
   'project',
   'project-with-relative-paths',
   'project-without-overrides',

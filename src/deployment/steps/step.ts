@@ -82,7 +82,12 @@ export type Step =
   /** With a minimum of 1, the containers are drained only if another instance is healthy. */
   | readonly ['drain', host: string, minimum: 0 | 1, ...containers: Names]
   | readonly ['stop' | 'remove' | 'resume', host: string, ...containers: Names]
-  | readonly ['rename', host: string, from: string, to: string];
+  | readonly ['rename', host: string, from: string, to: string]
+  /** The remaining steps are the results of `ps`, `logs`, `exec` and `run`. A label is a host, followed by spaces. */
+  | readonly ['print', text: string]
+  | readonly ['select_logs', label: string]
+  | readonly ['select_container', host: string, container: string]
+  | readonly ['select_task', host: string, ...hostname: Names];
 
 /** The first version of the report whose script has a step. An older script works without it. */
 const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number>>> = {

@@ -9,7 +9,9 @@ const scripts = join(import.meta.dirname, '../../../deploy/application');
 const prelude = String.raw`set -euo pipefail; umask 022
   die() { echo "$*"; exit 1; }
   section() { echo "$1"; }
+  source "$0/guards.sh"
   source "$0/files.sh"
+  require_mounted_path() { :; }
   digest() { step_describe_file - 0 "$PWD/$1" 1 20 | cut -d ' ' -f 3; }
   receive() { sh -c "$(sed "s|/files|$PWD/host|g" "$0/receive-file.sh")" sh shop "$1"; }
   mkdir -p host site/empty; printf '\0\377' >"site/it's a \"file\""; echo x >site/run; chmod 750 site/run; ln -s run site/link

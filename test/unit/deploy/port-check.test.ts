@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
 const file = join(import.meta.dirname, '../../../deploy/application/connections.sh');
-const script = `set -euo pipefail; source "$0"; probe=$1 timeout_s=0
+const script = `set -euo pipefail; source "$0"; probe=$1 timeout_s=0 host_command=cluster.sh
   say() { echo "$*"; }
   stop_if_interrupted() { :; }
   calling_container() { echo shop-web-1; }

@@ -1,0 +1,33 @@
+/** Reads what the script reports about itself and the machine on which it runs. */
+import { linesOf, type Report } from './report.ts';
+
+/** The first version of the report whose script chooses images in rounds, and keeps relative paths as data. */
+const currentVersion = 4;
+
+export interface Workstation {
+  /** An earlier script lacks the steps for newer features, and gets the plans of its own version. */
+  readonly hasCurrentScript: boolean;
+  /** What the user types before a command such as `upgrade`, and before one such as `rollout`. */
+  readonly hostCommand: string;
+  readonly appCommand: string;
+  /** The time of the report. An earlier script does not report it. */
+  readonly nowMs: number | undefined;
+  /** The paths of the project's directory. There are several if a symbolic link leads to it. */
+  readonly directories: readonly string[];
+}
+
+export function readWorkstation(report: Report): Workstation {
+  const valuesOf = (key: string): string[] =>
+    linesOf(report.find('workstation')).flatMap((line) =>
+      line.startsWith(`${key} `) ? line.slice(key.length + 1) : [],
+    );
+  const isInstalled = valuesOf('program')[0] === 'portolan';
+  const [seconds] = valuesOf('time');
+  return {
+    hasCurrentScript: report.version >= currentVersion,
+    hostCommand: isInstalled ? 'portolan host' : 'cluster.sh',
+    appCommand: isInstalled ? 'portolan app' : 'cluster.sh',
+    nowMs: seconds === undefined ? undefined : Number(seconds) * 1000,
+    directories: valuesOf('directory'),
+  };
+}
