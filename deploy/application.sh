@@ -21,6 +21,10 @@ source "$repository/deploy/application/planner.sh"
 source "$repository/deploy/application/guards.sh"
 # shellcheck source=deploy/application/preparation.sh
 source "$repository/deploy/application/preparation.sh"
+# shellcheck source=deploy/application/images.sh
+source "$repository/deploy/application/images.sh"
+# shellcheck source=deploy/application/build-context.sh
+source "$repository/deploy/application/build-context.sh"
 # shellcheck source=deploy/application/files.sh
 source "$repository/deploy/application/files.sh"
 # shellcheck source=deploy/application/steps.sh
@@ -39,7 +43,8 @@ outcome='no container was changed'
 # The process that writes to the user's output, or its group as a negative number, and the terminal's settings before it.
 attached='' terminal_settings=''
 
-# The directory is in /tmp, because the path of a socket must be short. It holds no secret.
+# The directory is in /tmp, because the path of a socket must be short. It holds no resolved file, and only the user
+# can read it.
 create_scratch_directory() {
   scratch=$(mktemp -d /tmp/portolan.XXXXXX)
   trap clean_up EXIT
@@ -51,17 +56,22 @@ clean_up() {
   set +e
   remove_one_off
   [ -z "$attached" ] || { disown -a && kill -- "$attached"; } 2>/dev/null
+  restore_tags
   release_lock
   close_connections
   [ -z "$terminal_settings" ] || stty "$terminal_settings" <&6
   rm -rf "$scratch"
 }
 
-# Adds the output of a plan's steps to the report. Usage: complete_report PLANNER_OPTION...
+# Adds the output of a plan's steps to the report, in as many rounds as the planner needs.
+# Usage: complete_report PLANNER_OPTION...
 complete_report() {
   local steps
-  steps=$(plan "$@")
-  report+=$'\n'$(set -e && run_steps "$steps" - && run_steps_by_host "$steps")
+  while :; do
+    steps=$(plan "$@")
+    report+=$'\n'$(set -e && run_steps "$steps" - && run_steps_by_host "$steps")
+    [[ $steps == *$'\n''complete_round '* ]] || break
+  done
 }
 
 examine() {
@@ -81,7 +91,7 @@ examine_again() {
 }
 
 # Print the steps that change containers or wait for them, and those that need no protection from an interruption.
-final_step='^(connect|check_paths|check_ports|remove_copies) '
+final_step='^(connect|check_paths|check_ports|remove_copies|qualify_result) '
 protected_steps() { sed -E "/$final_step/d" <<<"$1"; }
 final_steps() { sed -nE "/$final_step/p" <<<"$1"; }
 
@@ -110,22 +120,28 @@ lock_and_examine() {
   examine
 }
 
+# Usage: step_qualify_result - TEXT
+step_qualify_result() { reservation+=" $2"; }
+
 # Usage: deploy_project [SERVICE [HOST...]]
 deploy_project() {
-  local steps result="The $command is complete."
+  local steps reservation='' result="The $command is complete."
   lock_and_examine "$@"
   steps=$(plan)
+  run_steps "$(final_steps "$steps")" -
+  [ -z "$(reported failed-pull)" ] || reservation+=' A pull has failed, so a registry may have a newer image.'
   if [ -n "$is_dry_run" ]; then
     result='This is a dry run, so no container was changed.'
   elif [ -z "$(protected_steps "$steps")" ]; then
     run_steps_by_host "$steps"
     result='Everything is up to date.'
+    [ -z "$reservation" ] || result='No container was changed.'
   else
     run_protected "$steps"
     [ "$planner_release" = 4 ] || verify
   fi
   [ "$planner_release" -gt 4 ] || say "Warning: the agents are too old to check the result. Run '$host_command upgrade'."
-  say "$result It took ${SECONDS}s." || true
+  say "$result$reservation It took ${SECONDS}s." || true
 }
 
 cmd_deploy() {

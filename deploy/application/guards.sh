@@ -46,9 +46,11 @@ printed_path() {
       !indent && $1 == key { indent = RLENGTH } indent && !is_complete'
 }
 
+is_printed_line() { [[ -n $1 && $printed$'\n' == *$'\n'"$1"$'\n'* ]]; }
+
 # Succeeds if Compose has made these lines from a relative path. An absolute path stands for one on the host.
 is_resolved_line() {
-  [[ -n $1 && $printed$'\n' == *$'\n'"$1"$'\n'* ]] || return 1
+  is_printed_line "$1" || return 1
   [ "$(printf '%s\n' "$printed" | grep -cxF -e "$1")" -gt "$(printf '%s\n' "$resolved_with_relative_paths" | grep -cxF -e "$1")" ]
 }
 

@@ -10,6 +10,8 @@ planner_release=6 planner_release_min=4
 excerpt=()
 # The sections that describe the hosts.
 report=''
+# All plans of a command judge ages by the same time.
+start_time=$(date +%s)
 # The number of a host's independent steps that run at once. By default, sshd permits 10 sessions on a connection.
 lane_count=4
 
@@ -112,7 +114,7 @@ choose_inspecting_planner() {
 
 print_report() {
   section version 4
-  section workstation "$(echo "program $program" && date '+time %s')"
+  section workstation "$(echo "program $program" && echo "time $start_time")"
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'
 }

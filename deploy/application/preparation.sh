@@ -1,52 +1,8 @@
 # shellcheck shell=bash disable=SC2154,SC2034
 # The steps that complete the report. They change no container, and print their sections. Their first argument is the host.
 
-image_format='[{{json .Id}},{{json .Config}},"{{.Os}}/{{.Architecture}}",{{json (index . "Created")}},{{json .RootFS.Layers}}]'
-
-image_advice() {
-  echo "Push it to a registry, give the service \"build:\", or copy it: docker save IMAGE | ssh $1 docker load"
-}
-
-# Usage of the next five: NAME HOST IMAGES SERVICE...
-pull_images() {
-  say "$1: pulling $2"
-  compose_on "$1" pull --quiet "${@:3}" >&2
-}
-
-step_pull() { pull_images "$@" || die "$1 cannot pull $2, so $outcome. $(image_advice "$1")"; }
-
-step_try_pull() {
-  local output service
-  say "$1: pulling $2"
-  if [ $# -gt 3 ] && compose_on "$1" pull --quiet "${@:3}" >/dev/null 2>&1; then return; fi
-  # The first failure has cancelled the other pulls.
-  for service in "${@:3}"; do
-    if output=$(compose_on "$1" pull --quiet "$service" 2>&1); then continue; fi
-    say "$1: the pull for $service failed, so its image is used as the host has it: ${output##*$'\n'}"
-    section "failed-pull $1 $service"
-  done
-}
-
-step_pull_or_build() {
-  if pull_images "$@" 2>/dev/null; then return; fi
-  section "failed-pull $1 $3"
-  step_build "$@"
-}
-
-# The hosts build at the same time, so they cannot redraw the terminal.
-step_build() {
-  local progress=plain build_host=$1
-  [ "${COMPOSE_PROGRESS:-}" != quiet ] || progress=quiet
-  say "$1: building $2"
-  compose_on "$1" --progress "$progress" build "${@:3}" >&2
-}
-
-step_inspect_images() {
-  local images
-  images=$(on "$1" image inspect --format "$image_format" "${@:2}") ||
-    die "$1 lacks an image, so $outcome. $(image_advice "$1")"
-  section "images $*" "$images"
-}
+# Tells the next plan that a round of the preparation has ended. Usage: step_complete_round - NAME
+step_complete_round() { section "completed $2"; }
 
 # The exit code of `ps` is 1 if a service is unhealthy. On an overloaded host, a request can time out. Its messages are
 # omitted, because they list the problems of all projects.

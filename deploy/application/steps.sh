@@ -4,13 +4,19 @@
 # The shortest and the longest time for one question to an agent about a container's health, in seconds.
 attempt_s_min=2
 attempt_s_max=64
+# The time that the agent's checks get after a healthcheck has taken longer than the default timeout, in seconds.
+after_start_s=30
 
 # The service and the host that the steps work on, and the one-off container that tries its new version.
 host='' service='' trial=''
 # Each holds a host and the names of containers.
-kept='' drained=''
+kept='' initially_kept='' drained=''
 # What is printed after a failure, and the steps that follow a return to the kept containers.
 advice='' return_checks=''
+# The steps that give the kept containers their names and restart policies again, the last change first.
+undo_steps=''
+# If this is set, a new container has failed once it is unhealthy, or has restarted so often.
+restarts_max=''
 is_interrupted=''
 # The time at which the current row of the plan began.
 begun_s=''
@@ -39,18 +45,20 @@ step_begin() {
   say_duration
   stop_if_interrupted
   require_lock
-  host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies='' origin_folder=''
+  host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies='' origin_folder='' restarts_max=''
   begun_s=$SECONDS
   say "$host: $service: $4"
 }
 
-step_keep() { kept=$*; }
-step_commit() { kept='' trial=''; }
+step_keep() { kept=$* initially_kept=$*; }
+step_commit() { kept='' trial='' undo_steps=''; }
+step_fail_early() { require_numbers "$1" && restarts_max=$1; }
 step_advise() { advice=$1; }
 # The variable `line` of run_steps has the words that are still escaped.
 step_on_return() { return_checks+=${line#* }$'\n'; }
 step_up() { compose_on "$host" --progress quiet up --detach --no-deps --no-build --pull never "$@" "$service"; }
 step_rename() { on "$1" rename "$2" "$3"; }
+step_set_restart() { on "$1" update "--restart=$3" "$2" >/dev/null; }
 step_stop() { on "$1" stop "${@:2}" >/dev/null; }
 step_remove() { step_stop "$@" && on "$1" rm "${@:2}" >/dev/null; }
 
@@ -71,18 +79,51 @@ step_resume() {
   agent "$1" deploy drain -undo "${@:2}" >/dev/null 2>&1 || true
 }
 
+# Frees the name of a kept container, and keeps a reboot from starting it on the volume of its successor.
+# Usage: step_set_aside CONTAINER NEW_NAME RESTART_POLICY
+step_set_aside() {
+  step_rename "$host" "$1" "$2"
+  kept="$kept " && kept=${kept/ $1 / $2 } && kept=${kept% }
+  undo_steps="rename $host $2 $1"$'\n'$undo_steps
+  [ "$3" = always ] || return 0
+  undo_steps="set_restart $host $2 always"$'\n'$undo_steps
+  step_set_restart "$host" "$2" no
+}
+
+# Gives the new containers the names of their predecessors. Usage: step_take_names NAME...
+step_take_names() {
+  local new name free=()
+  new=$(new_containers | xargs)
+  for name; do [[ " $new " == *" $name "* ]] || free+=("$name"); done
+  for name in $new; do
+    [[ ${#free[@]} != 0 && " $* " != *" $name "* ]] || continue
+    step_rename "$host" "$name" "${free[0]}"
+    free=("${free[@]:1}")
+  done
+}
+
+# A line without a value would make Docker read the workstation's variable.
+# Usage: step_run_hook HOST CONTAINER USER DIRECTORY IS_PRIVILEGED VARIABLES COMMAND...
+step_run_hook() {
+  printf '%s\n' "$6" | sed '/=/!d' |
+    through_api "$1" exec --env-file /dev/stdin "--user=$3" "--workdir=$4" "--privileged=$5" "$2" "${@:7}" ||
+    say "Warning: a pre_stop hook of $2 has failed."
+}
+
 step_start_new() {
   local new
   new=$(new_containers)
   on "$host" start $new >/dev/null
 }
 
+# Usage: step_trial NAME [VOLUME:PATH...]
 step_trial() {
-  local override=$scratch/trial.yaml
+  local override=$scratch/trial.yaml volume volumes=()
+  for volume in "${@:2}"; do volumes+=("--volume=$volume"); done
   write_run_override "$service"
   trial=$1
   compose_on "$host" --progress quiet run --detach --no-deps --service-ports --use-aliases --name "$trial" \
-    --label SERVICE_REGISTER=true "$service" >/dev/null
+    --label SERVICE_REGISTER=true ${volumes[@]+"${volumes[@]}"} "$service" >/dev/null
 }
 
 # Usage: step_drain HOST MINIMUM CONTAINER...
@@ -116,6 +157,7 @@ step_await_previous() { host=$1 await_condition "$2" 0 "${@:3}" || exit 1; }
 # Usage: await_condition CONDITION STABLE_SECONDS CONTAINER...
 await_condition() {
   local condition=$1 stable_s=$2 states previous='' since asked reason attempt_s=$attempt_s_min deadline=$((SECONDS + timeout_s + $2))
+  local start_s=$SECONDS
   shift 2
   while stop_if_interrupted; do
     # Only the time between two inspections counts as stable. A container can crash while a slow agent is asked.
@@ -126,6 +168,8 @@ await_condition() {
     if [[ $condition == *completed ]] && all_match 'is exited with code 0' "$states"; then
       return
     elif [[ $states =~ is\ exited\ with\ code\ [1-9] || $condition != *completed && $states == *'is exited'* ]]; then
+      break
+    elif [ -n "$restarts_max" ] && has_failed "$states"; then
       break
     elif [ "$condition" != completed ] && all_match 'is running.* restarts(, healthy)?$' "$states"; then
       reason=$(agent "$host" deploy wait "-timeout=${attempt_s}s" "${@/#/-container=}" 2>&1) || true
@@ -141,6 +185,11 @@ await_condition() {
         continue
       fi
     fi
+    # Docker ends a start by the healthcheck's own times. A container that keeps crashing starts again and again.
+    if [[ -z ${PORTOLAN_TIMEOUT:-} && $states == *', starting'* && $deadline -lt $((SECONDS + after_start_s + stable_s)) ]] &&
+      all_match 'is running' "$states" && { [ $((since - start_s)) -lt "$timeout_s" ] || all_match ', 0 restarts' "$states"; }; then
+      deadline=$((SECONDS + after_start_s + stable_s))
+    fi
     # A migration may take any time, unless it has failed and Docker keeps restarting it.
     if [[ $condition != completed || $states != *', 0 restarts'* ]] && [ "$SECONDS" -ge "$deadline" ]; then
       reason="Timed out after ${timeout_s}s (PORTOLAN_TIMEOUT): $reason"
@@ -152,6 +201,10 @@ await_condition() {
   return 1
 }
 
+has_failed() {
+  [[ $1 == *'is running, 0 restarts, unhealthy'* ]] || { [[ $1 =~ ,\ ([1-9][0-9]*)\ restarts ]] && [ "${BASH_REMATCH[1]}" -ge "$restarts_max" ]; }
+}
+
 all_match() { ! grep -qvE "$1" <<<"$2"; }
 
 # The new containers are removed last, so that a repeated command finds that this one was interrupted.
@@ -159,15 +212,23 @@ return_to_kept() {
   local new
   say "$host: undoing the change to $service"
   new=$(new_containers) || return 1
+  # A rename may have succeeded although its connection was lost.
+  [[ $new$'\n' != *-previous$'\n'* ]] || return 1
   # A trial may have failed before its container existed.
   [ -z "$new" ] || step_stop "$host" $new || [ -n "$trial" ] || return 1
+  if [ -n "$undo_steps" ]; then
+    # The new containers have the names of the kept ones, whose other names show an interruption instead.
+    [ -z "$new" ] || on "$host" rm $new >/dev/null || return 1
+    run_steps "$undo_steps" || return 1
+    new='' kept=$initially_kept
+  fi
   step_resume $kept || return 1
   step_reload_proxies
   [ -z "$new" ] || on "$host" rm $new >/dev/null || true
 }
 
 # These checks also run after an interruption.
-check_return() (is_interrupted='' kept='' trial='' run_steps "$return_checks")
+check_return() (is_interrupted='' restarts_max='' kept='' trial='' run_steps "$return_checks")
 
 # Runs when the steps end early, and waits for a lost connection to return. In a trap, `return` needs an explicit code.
 recover() {

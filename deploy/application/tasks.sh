@@ -8,10 +8,11 @@ task_settings=''
 
 step_select_container() { task_host=$1 task_container=$2; }
 
-# Usage: step_select_task HOST [HOSTNAME]
+# The tag may move once the lock is released. Usage: step_select_task HOST IMAGE_ID [HOSTNAME]
 step_select_task() {
-  task_host=$1
-  [ $# = 1 ] || { require_names "$2" && task_settings=",\"hostname\":\"$2\""; }
+  require_names "${2#sha256:}" "${@:3}"
+  task_host=$1 task_settings=",\"image\":\"$2\""
+  [ $# = 2 ] || task_settings+=",\"hostname\":\"$3\""
 }
 
 # Only the user's command may read the input, which the descriptor 6 keeps for it.
@@ -71,6 +72,7 @@ cmd_run() {
   steps=$(plan)
   run_steps "$steps" >&2
   # A console may stay open for hours, and must not block the deployments.
+  restore_tags
   release_lock
   one_off=$project-${operands[0]}-run-${lock_id:0:12}
   say "$task_host: running ${operands[0]}"

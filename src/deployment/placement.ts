@@ -20,6 +20,10 @@ export interface Request {
   /** The services that may get other volumes than they have. */
   readonly confirmedVolumes: readonly string[];
   readonly forcesRecreation: boolean;
+  /** The value of `--pull`, which replaces each `pull_policy`. */
+  readonly pull?: 'always' | 'missing' | 'never' | undefined;
+  /** It is true for `--build`, and false for `--no-build`. */
+  readonly builds?: boolean | undefined;
   /** severity.ts decides what it changes. */
   readonly isStrict: boolean;
   /** `orphans` are the services that have left the file. The `application` also includes its networks. */

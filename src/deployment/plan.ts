@@ -1,8 +1,9 @@
 /** Turns the report of deploy/application.sh into its next steps. */
-import { groupBy } from '../views/index.ts';
+import { formatFullList, groupBy } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
-import { checkChangedNetworks, checkImages, warnOfChangedVolumes } from './checks/host-checks.ts';
+import { checkChangedNetworks, warnOfChangedVolumes } from './checks/host-checks.ts';
+import { checkChoices, checkImages } from './checks/image-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
 import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
@@ -15,12 +16,15 @@ import {
   warnOfEmptyRemoval,
 } from './checks/project-checks.ts';
 import { checkProxyRoutes } from './checks/proxy-checks.ts';
+import { warnOfUnknownKeys } from './checks/service-keys.ts';
 import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.ts';
 import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
 import { additionsOf } from './derivation/additions.ts';
-import { cleaningSteps, copyingOf, readCopies } from './derivation/copies.ts';
+import { cleaningSteps, copyingOf, describingSteps, readCopies } from './derivation/copies.ts';
 import { type Examination, examine, type Plan, planOf } from './examination.ts';
-import { shortIdOf } from './input/hosts.ts';
+import { choicesOf } from './images/choice.ts';
+import { acquisitionSteps, imageCopySteps, imageSurveySteps, needsSecondRound } from './images/steps.ts';
+import { shortIdOf } from './input/images.ts';
 import type { Request, Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
@@ -28,14 +32,26 @@ import { capabilitySteps, comparisonSteps, preparationSteps, servesVerification 
 import { pathChecks } from './steps/private-paths.ts';
 import { withRestartLimit } from './steps/proxies.ts';
 import { schedule } from './steps/schedule.ts';
-import type { PreparationStep, Step } from './steps/step.ts';
+import type { PreparationStep, Round, Step } from './steps/step.ts';
 
 /** Checks the deployment, and plans the steps that complete the report for {@link planDeployment}. */
 export function planPreparation(report: string, request: Request): Plan {
   const examination = examine(report, request, 'preparation');
-  const { situation, placements, calls } = examination;
+  return { ...planOf(examination, nextRound(examination)), warnings: [] };
+}
+
+/** A round is skipped if no decision depends on it. The checks precede the pulls and builds, which can take long. */
+function nextRound(examination: Examination): readonly PreparationStep[] {
+  const { report, situation, placements, calls } = examination;
+  const isDue = (round: Round): boolean => report.find('completed', round) === undefined;
+  const survey =
+    situation.workstation.hasCurrentScript && isDue('survey') ? imageSurveySteps(situation, placements) : [];
+  if (survey.length > 0 && situation.refusals.length === 0) return [...survey, ['complete_round', '-', 'survey']];
   check(examination);
-  return { ...planOf(examination, preparationSteps(situation, placements, calls)), warnings: [] };
+  const choices = choicesOf(situation, placements);
+  const acquisitions = isDue('images') ? [...describingSteps(placements), ...acquisitionSteps(situation, choices)] : [];
+  if (isDue('images') && choices.some(needsSecondRound)) return [...acquisitions, ['complete_round', '-', 'images']];
+  return [...acquisitions, ...imageCopySteps(choices), ...preparationSteps(situation, placements, calls)];
 }
 
 /**
@@ -74,6 +90,7 @@ export function planDeployment(report: string, request: Request): Plan {
     checkImages(situation, placement);
     checkProxyRoutes(situation, placement);
   }
+  const behind = checkChoices(situation, choicesOf(situation, placements));
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
   const changes = [
@@ -85,6 +102,9 @@ export function planDeployment(report: string, request: Request): Plan {
   const unchanged = actions.filter(({ effect }) => effect === 'none').map(({ site }) => site);
   const ports = unchanged.flatMap((site) => portChecks(situation, placements, calls, site));
   const steps = [
+    ...(behind.length > 0
+      ? [['qualify_result', '-', `A newer image exists for ${formatFullList(behind)}.`] as const]
+      : []),
     ...ports,
     ...(changes.length > 0 ? [...requirementSteps(situation, calls), ...changes] : finalSteps(examination)),
   ];
@@ -97,12 +117,16 @@ export function planTask(report: string, request: Request): Plan {
   const { situation, placements } = examination;
   check(examination);
   checkChangedNetworks(situation);
+  checkChoices(situation, choicesOf(situation, placements));
   const site = placements[0]?.targets[0];
   if (site === undefined || situation.refusals.length > 0) return planOf(examination, []);
   const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
   // Docker also resolves a container's host name, so the service's own would lead calls to the task.
   const hostname = site.service.definition.hostname === undefined ? [] : [`${site.service.name}-run`];
-  return planOf(examination, [...copying.steps, ['select_task', site.host.name, ...hostname]]);
+  return planOf(examination, [
+    ...copying.steps,
+    ['select_task', site.host.name, site.host.images.get(site.service.image)!.id, ...hostname],
+  ]);
 }
 
 /** Plans the steps that complete a new report for {@link planVerification}. */
@@ -152,6 +176,7 @@ function check({ situation, placements, calls }: Examination): void {
     if (situation.request.service === undefined) checkAppendedHosts(situation, placement);
     checkHostsKey(situation, placement);
     warnOfMisspelledLabels(situation, placement);
+    warnOfUnknownKeys(situation, placement);
     checkJob(situation, placement);
     warnOfHomeDirectory(situation, placement);
     const refusalCount = situation.refusals.length;

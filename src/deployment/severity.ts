@@ -23,6 +23,12 @@ export function isError(situation: Situation, ground: Ground): boolean {
 export const takesPrecautions = ({ request, project }: Situation): boolean =>
   request.isStrict || project.block !== undefined;
 
+/** Whether all hosts get one image for a reference, a failed pull is an error, and a store keeps its image. */
+export const choosesImagesOnce = ({ request }: Situation): boolean => request.isStrict;
+
+/** Whether `order: stop-first` and the `retries` of a healthcheck count, although they can cost time or fail a release. */
+export const followsStatedLimits = ({ request }: Situation): boolean => request.isStrict;
+
 /** Returns the list to which a finding is added. */
 export const findingsOf = (situation: Situation, ground: Ground): string[] =>
   isError(situation, ground) ? situation.refusals : situation.warnings;

@@ -50,6 +50,8 @@ export const deploymentPlan = command({
     }
     const { formatStep, ReportError, ...planners } = await import('../../deployment/index.ts');
     const report = await loadText('Error reading the report', '-', io);
+    if (values.build === true && values['no-build'] === true)
+      throw new CliError('--build and --no-build exclude each other');
     const isJson = choiceOf('format', values.format, ['table', 'json']) === 'json';
     const planListing: typeof planners.planLogs = (...input) =>
       planners.planListing(...input, isJson ? (rows) => JSON.stringify(rows, undefined, 2) : formatApplicationTable);
@@ -72,6 +74,8 @@ export const deploymentPlan = command({
         hosts: values.host ?? [],
         confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
         forcesRecreation: values['force-recreate'] === true,
+        pull: choiceOf('pull', values.pull, ['always', 'missing', 'never']),
+        builds: values['no-build'] === true ? false : values.build,
         isStrict: values.strict === true,
         removal: values.remove === true ? 'application' : values['remove-orphans'] === true ? 'orphans' : undefined,
       });

@@ -1,6 +1,7 @@
 /** Checks that the deployment finds all existing containers of the application, and can wait for the new ones. */
 import { formatList } from '../../views/index.ts';
 import { namesIn } from '../input/block.ts';
+import { repositoryOf } from '../input/images.ts';
 import { isSameHost, type UnknownHost } from '../input/unknown-hosts.ts';
 import { hostNames, type Placement, settingsOf, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
@@ -12,7 +13,6 @@ import { findingsOf } from '../severity.ts';
 export function checkProjectName(situation: Situation, placements: readonly Placement[]): void {
   const { request, project, hosts } = situation;
   if (project.isNamed || request.removal === 'application') return;
-  const repositoryOf = (image: string): string => image.replace(/@.*|:[^/]*$/, '');
   const containers = hosts.flatMap((host) => host.containers);
   const mayBeCopy = placements.some(
     ({ service, sites }) =>

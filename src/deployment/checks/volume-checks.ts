@@ -1,6 +1,6 @@
 /** Checks that each container gets the files and the data that the user expects. */
 import { formatList } from '../../views/index.ts';
-import type { ContainerMount, Host } from '../input/hosts.ts';
+import { type ContainerMount, type Host, isFailing } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
 import {
   declaresSeparateVolumes,
@@ -81,7 +81,7 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
   const split = splitVolume(situation, placement, all);
   const isLenient = !isError(situation, 'declared');
   const refusal =
-    changedSource(placement) ??
+    changedSource(situation, placement) ??
     volumeInUse(situation, placement) ??
     (!isLenient || maySplitData(situation, placement) ? separation : undefined) ??
     (isLenient ? undefined : split);
@@ -118,9 +118,12 @@ function isDisposable({ source, target }: Mount | ContainerMount, { project }: S
   return disposablePath.test(target) || names.some((name) => disposableName.test(name));
 }
 
-function changedSource({ service, targets }: Placement): string | undefined {
+function changedSource({ phase, workstation }: Situation, { service, targets }: Placement): string | undefined {
   for (const { host, containers } of targets) {
     for (const old of containers.flatMap(({ mounts }) => mounts).filter(({ holdsData }) => holdsData)) {
+      // A working program may write its first file when it stops, as Redis does.
+      const isEmpty = host.isMeasured ? !host.filledVolumes.has(old.source) : phase === 'preparation';
+      if (old.isAnonymous && isEmpty && containers.every((each) => isFailing(each, workstation))) continue;
       const imageVolumes = mayBeBorrowed(old, service, host) ? undefined : host.images.get(service.image)?.volumes;
       const next = service.mounts.find(({ target }) => target === old.target);
       // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.

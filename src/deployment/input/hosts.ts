@@ -2,13 +2,15 @@
 import { type EngineMount, isDataMount, isDrainReason } from '../../lib/index.ts';
 import { portOriginOf } from '../../registrator/index.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
+import { type Images, readImages } from './images.ts';
 import type { Network } from './project.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
+import type { Workstation } from './workstation.ts';
 
 /** The name of the agent's container and of its image in compose/host. */
 const agentName = 'portolan';
-/** The length of an image ID as Docker prints it. */
-const shortIdLength = 12;
+/** The longest delay of Docker between two restarts, in ms. A container that has run for longer has recovered. */
+const restartLoopMs = 60_000;
 
 /** One line of the template in deploy/application/hosts.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
@@ -17,6 +19,8 @@ interface InspectedContainer {
   readonly project: string;
   readonly service: string;
   readonly oneOff: string;
+  readonly number?: string;
+  readonly restart?: string;
   /** The value of `workerLabel`. */
   readonly worker?: string;
   /** The Compose files from which it was created. */
@@ -82,6 +86,9 @@ export interface Container {
   readonly status: string;
   readonly exitCode: number;
   readonly restartCount: number;
+  readonly restartPolicy: string;
+  /** The number with which Compose ends the name of its successor. */
+  readonly number: string | undefined;
   readonly createdMs: number;
   readonly startedMs: number;
   readonly mounts: readonly ContainerMount[];
@@ -107,18 +114,6 @@ export interface Container {
   readonly isSurplus: boolean;
 }
 
-interface Image {
-  readonly id: string;
-  /** The time of the build and the layers. Unlike the ID, they do not depend on the host's image store. */
-  readonly content: string;
-  readonly platform: string;
-  readonly volumes: readonly string[];
-  /** The entries of `EXPOSE`, such as `80/tcp`. */
-  readonly ports: readonly string[];
-  readonly labels: Readonly<Record<string, string>>;
-  readonly environment: readonly string[];
-}
-
 export interface Host {
   /** The SSH destination. */
   readonly name: string;
@@ -136,7 +131,12 @@ export interface Host {
   /** Whether {@link filledVolumes} is known. */
   readonly isMeasured: boolean;
   /** The images of the services that are deployed to it, by reference. It is empty until they have been pulled. */
-  readonly images: ReadonlyMap<string, Image>;
+  readonly images: Images;
+  /** What the references and the containers' IDs stood for before the pulls and builds, and right after them. */
+  readonly initialImages: Images;
+  readonly obtainedImages: Images;
+  /** The project's builds under all tags of their repositories. */
+  readonly builtImages: Images;
   /** The services whose images could not be pulled. */
   readonly failedPulls: ReadonlySet<string>;
   readonly dryRun: DryRun;
@@ -176,7 +176,10 @@ export function readHosts(report: Report): readonly Host[] {
       containers,
       networks: networksOf(report, name),
       volumes,
-      images: imagesOf(report, name),
+      images: readImages(report, 'images', name),
+      initialImages: readImages(report, 'initial-images', name),
+      obtainedImages: readImages(report, 'obtained-images', name),
+      builtImages: readImages(report, 'built-images', name),
       failedPulls: new Set(report.of('failed-pull', name).map(({ words }) => words[1]!)),
       dryRun,
       hasAgentAsResolver: resolver && /^nameserver\s+(\S+)/m.exec(resolver.text)?.[1] === (resolverAddress ?? ''),
@@ -242,6 +245,8 @@ function containerOf(
     status: state.Status,
     exitCode: state.ExitCode,
     restartCount: inspected.restartCount,
+    restartPolicy: inspected.restart || 'no',
+    number: inspected.number,
     createdMs: Date.parse(inspected.created),
     startedMs: Date.parse(state.StartedAt),
     mounts: (inspected.mounts ?? []).map((mount) => ({
@@ -278,7 +283,13 @@ export function agentImageOf({ containers }: Host): string {
   return containers.find(({ name }) => name === agentName)?.image ?? agentName;
 }
 
-export const shortIdOf = (id: string): string => id.replace('sha256:', '').slice(0, shortIdLength);
+/** A container in a restart loop is running between its crashes. */
+export function isFailing(
+  { status, exitCode, restartCount, startedMs }: Container,
+  { nowMs = Infinity }: Workstation,
+): boolean {
+  return status === 'running' ? restartCount > 0 && nowMs - startedMs < restartLoopMs : exitCode !== 0;
+}
 
 export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));
 
@@ -287,35 +298,6 @@ function networksOf(report: Report, host: string): ReadonlyMap<string, Network> 
     linesOf(report.find('networks', host)).map((line) => {
       const [name = '', driver = '', internal, ipv6] = line.split('\t');
       return [name, { name, driver, internal: internal === 'true', enable_ipv6: ipv6 === 'true' }];
-    }),
-  );
-}
-
-/** The heading lists the references in the order of the lines. */
-function imagesOf(report: Report, host: string): ReadonlyMap<string, Image> {
-  type Config = {
-    Volumes?: object | null;
-    ExposedPorts?: object | null;
-    Env?: string[] | null;
-    Labels?: Record<string, string> | null;
-  };
-  type Inspected = [id: string, config: Config | null, platform?: string, ...content: unknown[]];
-  const section = report.find('images', host);
-  return new Map(
-    linesOf(section).map((line, index) => {
-      const [id, config, platform = '', ...content] = parseJson<Inspected>(line, `the images of ${host}`);
-      return [
-        section!.words[index + 1]!,
-        {
-          id,
-          content: content.length > 0 ? JSON.stringify(content) : id,
-          platform,
-          volumes: Object.keys(config?.Volumes ?? {}),
-          ports: Object.keys(config?.ExposedPorts ?? {}),
-          labels: config?.Labels ?? {},
-          environment: config?.Env ?? [],
-        },
-      ];
     }),
   );
 }

@@ -11,14 +11,28 @@ interface FileReference {
   readonly target?: string;
 }
 
+interface Hook {
+  readonly command?: readonly string[];
+  readonly user?: string;
+  readonly working_dir?: string;
+  readonly privileged?: boolean;
+  readonly environment?: Dictionary<string | null>;
+}
+
 /** The part of the Compose specification that affects a deployment. */
 interface ServiceDefinition {
   readonly 'x-hosts'?: unknown;
   readonly image?: string;
-  readonly build?: object;
+  readonly build?: { readonly context?: string; readonly dockerfile?: string };
+  readonly platform?: string;
   readonly pull_policy?: string;
+  readonly pull_refresh_after?: string;
   readonly scale?: number;
-  readonly deploy?: { readonly replicas?: number; readonly restart_policy?: { readonly condition?: string } };
+  readonly deploy?: {
+    readonly replicas?: number;
+    readonly restart_policy?: { readonly condition?: string };
+    readonly update_config?: { readonly order?: string; readonly failure_action?: string };
+  };
   readonly restart?: string;
   readonly container_name?: string;
   readonly hostname?: string;
@@ -59,8 +73,9 @@ interface ServiceDefinition {
   readonly configs?: readonly FileReference[];
   readonly secrets?: readonly FileReference[];
   readonly healthcheck?: { readonly test?: readonly string[]; readonly disable?: boolean };
-  readonly post_start?: readonly object[];
-  readonly pre_stop?: readonly object[];
+  readonly pre_start?: readonly Hook[];
+  readonly post_start?: readonly Hook[];
+  readonly pre_stop?: readonly Hook[];
   readonly depends_on?: Dictionary<{
     readonly condition?: string;
     readonly required?: boolean;

@@ -1,6 +1,7 @@
 /** Describes where each service of an application runs, and where it should run but does not. */
 import { namesIn } from '../input/block.ts';
-import { type Container, shortIdOf } from '../input/hosts.ts';
+import type { Container } from '../input/hosts.ts';
+import { shortIdOf } from '../input/images.ts';
 import type { Service } from '../input/project.ts';
 import { isSameHost } from '../input/unknown-hosts.ts';
 import { isListed, isNamedHost, rankOf, type Site, sitesOf, type Situation } from '../placement.ts';
@@ -66,7 +67,7 @@ function containerRow({ project }: Situation, site: Site, container: Container):
     isOneOff && 'one-off',
     !isOneOff && !isInFile && project.services.size > 0 && 'not in the active profiles of the file',
     !isOneOff && service.hosts !== undefined && !isListed(site) && 'not one of its hosts',
-    isInFile && image !== service.image && `the file has ${service.image}`,
+    !isOneOff && isInFile && image !== service.image && `the file has ${service.image}`,
   ];
   return {
     service: service.name,

@@ -2,6 +2,7 @@
 import { portOriginAt } from '../derivation/port-labels.ts';
 import { agentImageOf } from '../input/hosts.ts';
 import { isStateful, type Site } from '../placement.ts';
+import { stopHookSteps } from './hooks.ts';
 import { namesOf } from './leftovers.ts';
 import { awaitStep, drainSteps, healthAfterReturn, reloadSteps } from './replacement.ts';
 import type { Step } from './step.ts';
@@ -39,6 +40,7 @@ export function removal(site: Site): Action {
   const reload = site.service.replicas > 0 ? reloadSteps(site) : [];
   return action(site, description, 'repair', [
     ...drainSteps(site, site.containers, 1),
+    ...stopHookSteps(site, site.containers),
     ...(reload.length > 0 ? [['stop', ...containers] as const, ...reload] : []),
     ['remove', ...containers],
   ]);
@@ -56,6 +58,7 @@ export function succession(from: readonly Site[], to: Site, description: string,
     ['keep', host, ...running],
     ...healthAfterReturn(from[0]!, containers),
     ...drainSteps(from[0]!, containers, 1),
+    ...from.flatMap((site) => stopHookSteps(site, site.containers)),
     ['stop', host, ...running],
     ['up'],
     awaitStep(to),

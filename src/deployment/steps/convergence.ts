@@ -5,16 +5,14 @@ import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts'
 import { type Action, action, type Effect } from './action.ts';
 import { recover } from './leftovers.ts';
 import {
-  awaitStep,
+  checkUpdateConfig,
   hasAvoidableDowntime,
   hasLostNetwork,
   mayComplete,
   methodDescriptions,
   methodOf,
-  type Probes,
-  reloadSteps,
-  replacementSteps,
-} from './replacement.ts';
+} from './method.ts';
+import { awaitStep, type Probes, reloadSteps, replacementSteps } from './replacement.ts';
 import type { Step } from './step.ts';
 
 export const verification = 'unchanged, wait until it is healthy';
@@ -50,8 +48,9 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
     return result('run', 'update', mustRecreate ? ['up', '--force-recreate'] : ['up'], gate);
   }
   if (isChanged || mustRecreate) {
-    const method = methodOf(situation.project, site);
-    if (method !== 'recreate' && service.definition.pre_stop !== undefined) {
+    const method = methodOf(situation, site);
+    checkUpdateConfig(situation, site, method);
+    if (method !== 'recreate' && service.definition.pre_stop !== undefined && !situation.workstation.hasCurrentScript) {
       situation.warnings.push(
         `The pre_stop hooks of ${service.name} do not run, because Docker stops its previous containers.`,
       );
@@ -61,7 +60,7 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
         `${service.name} stops before its new version starts, because it may be a worker that must not run twice. If it is a server, this label replaces it without downtime:\n  SERVICE_CHECK_TCP: "true"`,
       );
     }
-    const steps = replacementSteps(site, method, mustRecreate, probes);
+    const steps = replacementSteps(situation, site, method, mustRecreate, probes);
     return result(methodDescriptions[method], 'update', ...steps);
   }
   if (containers.length < service.replicas) return result('add replicas', 'repair', ...start);

@@ -1,26 +1,20 @@
-/** Plans the steps that give each host its images, and that ask Compose what has changed. They change no container. */
+/** Plans the steps that inspect each host's images, and that ask Compose what has changed. They change no container. */
 import { groupBy } from '../../views/index.ts';
 import { type Call, needsDefaultResolver } from '../calls/calls.ts';
 import { hostsWithPrivateCalls } from '../checks/private-port-checks.ts';
-import { describingSteps, listingSteps } from '../derivation/copies.ts';
-import { agentImageOf } from '../input/hosts.ts';
+import { listingSteps } from '../derivation/copies.ts';
+import { agentImageOf, isFailing } from '../input/hosts.ts';
 import type { Project, Service } from '../input/project.ts';
 import type { Placement, Site, Situation } from '../placement.ts';
-import type { ImageStepKind, PreparationStep } from './step.ts';
+import type { PreparationStep } from './step.ts';
 
 /**
- * The verification must judge the images that were deployed, so it gets no newer ones. It also compares no copied files,
- * because a program may rewrite its configuration or delete its secret when it starts. It gets the list of
- * copies from the first report.
+ * The verification compares no copied files, because a program may rewrite its configuration or delete its secret when it
+ * starts. It gets the list of copies from the first report.
  */
 const omittedFromVerification: ReadonlySet<string> = new Set<PreparationStep[0]>([
-  'pull',
-  'try_pull',
-  'pull_or_build',
-  'build',
   'compare_content',
   'compare_variable',
-  'describe_file',
   'list_copies',
 ]);
 
@@ -31,11 +25,11 @@ export function preparationSteps(
   placements: readonly Placement[],
   calls: readonly Call[],
 ): readonly PreparationStep[] {
-  const { request, project, phase } = situation;
+  const { project, phase } = situation;
   const targets = placements.flatMap((each) => each.targets);
   // The additions need the images and the resolvers, so a dry run must wait for them. The verification reuses them.
   const awaitsAdditions = project.block !== undefined && phase === 'preparation';
-  const measured = [...new Set(placements.flatMap((each) => hostsToMeasure(each, request.service !== undefined)))];
+  const measured = [...new Set(placements.flatMap((each) => hostsToMeasure(situation, each)))];
   const callers =
     project.block === undefined
       ? calls.map(({ from }) => from).filter(({ service }) => needsDefaultResolver(service))
@@ -49,10 +43,9 @@ export function preparationSteps(
     placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host.name)),
   );
   return [
-    ...describingSteps(placements),
     ...measured.map((host) => ['measure_volumes', host] as const),
     ...[...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]) => [
-      ...imageSteps(project, host, sites),
+      ['inspect_images', host, ...new Set(sites.map(({ service }) => service.image))] as const,
       ...(awaitsAdditions ? [] : comparisonSteps(project, host, sites)),
     ]),
     ...listingSteps(situation),
@@ -71,33 +64,18 @@ export function capabilitySteps(situation: Situation, placements: readonly Place
  * A volume outlives its container, so a service that gets a new host may have left its data on another one. A rollout
  * also accepts a new host if the volumes in use are empty.
  */
-function hostsToMeasure({ service, sites, targets }: Placement, isRollout: boolean): string[] {
+function hostsToMeasure({ request, workstation }: Situation, { service, sites, targets }: Placement): string[] {
+  const isRollout = request.service !== undefined;
   const added = targets.filter(({ containers }) => containers.length === 0);
+  // A failed version may have brought an anonymous volume, which does not stand in the way of a return if it is empty.
+  const failed = targets.filter(({ containers }) =>
+    containers.some((each) => isFailing(each, workstation) && each.mounts.some(({ isAnonymous }) => isAnonymous)),
+  );
   return sites
     .filter((site) => (isRollout || site.containers.length === 0) && added.some((other) => other !== site))
     .filter(({ host }) => service.mounts.some(({ source, holdsData }) => holdsData && host.volumes.has(source)))
+    .concat(failed)
     .map(({ host }) => host.name);
-}
-
-function imageSteps(project: Project, host: string, sites: readonly Site[]): readonly PreparationStep[] {
-  const candidates = sites.map(({ service }) => sourceOf(project, service));
-  const byImage = new Map(
-    [...groupBy(candidates, ({ image }) => image)].map(([image, all]) => [image, decidingOf(all)]),
-  );
-  const sources = groupBy([...byImage.values()], imageStepOf);
-  const imageStep = (kind: ImageStepKind, services: readonly Service[]): PreparationStep => [
-    kind,
-    host,
-    services.map(({ image }) => image).join(', '),
-    ...services.map(({ name }) => name),
-  ];
-  return [
-    ...(['pull', 'try_pull', 'build'] as const).flatMap((kind) =>
-      sources.has(kind) ? [imageStep(kind, sources.get(kind)!)] : [],
-    ),
-    ...(sources.get('pull_or_build') ?? []).map((service) => imageStep('pull_or_build', [service])),
-    ['inspect_images', host, ...byImage.keys()],
-  ];
 }
 
 /** Returns the steps that compare a host's containers with the file that is deployed to it. */
@@ -128,33 +106,6 @@ function independentGroups(services: readonly Service[]): readonly (readonly str
     else group.push(name);
   }
   return groups;
-}
-
-/** A worker often names the image that another service builds, and that service may run on other hosts. */
-function sourceOf(project: Project, service: Service): Service {
-  if (service.definition.build !== undefined) return service;
-  return (
-    [...project.services.values()].find((each) => each.image === service.image && each.definition.build) ?? service
-  );
-}
-
-/** A host has one image for each reference, so one `pull_policy` decides for all services that share it. */
-function decidingOf(services: readonly Service[]): Service {
-  const withPolicy = (accepts: (policy: string | undefined) => boolean): Service | undefined =>
-    services.findLast(({ definition }) => accepts(definition.pull_policy));
-  return (
-    withPolicy((policy) => policy === 'always') ??
-    withPolicy((policy) => policy !== undefined && policy !== 'never') ??
-    withPolicy((policy) => policy === undefined) ??
-    services.at(-1)!
-  );
-}
-
-/** Without a `pull_policy`, a failed pull is no error, because the image may exist only on the host. */
-function imageStepOf({ definition: { image, build, pull_policy: policy } }: Service): ImageStepKind {
-  if (build === undefined) return policy === undefined ? 'try_pull' : 'pull';
-  if (image === undefined || policy === 'build' || policy === 'never') return 'build';
-  return policy === 'always' ? 'pull' : 'pull_or_build';
 }
 
 /** Compose does not notice a change in the content of an inline config, or of a secret from the environment. */

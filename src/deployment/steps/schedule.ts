@@ -6,6 +6,7 @@ import { isStateful, type Placement, type Site, type Situation } from '../placem
 import { type Action, removal, succession } from './action.ts';
 import { portChecks, replacementProbes, returnProbes } from './connections.ts';
 import { converge, verification } from './convergence.ts';
+import { checkStartHook } from './hooks.ts';
 import { canReturnTo, inRemovalOrder, isWorker, predecessorsOf } from './removal.ts';
 
 export function schedule(
@@ -39,6 +40,7 @@ export function schedule(
     const isMovable = (each: Site): boolean => pending.has(each) && isWorker(each);
     const from = containers.length === 0 && !service.isJob ? leaving.find(isMovable) : undefined;
     if (from !== undefined) return succession(take([from]), site, `move from ${from.host.name}`, probes);
+    checkStartHook(situation, calls, site);
     return converge(situation, site, actions, {
       beforeCommit: probes,
       afterStart: ports,

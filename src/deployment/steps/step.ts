@@ -8,9 +8,20 @@ export type Condition = 'registered' | 'running' | 'running-or-completed' | 'com
 
 export type ImageStepKind = 'pull' | 'try_pull' | 'pull_or_build' | 'build';
 
+export type Round = 'survey' | 'images';
+
 export type PreparationStep =
   /** Each image has one of the services that use it. `images` lists the images for the output. */
   | readonly [ImageStepKind, host: string, images: string, ...services: Names]
+  | readonly ['find_images', host: string, moment: 'initial' | 'obtained', ...images: Names]
+  | readonly ['list_built_images', host: string, ...repositories: Names]
+  /** Each image has three words: its reference, the ID that a store keeps, and the ID that the reference had at first. */
+  | readonly ['keep_images' | 'tag_kept_images', host: string, ...images: Names]
+  | readonly ['copy_image', host: string, from: string, reference: string, id: string]
+  /** Lets the builds use a copy of their context, if its modes are not those that Git records. */
+  | readonly ['normalize_context', host: '-', service: string, context: string]
+  /** Makes the script ask for further steps, with the results of these. */
+  | readonly ['complete_round', host: '-', Round]
   | readonly ['inspect_images', host: string, ...images: Names]
   | readonly ['measure_volumes' | 'list_networks' | 'list_services' | 'read_capabilities', host: string]
   | readonly ['read_resolver' | 'list_copies', host: string, agentImage: string]
@@ -76,8 +87,26 @@ export type Step =
   | readonly ['up', ...options: Names]
   /** Starts the containers that `up --no-start` has created. */
   | readonly ['start_new']
-  /** Starts the new version as a one-off container. */
-  | readonly ['trial', name: string]
+  /** Starts the new version as a one-off container, with the anonymous volumes of the old one. */
+  | readonly ['trial', name: string, ...volumes: Names]
+  /** Renames a kept container, and keeps it from starting at a reboot. A return undoes both. */
+  | readonly ['set_aside', container: string, newName: string, restartPolicy: string]
+  | readonly ['take_names', ...names: Names]
+  | readonly ['set_restart', host: string, container: string, policy: string]
+  | readonly [
+      'run_hook',
+      host: string,
+      container: string,
+      user: string,
+      directory: string,
+      isPrivileged: string,
+      variables: string,
+      ...command: Names,
+    ]
+  /** Ends the next waits as soon as a new container is unhealthy or keeps restarting. */
+  | readonly ['fail_early', restartsMax: number]
+  /** Adds a sentence to the last line, which then does not claim that everything is up to date. */
+  | readonly ['qualify_result', host: '-', text: string]
   | readonly ['await', condition: Condition, stableSeconds: number]
   /** With a minimum of 1, the containers are drained only if another instance is healthy. */
   | readonly ['drain', host: string, minimum: 0 | 1, ...containers: Names]
@@ -87,7 +116,7 @@ export type Step =
   | readonly ['print', text: string]
   | readonly ['select_logs', label: string]
   | readonly ['select_container', host: string, container: string]
-  | readonly ['select_task', host: string, ...hostname: Names];
+  | readonly ['select_task', host: string, imageId: string, ...hostname: Names];
 
 /** The first version of the report whose script has a step. An older script works without it. */
 const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number>>> = {
@@ -104,6 +133,8 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   list_networks: 4,
   check_paths: 4,
   set_port_origin: 4,
+  run_hook: 4,
+  set_restart: 4,
 };
 
 /** Returns the steps in the form that a script can run. */

@@ -81,7 +81,10 @@ export class FakeHost {
           )
           .join('\n');
       case 'image':
-        return '["sha256:2",{}]';
+        return args
+          .slice(3)
+          .map(() => '["sha256:2",{}]')
+          .join('\n');
       case 'start':
         for (const each of named) this.#start(each);
         return '';

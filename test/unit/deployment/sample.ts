@@ -40,6 +40,7 @@ export function reportOf({
   const all = [
     ...Object.entries(sections),
     ['version', '4'],
+    ['completed survey', ''],
     ['project', project.replaceAll(/"[.~]\//g, '"/home/me/shop/')],
     ['project-with-relative-paths', project],
     ...(isNamed ? [['named', '']] : []),

@@ -1,0 +1,87 @@
+/** Names the cases in which a service may not run the image that the user expects. */
+import { formatFullList, groupBy } from '../../views/index.ts';
+import type { Choice } from '../images/choice.ts';
+import { laterTagOf } from '../images/policy.ts';
+import { isStore } from '../images/stores.ts';
+import { shortIdOf } from '../input/images.ts';
+import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
+import { choosesImagesOnce } from '../severity.ts';
+
+/** One tag can stand for different images on two hosts. That is refused if a failed pull has caused it. */
+export function checkImages(situation: Situation, { service, targets }: Placement): void {
+  const { project, refusals, warnings } = situation;
+  const imageOf = ({ host }: Site) => host.images.get(service.image);
+  // One service pulls an image for all that share it.
+  const hasFailed = ({ host }: Site): boolean =>
+    !choosesImagesOnce(situation) &&
+    [...host.failedPulls].some((name) => project.services.get(name)?.image === service.image);
+  for (const sites of groupBy(targets, (site) => imageOf(site)?.platform ?? '').values()) {
+    const isSuperseded = (site: Site, other: Site): boolean =>
+      imageOf(site)?.content !== imageOf(other)?.content &&
+      (!hasFailed(other) || other.containers.some(({ imageId }) => imageId === imageOf(site)?.id));
+    const behind = sites.filter((site) => hasFailed(site) && sites.some((other) => isSuperseded(site, other)));
+    if (behind.length > 0) {
+      refusals.push(
+        `${service.image} could not be pulled on ${hostNames(behind)}, so ${service.name} would run another version there than on ${hostNames(sites.filter((site) => !behind.includes(site)))}. Correct the cause of the failed pull, or load the same image on all of them.`,
+      );
+    } else if (new Set(sites.map((site) => imageOf(site)?.content)).size > 1) {
+      const remedy = canBecomeStrict(situation) ? ' With --strict, they get the same one.' : '';
+      warnings.push(`${hostNames(sites)} do not all have the same image under the name ${service.image}.${remedy}`);
+    }
+  }
+}
+
+const canBecomeStrict = (situation: Situation): boolean =>
+  situation.workstation.hasCurrentScript && !choosesImagesOnce(situation);
+
+/** @returns the services that stay on an image although a newer one exists. */
+export function checkChoices(situation: Situation, choices: readonly Choice[]): readonly string[] {
+  const { request, warnings } = situation;
+  const behind: string[] = [];
+  const outdatedStores = choices.filter(({ service, kept, chosen }) => {
+    const newest = chosen?.host.obtainedImages.get(service.image);
+    return kept.length > 0 && newest !== undefined && newest.id !== kept[0]!.id;
+  });
+  const optionOf = ({ acquisition }: Choice): string => (acquisition.endsWith('build') ? '--build' : '--pull=always');
+  for (const [option, all] of groupBy(outdatedStores, optionOf)) {
+    const names = all.map(({ kept }) => kept[0]!.site.service.name);
+    behind.push(...names);
+    warnings.push(
+      `A newer image exists for ${formatFullList(names)}, but a store keeps its image, because a new version may change its data. To update it, change its "image", or add ${option}`,
+    );
+  }
+  for (const choice of choices) {
+    const { service, acquisition } = choice;
+    const isDefault = service.definition.pull_policy === undefined;
+    const later = isDefault && request.builds === undefined ? laterTagOf(situation, choice) : undefined;
+    if (later !== undefined && acquisition === 'none') {
+      behind.push(service.name);
+      warnings.push(`${service.image} is not built again, because it is older than ${later}. To build it, add --build`);
+    } else if (later !== undefined) warnOfRebuiltTag(situation, choice, later);
+    if (isDefault && canBecomeStrict(situation)) warnOfUpdatedStores(situation, choice);
+  }
+  return [...new Set(behind)];
+}
+
+function warnOfRebuiltTag({ warnings }: Situation, { service: { image }, hosts }: Choice, later: string): void {
+  for (const { name, initialImages, images, failedPulls } of hosts) {
+    const previous = initialImages.get(image)?.id;
+    if (previous === undefined || previous === images.get(image)?.id || failedPulls.size === 0) continue;
+    warnings.push(
+      `${image} is older than ${later}, but was built again from the present source. To return to it, restore the tag, and add --no-build or --strict:\n  docker -H ssh://${name} tag ${shortIdOf(previous)} ${image}`,
+    );
+  }
+}
+
+function warnOfUpdatedStores({ request, project, warnings }: Situation, { service, sites }: Choice): void {
+  if (request.pull === 'always' || request.builds === true) return;
+  const isUpdated = ({ host, containers }: Site): boolean =>
+    containers.some(
+      ({ image, imageId }) => image === service.image && imageId !== (host.images.get(image)?.id ?? imageId),
+    );
+  for (const site of sites.filter((each) => isUpdated(each) && isStore(project, each))) {
+    warnings.push(
+      `${site.service.name} has data, and restarts because ${service.image} now stands for another image. With --strict, a store keeps its image until you ask for a newer one.`,
+    );
+  }
+}

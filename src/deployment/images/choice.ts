@@ -1,0 +1,63 @@
+/** Chooses the image of each reference, and the hosts that pull or build it. */
+import type { Host } from '../input/hosts.ts';
+import { isImageId } from '../input/images.ts';
+import type { Placement, Site, Situation } from '../placement.ts';
+import { choosesImagesOnce } from '../severity.ts';
+import { type Acquisition, acquisitionOf, type Holding, presentImageOf } from './policy.ts';
+import { type Source, sourcesOf } from './sources.ts';
+import { isStore } from './stores.ts';
+
+/** A store, and the ID of the image that it keeps. */
+interface KeptImage {
+  readonly site: Site;
+  readonly id: string;
+}
+
+export interface Choice extends Source {
+  readonly acquisition: Acquisition;
+  /** The hosts that pull or build. */
+  readonly acquirers: readonly Host[];
+  /** If there are any, the acquisition only shows whether a newer image exists. */
+  readonly kept: readonly KeptImage[];
+  /** The image that all hosts get. It is undefined until it has been pulled or built. */
+  readonly chosen: Holding | undefined;
+}
+
+export function choicesOf(situation: Situation, placements: readonly Placement[]): readonly Choice[] {
+  return sourcesOf(situation, placements).map((source): Choice => {
+    const acquisition = acquisitionOf(situation, source);
+    const kept = keptImagesOf(situation, source);
+    if (kept[0] !== undefined) {
+      const { host } = kept[0].site;
+      const image = host.initialImages.get(kept[0].id) ?? host.initialImages.get(source.service.image);
+      const inquiry = acquisition === 'pull' ? 'try_pull' : acquisition;
+      return { ...source, acquisition: inquiry, acquirers: [host], kept, chosen: image && { host, image } };
+    }
+    if (acquisition === 'none') return { ...source, acquisition, acquirers: [], kept, chosen: presentImageOf(source) };
+    // A registry is usually closer to the hosts than the workstation, through which a copy passes.
+    const acquirers = acquisition === 'pull' ? source.hosts : [source.sites[0]!.host];
+    const image = acquirers[0]!.obtainedImages.get(source.service.image);
+    const chosen = image === undefined ? presentImageOf(source) : { host: acquirers[0]!, image };
+    return { ...source, acquisition, acquirers, kept, chosen };
+  });
+}
+
+function keptImagesOf(situation: Situation, { service, sites }: Source): readonly KeptImage[] {
+  const { request, project } = situation;
+  const { build, pull_policy: policy } = service.definition;
+  const isRequested = request.pull === 'always' || (request.builds === true && build !== undefined);
+  const isFixed = service.image.includes('@') || isImageId(service.image);
+  if (!choosesImagesOnce(situation) || policy !== undefined || isRequested || isFixed) return [];
+  const stores = sites.filter((site) => isStore(project, site));
+  const isRemoved = stores.every(({ containers }) => containers.length === 0);
+  const kept = stores.flatMap((site) => {
+    const { host, containers } = site;
+    // The data outlives `remove`, and still needs the version that has written it.
+    const hasData = isRemoved && site.service.mounts.some(({ source }) => host.volumes.has(source));
+    const id = hasData
+      ? host.initialImages.get(service.image)?.id
+      : containers.find(({ image }) => image === service.image)?.imageId;
+    return id === undefined ? [] : { site, id };
+  });
+  return kept.filter(({ site }, index) => kept.findIndex((other) => other.site.host === site.host) === index);
+}
