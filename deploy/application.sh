@@ -27,6 +27,8 @@ source "$repository/deploy/application/images.sh"
 source "$repository/deploy/application/build-context.sh"
 # shellcheck source=deploy/application/files.sh
 source "$repository/deploy/application/files.sh"
+# shellcheck source=deploy/application/data.sh
+source "$repository/deploy/application/data.sh"
 # shellcheck source=deploy/application/steps.sh
 source "$repository/deploy/application/steps.sh"
 # shellcheck source=deploy/application/connections.sh
@@ -82,11 +84,11 @@ examine() {
   complete_report -derive
 }
 
-# The copies that existed before the steps are the only ones that can be unused now.
+# The copies that existed before the steps are the only ones that can be unused now, and each path keeps its role.
 examine_again() {
-  local copies
-  copies=$(reported copies)
-  report=$(set -e && in_parallel report_part "${reachable[@]}")$'\n'$copies
+  local earlier
+  earlier=$(reported copies && reported path && reported data)
+  report=$(set -e && in_parallel report_part "${reachable[@]}")$'\n'$earlier
   complete_report -prepare -verify
 }
 

@@ -413,7 +413,7 @@ is_empty_volume() {
 
 # Describes the data of Compose applications on a host, with one line for each mount or volume.
 application_data() {
-  local label=com.docker.compose.project containers mounts='' volumes project volume
+  local label=com.docker.compose.project containers mounts='' volumes project volume listed
   # These bind mounts only give access to the host. src/lib/data-mounts.ts has the same list.
   local host_interface='^/(dev|proc|sys|run|var/run)(/|$)|^/etc/(localtime|timezone)$|[.]sock$'
   local format='{{range .Mounts}}{{if .RW}}{{index $.Config.Labels "'$label'"}} {{$.Name}} {{.Type}} {{or .Name .Source}}
@@ -432,6 +432,12 @@ application_data() {
     [[ -n $volume && $project != portolan && $mounts$'\n' != *" volume $volume"$'\n'* ]] || continue
     is_empty_volume "$1" "$volume" </dev/null || echo "  the volume $volume of the project $project"
   done <<<"$volumes"
+  # The data of a relative path outlives its containers too. Without the agent's image, nothing can read it.
+  # shellcheck disable=SC2016
+  listed=$(read_data "$1" portolan 'for name in portolan-data/*; do
+    [ -z "$(find "$name" ! -type d ! -empty -print -quit 2>/dev/null)" ] || echo "$name"; done' 2>/dev/null) ||
+    say "Warning: the directory portolan-data of Docker on $1 was not examined."
+  awk -F / 'NR == 1 { root = $0 } $1 == "portolan-data" { print "  the directory " root "/" $0 " of the project " $2 }' <<<"$listed"
 }
 
 cmd_retire() {

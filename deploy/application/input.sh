@@ -6,7 +6,7 @@ compose_directory=.
 compose_options=()
 env_file_options=()
 profile_options=()
-project='' project_directory=''
+project='' project_directory='' first_file=''
 # The output of `docker compose config` as it was printed, and its readable form with and without resolved paths.
 printed='' resolved='' resolved_with_relative_paths=''
 # The entries NAME=VALUE that Compose reads again when it runs a resolved file.
@@ -174,8 +174,9 @@ exit_after_compose() {
 resolve_input() {
   local files services json
   files=$(selected_files)
+  first_file=${files%%$'\n'*}
   project_directory=$(option_values --project-directory | tail -n 1)
-  [ -n "$project_directory" ] || project_directory=$(dirname "${files%%$'\n'*}")
+  [ -n "$project_directory" ] || project_directory=$(dirname "$first_file")
   [ -d "$project_directory" ] || project_directory=$(pwd)
 
   # Naming the service activates its profile, but omits the others, which may wait for it or build its image.
@@ -204,6 +205,16 @@ resolve_input() {
     input_sections+=$'\n'$(section all-services "$services")
   fi
   [ "$command" != deployment ] || whole_file_sections=$(report_first_file "$files")
+}
+
+# Compose resolves a path against one of these, depending on symbolic links and on whether the file uses $PWD.
+print_project_directories() {
+  local path physical
+  [ -n "$project_directory" ] || return 0
+  physical=$(cd -P -- "$project_directory" && pwd)
+  for path in "$project_directory" "$physical" "$PWD${physical#"$(pwd -P)"}"; do
+    [ ! "$path" -ef "$physical" ] || printf 'directory %s\n' "$path"
+  done
 }
 
 # The name of a project is enough to find its containers.

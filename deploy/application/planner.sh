@@ -114,7 +114,7 @@ choose_inspecting_planner() {
 
 print_report() {
   section version 4
-  section workstation "$(echo "program $program" && echo "time $start_time")"
+  section workstation "$(echo "program $program" && echo "time $start_time" && print_project_directories)"
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'
 }

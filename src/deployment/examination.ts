@@ -6,6 +6,7 @@ import { formerService, type Project, readProject } from './input/project.ts';
 import { linesOf, Report, ReportError } from './input/report.ts';
 import { readUnknownHosts } from './input/unknown-hosts.ts';
 import { readWorkstation } from './input/workstation.ts';
+import { withRoles } from './paths/roles.ts';
 import { place, type Placement, type Request, type Situation } from './placement.ts';
 import { type PreparationStep, type Step, stepsForVersion } from './steps/step.ts';
 
@@ -20,6 +21,8 @@ export interface Plan {
   readonly rows: readonly (readonly string[])[];
   /** The path, the host and the number of bytes of each file or directory that is copied. */
   readonly copies: readonly (readonly string[])[];
+  /** Each writable relative path, its host, and what is mounted for it. */
+  readonly paths: readonly (readonly string[])[];
   readonly steps: readonly (Step | PreparationStep)[];
 }
 
@@ -46,7 +49,8 @@ export function situationOf(report: Report, request: Request, phase: Situation['
 
 export function examine(text: string, request: Request, phase: Situation['phase']): Examination {
   const report = new Report(text);
-  const situation = situationOf(report, request, phase);
+  const asWritten = situationOf(report, request, phase);
+  const situation = { ...asWritten, project: withRoles(report, asWritten) };
   if (situation.project.block !== undefined && report.version < derivingVersion)
     throw new ReportError('The file has the block x-portolan, which needs a newer cluster.sh. Update the clone.');
   checkBlock(situation);
@@ -78,6 +82,7 @@ export function planOf(
     warnings: [...new Set(warnings)],
     rows: [],
     copies: [],
+    paths: [],
     steps: refusals.length > 0 ? [] : stepsForVersion(steps, report.version),
   };
 }

@@ -2,6 +2,7 @@
 import { isTrue, variablesOf } from '../registrator/index.ts';
 import { formatList } from '../views/index.ts';
 import { blockKey, namesIn } from './input/block.ts';
+import { isSharedSource } from './input/data-names.ts';
 import type { Container, Host } from './input/hosts.ts';
 import type { Project, Service } from './input/project.ts';
 import { isSameHost, type UnknownHost } from './input/unknown-hosts.ts';
@@ -184,7 +185,9 @@ function withSingleRun(job: Placement, all: readonly Placement[]): Placement {
   const volumes = job.service.mounts.filter(({ holdsData, source }) => holdsData && source !== '');
   const readers = all
     .filter(({ service }) => service.dependencies.some(({ name }) => name === job.service.name))
-    .filter(({ service }) => service.mounts.some((mount) => volumes.some(({ source }) => source === mount.source)))
+    .filter(({ service }) =>
+      service.mounts.some((mount) => volumes.some(({ source }) => isSharedSource(source, mount.source))),
+    )
     .flatMap(({ targets }) => targets);
   const needed = job.targets.filter(({ host }) => readers.some((reader) => reader.host === host));
   const targets = needed.length > 0 ? needed : job.targets.slice(0, 1);

@@ -1,10 +1,11 @@
 /** Turns the report of deploy/application.sh into its next steps. */
 import { formatFullList, groupBy } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
-import { checkDerivable, checkSeparations } from './checks/derivation-checks.ts';
+import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, warnOfChangedVolumes } from './checks/host-checks.ts';
 import { checkChoices, checkImages } from './checks/image-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
+import { checkDataListings, checkRelativePaths, warnOfHomeDirectory } from './checks/path-checks.ts';
 import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
   checkAgents,
@@ -17,14 +18,17 @@ import {
 } from './checks/project-checks.ts';
 import { checkProxyRoutes } from './checks/proxy-checks.ts';
 import { warnOfUnknownKeys } from './checks/service-keys.ts';
+import { checkSocketProxies } from './checks/socket-proxy-checks.ts';
 import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.ts';
-import { checkRelativePaths, checkVolumes, warnOfHomeDirectory } from './checks/volume-checks.ts';
+import { checkVolumes } from './checks/volume-checks.ts';
 import { additionsOf } from './derivation/additions.ts';
-import { cleaningSteps, copyingOf, describingSteps, readCopies } from './derivation/copies.ts';
+import { cleaningSteps, copyingOf, describingSteps, mountPointSteps, readCopies } from './derivation/copies.ts';
 import { type Examination, examine, type Plan, planOf } from './examination.ts';
 import { choicesOf } from './images/choice.ts';
 import { acquisitionSteps, imageCopySteps, imageSurveySteps, needsSecondRound } from './images/steps.ts';
 import { shortIdOf } from './input/images.ts';
+import { pathSurveySteps } from './paths/relative-paths.ts';
+import { dataSteps, pathRows } from './paths/steps.ts';
 import type { Request, Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
@@ -45,7 +49,9 @@ function nextRound(examination: Examination): readonly PreparationStep[] {
   const { report, situation, placements, calls } = examination;
   const isDue = (round: Round): boolean => report.find('completed', round) === undefined;
   const survey =
-    situation.workstation.hasCurrentScript && isDue('survey') ? imageSurveySteps(situation, placements) : [];
+    situation.workstation.hasCurrentScript && isDue('survey')
+      ? [...pathSurveySteps(situation), ...imageSurveySteps(situation, placements)]
+      : [];
   if (survey.length > 0 && situation.refusals.length === 0) return [...survey, ['complete_round', '-', 'survey']];
   check(examination);
   const choices = choicesOf(situation, placements);
@@ -63,7 +69,7 @@ export function planDerivation(report: string, request: Request): Plan {
   const { situation, placements } = examination;
   const { project, refusals } = situation;
   checkDerivable(situation, placements);
-  const copies = readCopies(examination.report, placements);
+  const copies = readCopies(examination.report, situation, placements);
   const targets = project.block === undefined || refusals.length > 0 ? [] : placements.flatMap((each) => each.targets);
   const steps = [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, sites]): PreparationStep[] => [
     ['set_additions', host, additionsOf(sites[0]!.host, sites, copies), ...sites.map(({ service }) => service.name)],
@@ -84,17 +90,23 @@ export function planDeployment(report: string, request: Request): Plan {
   checkCapabilities(situation, placements);
   checkKernels(situation, placements, calls);
   checkSeparations(situation, placements);
+  checkSocketProxies(situation, placements);
   checkChangedNetworks(situation);
   warnOfChangedVolumes(situation);
   for (const placement of placements) {
     checkImages(situation, placement);
+    warnOfCheckedPort(situation, placement);
     checkProxyRoutes(situation, placement);
   }
   const behind = checkChoices(situation, choicesOf(situation, placements));
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
-  const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
+  const copies = readCopies(examination.report, situation, placements);
+  const copying = copyingOf(situation.project, placements, copies);
+  const updated = actions.filter(({ effect }) => effect === 'update').map(({ site }) => site);
   const changes = [
     ...copying.steps,
+    ...mountPointSteps(updated, copies),
+    ...dataSteps(placements),
     ...actions.flatMap((each) => withRestartLimit(situation, each)),
     ...networkRemovals(situation),
   ];
@@ -108,7 +120,7 @@ export function planDeployment(report: string, request: Request): Plan {
     ...ports,
     ...(changes.length > 0 ? [...requirementSteps(situation, calls), ...changes] : finalSteps(examination)),
   ];
-  return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows };
+  return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows, paths: pathRows(placements) };
 }
 
 /** Plans what a one-off container needs on its host. Its own command shows whether its calls work. */
@@ -120,11 +132,14 @@ export function planTask(report: string, request: Request): Plan {
   checkChoices(situation, choicesOf(situation, placements));
   const site = placements[0]?.targets[0];
   if (site === undefined || situation.refusals.length > 0) return planOf(examination, []);
-  const copying = copyingOf(situation.project, placements, readCopies(examination.report, placements));
+  const copies = readCopies(examination.report, situation, placements);
+  const copying = copyingOf(situation.project, placements, copies);
   // Docker also resolves a container's host name, so the service's own would lead calls to the task.
   const hostname = site.service.definition.hostname === undefined ? [] : [`${site.service.name}-run`];
   return planOf(examination, [
     ...copying.steps,
+    ...mountPointSteps([site], copies),
+    ...dataSteps(placements),
     ['select_task', site.host.name, site.host.images.get(site.service.image)!.id, ...hostname],
   ]);
 }
@@ -181,6 +196,7 @@ function check({ situation, placements, calls }: Examination): void {
     warnOfHomeDirectory(situation, placement);
     const refusalCount = situation.refusals.length;
     checkRelativePaths(situation, placement);
+    checkDataListings(situation, placement);
     // The correction of a path, such as ":ro", decides whether the service has data at all.
     if (situation.refusals.length === refusalCount) checkVolumes(situation, placement, placements);
   }

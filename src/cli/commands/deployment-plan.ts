@@ -66,7 +66,7 @@ export const deploymentPlan = command({
     }[subject ?? (values.verify === true ? 'verification' : 'deployment')];
     try {
       const planner = values.derive === true ? planners.planDerivation : values.prepare === true ? prepare : plan;
-      const { refusals, warnings, rows, copies, steps } = planner(report, {
+      const { refusals, warnings, rows, copies, paths, steps } = planner(report, {
         service: values.service,
         isTask: subject === 'run',
         only: values.only ?? [],
@@ -82,6 +82,7 @@ export const deploymentPlan = command({
       if (refusals.length > 0) throw new CliError(refusals.map((text) => `${text}\n`).join('\n'));
       if (rows.length > 0) warn(formatTable([['SERVICE', 'HOST', 'ACTION', 'IMAGE'], ...rows]));
       if (copies.length > 0) warn(`\n${formatTable([['COPY', 'TO', 'BYTES'], ...copies])}`);
+      if (paths.length > 0) warn(`\n${formatTable([['PATH', 'HOST', 'MOUNTED AS'], ...paths])}`);
       for (const text of warnings) warn(`Warning: ${text}`);
       for (const step of steps) out(formatStep(step));
       out('end');

@@ -1,5 +1,4 @@
 /** Names what works on one host, and what the derivation cannot carry to several. */
-import { formatList } from '../../views/index.ts';
 import { mayUseAgent } from '../calls/calls.ts';
 import { sharesNetwork } from '../calls/cluster-ports.ts';
 import { describeLanRoute } from '../calls/default-route.ts';
@@ -7,7 +6,7 @@ import { inlineConfigsOf, mentionsOf, settingsTextOf, udpMentionsOf } from '../c
 import { aliasesOf, resolverLine } from '../calls/obstacles.ts';
 import { derivesResolver } from '../derivation/additions.ts';
 import { declaredPortsOf } from '../derivation/declared-ports.ts';
-import { derivedPortsOf } from '../derivation/port-labels.ts';
+import { derivedPortsOf, guessedCheckPortOf } from '../derivation/port-labels.ts';
 import { blockKey } from '../input/block.ts';
 import {
   hostNames,
@@ -63,6 +62,18 @@ export function checkDerivable({ workstation, refusals }: Situation, placements:
   }
 }
 
+/** The lowest port may belong to a helper, such as Erlang's port mapper in the image of RabbitMQ. */
+export function warnOfCheckedPort({ warnings }: Situation, { service, targets: [site] }: Placement): void {
+  const checked = site && guessedCheckPortOf(site);
+  if (site === undefined || checked === undefined) return;
+  const others = derivedPortsOf(site)
+    .listed.flatMap(({ port }) => (port === checked ? [] : port))
+    .sort((a, b) => a - b);
+  warnings.push(
+    `The check of ${service.name} tests port ${checked}, which is the lowest of its image, and not ${formatPorts(others)}. Name the port that its callers use:\n  expose: [PORT]`,
+  );
+}
+
 export function checkSeparations(situation: Situation, placements: readonly Placement[]): void {
   const { project } = situation;
   if (project.block === undefined || project.isExcerpt) return;
@@ -110,10 +121,6 @@ function checkLocalNames(situation: Situation, separation: Separation): void {
   if (used !== undefined) {
     findingsFor(situation, separation).push(
       `${caller.name} on ${hostNames(from)} calls ${used}, which leads to ${callee.name} only on ${hostNames(to)}. ${remedy}`,
-    );
-  } else if (names.length > 0 && isNew(separation)) {
-    situation.warnings.push(
-      `Only the containers on ${hostNames(to)} reach ${callee.name} as ${formatList(names)}. A caller on another host must use the name ${callee.name}, or get this line:\n  ${hostsLine(to)}`,
     );
   }
 }

@@ -1,5 +1,6 @@
-/** Checks that each container gets the files and the data that the user expects. */
+/** Checks that each container gets the data that the user expects. */
 import { formatList } from '../../views/index.ts';
+import { isDataName, isSharedSource } from '../input/data-names.ts';
 import { type ContainerMount, type Host, isFailing } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
 import {
@@ -14,7 +15,7 @@ import {
   sitesOf,
   type Situation,
 } from '../placement.ts';
-import { findingsOf, isError } from '../severity.ts';
+import { isError } from '../severity.ts';
 import { unknownHostsOf } from './project-checks.ts';
 import { describeSecondCopy } from './second-copy.ts';
 
@@ -24,54 +25,9 @@ const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
 const disposableName = /(?:^|[^a-z])(?:cache|caches|tmp|temp)(?:$|[^a-z])/i;
 const disposablePath = /^\/var\/(?:cache|log)(?:\/|$)/;
 
-/** Compose resolves a relative path on the workstation, and Docker then creates it on the host as an empty directory. */
-export function checkRelativePaths(situation: Situation, { service, targets }: Placement): void {
-  const { project, refusals } = situation;
-  for (const mount of service.mounts) {
-    if (mount.relativePath === undefined || mount.isCopied) continue;
-    const mountsOf = ({ containers }: Site): ContainerMount[] => containers.flatMap(({ mounts }) => mounts);
-    const lacking = targets.filter((site) => !mountsOf(site).some(({ source }) => source === mount.source));
-    if (lacking.length === 0) continue;
-    const current = lacking
-      .flatMap(mountsOf)
-      .find(({ target, source }) => target === mount.target && source.startsWith('/'));
-    const path =
-      current?.source ?? `/srv/${project.name}/${mount.relativePath.replace(/^(?:(?:\.{1,2}|~)(?:\/|$))+/, '')}`;
-    const remedy = {
-      configs: `Write the config's text in "content:", or give its path on the host:\n  file: ${path}`,
-      secrets: `Take the secret from a variable with "environment:", or give its path on the host:\n  file: ${path}`,
-      volumes: `Give the volume its path on the host:\n  device: ${path}`,
-      service: `Write its path on the host, or use a named volume or a config:\n  - ${path}:${mount.target}${mount.holdsData ? '' : ':ro'}`,
-    }[mount.section ?? 'service'];
-    if (project.block !== undefined && mount.section === undefined) {
-      const volume = `${service.name}-${
-        mount.target
-          .split('/')
-          .at(-1)!
-          .replaceAll(/[^\w.-]/g, '') || 'data'
-      }`;
-      refusals.push(
-        `${service.name} mounts ${mount.relativePath} for writing, and a writable path is never copied to a host. If the service only reads it, add ":ro":\n  - ${mount.relativePath}:${mount.target}:ro\nIf it writes there, use a volume that the top-level "volumes" lists, or a path on the host such as ${path}:\n  - ${volume}:${mount.target}`,
-      );
-      continue;
-    }
-    const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
-    (leavesData ? refusals : findingsOf(situation, 'declared')).push(
-      `${service.name} mounts ${mount.relativePath}, which is a path on this workstation and is not copied to ${hostNames(lacking)}. ${remedy}`,
-    );
-  }
-}
-
-/** Compose replaces `${HOME}` on the workstation. This is no refusal, because the user may have the same directory on the host. */
-export function warnOfHomeDirectory({ project, warnings }: Situation, { service, targets }: Placement): void {
-  const added = targets.filter(({ containers }) => containers.length === 0);
-  for (const { source, relativePath } of added.length > 0 ? service.mounts : []) {
-    if (relativePath !== undefined || !source.startsWith(`${project.homeDirectory}/`)) continue;
-    warnings.push(
-      `${service.name} mounts ${source}, which is in your home directory on this workstation. It gets that path of ${hostNames(added)}, and no file is copied.`,
-    );
-  }
-}
+/** Whether the source is still a path of the workstation. */
+const isUnresolved = ({ relativePath, data, isExisting }: Mount): boolean =>
+  relativePath !== undefined && data === undefined && isExisting !== true;
 
 /** Refuses what would separate a service from its data, unless the user has confirmed it. */
 export function checkVolumes(situation: Situation, placement: Placement, all: readonly Placement[]): void {
@@ -104,7 +60,9 @@ function maySplitData(situation: Situation, placement: Placement): boolean {
   const holdsData = (mount: Mount | ContainerMount): boolean => mount.holdsData && !isDisposable(mount, service);
   // The preparation has yet to measure the volumes. A directory is never measured.
   const mayBeFilled = (host: Host, source: string): boolean =>
-    host.isMeasured ? source.startsWith('/') || host.filledVolumes.has(source) : situation.phase !== 'preparation';
+    host.isMeasured || isDataName(source)
+      ? source.startsWith('/') || host.filledVolumes.has(source)
+      : situation.phase !== 'preparation';
   const hasData = ({ host, containers }: Site): boolean =>
     containers.length === 0
       ? service.mounts.some((mount) => holdsData(mount) && host.filledVolumes.has(mount.source))
@@ -128,7 +86,10 @@ function changedSource({ phase, workstation }: Situation, { service, targets }: 
       const next = service.mounts.find(({ target }) => target === old.target);
       // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
       const isCopied = next?.isCopied === true;
-      if (!isCopied && (next?.relativePath !== undefined || keepsData(old, next, service.mounts, imageVolumes)))
+      if (
+        !isCopied &&
+        ((next !== undefined && isUnresolved(next)) || keepsData(old, next, service.mounts, imageVolumes))
+      )
         continue;
       const source = isCopied ? `a copy of ${next.relativePath}` : next?.source || 'an empty volume';
       const change = next === undefined ? 'would no longer mount it' : `would get ${source} instead`;
@@ -207,7 +168,9 @@ function changedHost(situation: Situation, placement: Placement): string | undef
   if (abandoned.length > 0) {
     return `${service.name} has a writable volume on ${hostNames(abandoned)}, which would not move to ${hostNames(targets)}. Copy the data first, or keep the service there:\n  ${hostsLine(abandoned)}`;
   }
-  const named = service.mounts.filter(({ type, holdsData }) => type === 'volume' && holdsData);
+  const named = service.mounts.filter(
+    ({ type, source, holdsData }) => (type === 'volume' || isDataName(source)) && holdsData,
+  );
   const hasVolume = ({ host }: Site): boolean => named.some(({ source }) => host.filledVolumes.has(source));
   for (const target of targets.filter((site) => isStateful(site) && !isActive(site))) {
     const isNew = target.containers.length === 0;
@@ -233,19 +196,19 @@ function splitVolume(
   { service, targets }: Placement,
   all: readonly Placement[],
 ): string | undefined {
-  const volumes = service.mounts.filter(({ source, relativePath }) => source !== '' && relativePath === undefined);
+  const volumes = service.mounts.filter((mount) => mount.source !== '' && !isUnresolved(mount));
   // A job's container has exited, so it is not active.
   const added = targets.filter((site) => site.containers.length === 0 && !declaresSeparateVolumes(site));
   for (const other of situation.project.services.values()) {
     const shared = volumes.find((own) =>
-      other.mounts.some(({ source, holdsData }) => source === own.source && (holdsData || own.holdsData)),
+      other.mounts.some(({ source, holdsData }) => isSharedSource(source, own.source) && (holdsData || own.holdsData)),
     );
     if (other === service || shared === undefined) continue;
     const otherSites =
       all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
     const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
     if (apart.length === 0 || otherSites.length === 0) continue;
-    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.source}. Give both the same hosts:\n  ${hostsLine(otherSites)}`;
+    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.data === undefined ? shared.source : shared.relativePath}. Give both the same hosts:\n  ${hostsLine(otherSites)}`;
   }
   return undefined;
 }

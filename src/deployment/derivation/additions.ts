@@ -6,6 +6,7 @@
 import { lanRouteOf } from '../calls/default-route.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
+import { dataPathOf } from '../paths/steps.ts';
 import type { Site } from '../placement.ts';
 import { type Copies, copyPathOf } from './copies.ts';
 import { portLabelsOf } from './port-labels.ts';
@@ -34,9 +35,21 @@ export function additionsOf(host: Host, sites: readonly Site[], copies: Copies):
     const digests = mounts.flatMap((each) => (each.isCopied && each.section ? copies.get(each.source)!.digest : []));
     const labels = { ...portLabelsOf(site), ...(digests.length > 0 && { [filesLabel]: digests.join(',') }) };
     // The mounts begin with the entries of `volumes`. Compose replaces the entry that has the same target.
-    const volumes = (definition.volumes ?? []).flatMap((entry, index) =>
-      mounts[index]!.isCopied ? { ...entry, source: pathOf(mounts[index]!) } : [],
-    );
+    const replaced = (definition.volumes ?? []).flatMap((entry, index) => {
+      const mount = mounts[index]!;
+      if (mount.isCopied) return { ...entry, source: pathOf(mount), read_only: true };
+      if (mount.data !== undefined) return { ...entry, source: dataPathOf(host, mount) };
+      return mount.isExisting && mount.source !== entry.source ? { ...entry, source: mount.source } : [];
+    });
+    const nested = mounts
+      .filter(({ isNested }) => isNested)
+      .map((each) => ({
+        type: 'bind',
+        source: dataPathOf(host, each),
+        target: each.target,
+        read_only: !each.holdsData,
+      }));
+    const volumes = [...replaced, ...nested];
     // The setting of the Docker daemon may name further resolvers. A LAN's router would get the queries for the agent.
     const needsResolver =
       derivesResolver(site.service) && host.hasAgentAsResolver !== true && lanRouteOf(site) === undefined;

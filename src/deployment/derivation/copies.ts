@@ -1,6 +1,7 @@
 /** Decides which files of the workstation are copied to each host, and which copies are removed. */
 import { groupBy } from '../../views/index.ts';
-import { agentImageOf, type Host } from '../input/hosts.ts';
+import { pathWithin } from '../input/data-names.ts';
+import { agentImageOf, type ContainerMount, type Host } from '../input/hosts.ts';
 import type { Mount, Project } from '../input/project.ts';
 import { type Report, ReportError } from '../input/report.ts';
 import type { Placement, Site, Situation } from '../placement.ts';
@@ -31,21 +32,39 @@ function sourcesOf(placements: readonly Placement[]): readonly Mount[] {
 }
 
 export function describingSteps(placements: readonly Placement[]): readonly PreparationStep[] {
-  return sourcesOf(placements).map(({ source }, index) => [
+  return sourcesOf(placements).map(({ source, omitted = [] }, index) => [
     'describe_file',
     '-',
     index,
     source,
     mebibytesMax,
     entriesMax,
+    ...omitted,
   ]);
 }
 
-export function readCopies(report: Report, placements: readonly Placement[]): Copies {
+export const isCopy = ({ source }: ContainerMount): boolean => source.includes(`/${directoryName}/`);
+
+/**
+ * A copy that differs only by a umask stays as it is deployed. A new copy gets the modes of Git if that tracks it, and
+ * otherwise the workstation's.
+ */
+export function readCopies(report: Report, situation: Situation, placements: readonly Placement[]): Copies {
+  const { request, project, hosts, warnings } = situation;
+  const mounted = new Set(hosts.flatMap((host) => mountedCopiesOf(host, project.name)));
   return new Map(
-    sourcesOf(placements).map(({ source }, index) => {
-      const [, digest = '', bytes] = report.find('file', String(index))?.words ?? [];
-      if (!/^[0-9a-f]{32}$/.test(digest)) throw new ReportError('The report lacks the digest of a file.');
+    sourcesOf(placements).map(({ source, relativePath }, index) => {
+      const [, own = '', bytes, state, ...variants] = report.find('file', String(index))?.words ?? [];
+      if (![own, ...variants].every((each) => /^[0-9a-f]{32}$/.test(each)))
+        throw new ReportError('The report lacks the digest of a file.');
+      const preferred = state === 'tracked' ? variants[0]! : own;
+      const accepted = state === 'tracked' && request.forcesRecreation ? [preferred] : [preferred, own, ...variants];
+      const digest = accepted.find((each) => mounted.has(each)) ?? preferred;
+      if (variants.indexOf(digest) > variants.indexOf(own)) {
+        warnings.push(
+          `The copy of ${relativePath} keeps its modes, with which fewer users can read it than here. To apply yours, roll its service out with --force-recreate.`,
+        );
+      }
       return [source, { digest, bytes: Number(bytes) }];
     }),
   );
@@ -84,13 +103,14 @@ export function copyingOf(
       .map(([digest, mounts]) => ({ host, digest, mounts, source: mounts[0]!.source }));
   });
   return {
-    steps: missing.map(({ host, digest, source }) => [
+    steps: missing.map(({ host, digest, mounts, source }) => [
       'copy_file',
       host.name,
       agentImageOf(host),
       directoryOf(host, project.name),
       digest,
       source,
+      ...(mounts[0]!.omitted ?? []),
     ]),
     rows: missing.flatMap(({ host, mounts, source }) =>
       [...new Set(mounts.map(({ relativePath }) => relativePath!))].map((path) => [
@@ -100,6 +120,23 @@ export function copyingOf(
       ]),
     ),
   };
+}
+
+/** Returns the steps that give the copies of these sites a place for each mount within them. */
+export function mountPointSteps(sites: readonly Site[], copies: Copies): readonly Step[] {
+  return sites.flatMap(({ host, service: { project, mounts } }): Step[] => {
+    const isFile = ({ type, isFile: known, section, source }: Mount): boolean =>
+      known ?? (type === 'bind' && (section !== undefined || /\.\w{2,}$/.test(source)));
+    const paths = mounts.flatMap((outer) =>
+      (outer.isCopied ? mounts : []).flatMap((inner) => {
+        const part = pathWithin(outer.target, inner.target);
+        return part === undefined ? [] : `${copies.get(outer.source)!.digest}/${part}${isFile(inner) ? '' : '/'}`;
+      }),
+    );
+    return paths.length > 0
+      ? [['create_mount_points', host.name, agentImageOf(host), directoryOf(host, project), ...paths]]
+      : [];
+  });
 }
 
 /** These steps follow a successful deployment, so the previous files remain until no container can return to them. */

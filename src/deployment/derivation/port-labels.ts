@@ -117,6 +117,13 @@ function checkExemptions(site: Site, listed: readonly ClusterPort[]): Readonly<R
   return Object.fromEntries(labels);
 }
 
+/** Returns the port to which a check for all ports applies, if the image has others and the file does not choose. */
+export function guessedCheckPortOf(site: Site): number | undefined {
+  const ports = derivedPortsOf(site).listed.map(({ port }) => port);
+  const hasGeneralCheck = variablesAt(site).some((each) => each.scope.kind === 'all' && isPortCheck(each));
+  return hasGeneralCheck && ports.length > 1 && filePortsOf(site.service).length === 0 ? Math.min(...ports) : undefined;
+}
+
 function rangesOf(ports: readonly ClusterPort[]): readonly Range[] {
   const ranges: Range[] = [];
   for (const { port, isPrivate } of ports.toSorted((a, b) => a.port - b.port)) {

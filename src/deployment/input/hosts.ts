@@ -1,6 +1,7 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { type EngineMount, isDataMount, isDrainReason } from '../../lib/index.ts';
 import { portOriginOf } from '../../registrator/index.ts';
+import { withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';
 import type { Network } from './project.ts';
@@ -125,7 +126,10 @@ export interface Host {
   readonly containers: readonly Container[];
   /** Its networks by name. They are listed only for a service with an external network. */
   readonly networks: ReadonlyMap<string, Network>;
+  /** The names of its volumes, and of the data that it has for the file's relative paths. */
   readonly volumes: ReadonlySet<string>;
+  /** The directory in which those names of data are paths. It is undefined if that data was not listed. */
+  readonly dataRoot: string | undefined;
   /** The volumes that are known not to be empty. Compose creates all volumes of a project on each of its hosts. */
   readonly filledVolumes: ReadonlySet<string>;
   /** Whether {@link filledVolumes} is known. */
@@ -167,8 +171,14 @@ export function readHosts(report: Report): readonly Host[] {
     const volumes = new Set(linesOf(report.find('volumes', name)));
     const sizes = linesOf(report.find('volume-sizes', name)).map((line) => line.split(' '));
     const filledVolumes = new Set(sizes.filter(([, size]) => size !== '0B').map(([volume]) => volume!));
+    const [dataRoot, ...data] = linesOf(report.find('data', name));
+    for (const [, state, dataName] of data.join('\n').matchAll(/^(empty|filled) (.*)/gm)) {
+      volumes.add(dataName!);
+      if (state === 'filled') filledVolumes.add(dataName!);
+    }
     return {
       name,
+      dataRoot,
       aliases: [],
       filledVolumes,
       isMeasured: report.find('volume-sizes', name) !== undefined,
@@ -250,7 +260,7 @@ function containerOf(
     createdMs: Date.parse(inspected.created),
     startedMs: Date.parse(state.StartedAt),
     mounts: (inspected.mounts ?? []).map((mount) => ({
-      source: mount.Name ?? mount.Source ?? '',
+      source: mount.Name ?? withDataName(inspected.project, mount.Source ?? ''),
       target: mount.Destination,
       holdsData: isDataMount(mount),
       isAnonymous: /^[0-9a-f]{64}$/.test(mount.Name ?? ''),

@@ -1,6 +1,7 @@
 /** Reads the output of `docker compose config`, in which Compose has merged, interpolated and normalized the files. */
 import { parse } from 'yaml';
 import { isDataMount } from '../../lib/index.ts';
+import { withDataName } from './data-names.ts';
 import { type Block, readBlock } from './block.ts';
 import { linesOf, type Report, ReportError } from './report.ts';
 
@@ -119,8 +120,20 @@ export interface Mount {
   readonly section?: 'configs' | 'secrets' | 'volumes';
   /** The name of the config or the secret. */
   readonly key?: string;
-  /** Whether the derivation copies the source to the service's hosts. A writable path is never copied. */
+  /** Whether the derivation copies the source to the service's hosts, and mounts it read-only. */
   readonly isCopied?: boolean;
+  /** paths/roles.ts sets the remaining properties. This one shows that the file lacks `:ro` for a copy. */
+  readonly wasWritable?: boolean;
+  /** The parts of a directory that its copy lacks. */
+  readonly omitted?: readonly string[];
+  readonly isFile?: boolean;
+  /** It is set if the source names data on the host. The workstation's path is the template for its mode and owner. */
+  readonly data?: { readonly template: string; readonly isAbsent: boolean };
+  /** Whether the file lacks this mount, which puts data into its place within a copy. */
+  readonly isNested?: boolean;
+  /** Whether the source is the path that a container already mounts for the relative one. */
+  readonly isExisting?: boolean;
+  readonly refusal?: string;
 }
 
 /** A config or secret that Compose copies into a container when it starts it. */
@@ -282,7 +295,12 @@ function volumesOf(name: string, resolved: ProjectDefinition, unresolved: Projec
     const holdsData = isDataMount({ Type: type, Source: source, RW: read_only !== true });
     const mount = { type, source, target: target.replace(/(?<=.)\/$/, ''), holdsData };
     if (type === 'bind') {
-      const bind = { ...mount, ...relative(unresolved.services[name]?.volumes?.[index]?.source) };
+      const path = relative(unresolved.services[name]?.volumes?.[index]?.source);
+      const bind = {
+        ...mount,
+        ...path,
+        source: path.relativePath === undefined ? withDataName(resolved.name, source) : source,
+      };
       return read_only === true ? copied(bind, resolved) : bind;
     }
     const { device, o = '' } = unresolved.volumes?.[source]?.driver_opts ?? {};

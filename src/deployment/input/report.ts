@@ -35,6 +35,8 @@ const kinds = [
   'dry-run',
   'changed-file',
   'capabilities',
+  'path',
+  'data',
   'file',
   'copies',
 ] as const;

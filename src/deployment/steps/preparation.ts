@@ -73,7 +73,9 @@ function hostsToMeasure({ request, workstation }: Situation, { service, sites, t
   );
   return sites
     .filter((site) => (isRollout || site.containers.length === 0) && added.some((other) => other !== site))
-    .filter(({ host }) => service.mounts.some(({ source, holdsData }) => holdsData && host.volumes.has(source)))
+    .filter(({ host }) =>
+      service.mounts.some(({ type, source, holdsData }) => type === 'volume' && holdsData && host.volumes.has(source)),
+    )
     .concat(failed)
     .map(({ host }) => host.name);
 }

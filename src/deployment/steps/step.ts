@@ -26,7 +26,18 @@ export type PreparationStep =
   | readonly ['measure_volumes' | 'list_networks' | 'list_services' | 'read_capabilities', host: string]
   | readonly ['read_resolver' | 'list_copies', host: string, agentImage: string]
   /** Computes the digest of a file or a directory on the workstation. */
-  | readonly ['describe_file', host: '-', index: number, path: string, mebibytesMax: number, entriesMax: number]
+  | readonly [
+      'describe_file',
+      host: '-',
+      index: number,
+      path: string,
+      mebibytesMax: number,
+      entriesMax: number,
+      ...omitted: Names,
+    ]
+  /** Reports whether a path of the workstation has content, and whether Git tracks that. */
+  | readonly ['inspect_path', host: '-', index: number, path: string, ...omitted: Names]
+  | readonly ['list_data', host: string, agentImage: string, ...names: Names]
   /** Sets the override file that Compose gets for a host in all later steps. */
   | readonly ['set_additions', host: string, text: string, ...services: Names]
   | readonly ['check_external' | 'dry_run', host: string, ...services: Names]
@@ -74,7 +85,18 @@ export type Step =
   | readonly ['check_paths', host: string, failure: 'error' | 'warning', ...destinations: Names]
   /** Tells the agent where the cluster ports of the next new containers come from. */
   | readonly ['set_port_origin', PortOrigin]
-  | readonly ['copy_file', host: string, agentImage: string, directory: string, digest: string, path: string]
+  | readonly [
+      'copy_file',
+      host: string,
+      agentImage: string,
+      directory: string,
+      digest: string,
+      path: string,
+      ...omitted: Names,
+    ]
+  /** The path of a directory ends with a slash. */
+  | readonly ['create_mount_points', host: string, agentImage: string, directory: string, ...paths: Names]
+  | readonly ['create_data', host: string, agentImage: string, root: string, name: string, template: string]
   /** Removes the copies, except those that a container mounts. */
   | readonly ['remove_copies', host: string, agentImage: string, directory: string, ...names: Names]
   /** Selects the host and the service of the next steps. An interrupted deployment ends here. */
@@ -133,6 +155,7 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   list_networks: 4,
   check_paths: 4,
   set_port_origin: 4,
+  create_mount_points: 4,
   run_hook: 4,
   set_restart: 4,
 };

@@ -11,6 +11,7 @@ const prelude = String.raw`set -euo pipefail; umask 022
   section() { echo "$1"; }
   source "$0/guards.sh"
   source "$0/files.sh"
+  source "$0/data.sh"
   require_mounted_path() { :; }
   digest() { step_describe_file - 0 "$PWD/$1" 1 20 | cut -d ' ' -f 3; }
   receive() { sh -c "$(sed "s|/files|$PWD/host|g" "$0/receive-file.sh")" sh shop "$1"; }

@@ -1,0 +1,94 @@
+# shellcheck shell=bash disable=SC2154,SC2016,SC2034
+# The steps for the relative paths that may be data on a host. That data is in the directory portolan-data/PROJECT of
+# Docker's data, which no prune touches. The script never deletes it.
+
+# These files only make Git keep a directory, or come from a file manager.
+placeholders='(^|/)[.](gitkeep|keep|gitignore|hgkeep|empty|placeholder|DS_Store)"?$'
+# The mode of a directory that only leads to data. The path that it stands for may be a copy.
+parent_mode=1711
+
+# Prints "tracked" if Git tracks all files of a path, "untracked" if it does not, and "unversioned" outside of a checkout.
+# Usage: git_state PATH [OMITTED_PART...]
+git_state() (
+  pathspecs=(.)
+  if [ -d "$1" ]; then cd -- "$1"; else cd -- "${1%/*}/" && pathspecs=(":(literal)${1##*/}"); fi 2>/dev/null || { echo untracked && exit; }
+  for part in "${@:2}"; do pathspecs+=(":(exclude,literal)$part"); done
+  git rev-parse --git-dir >/dev/null 2>&1 || { echo unversioned && exit; }
+  # Git's warning about an unreadable directory counts as content too.
+  first_of() { git ls-files "$1" -- "${pathspecs[@]}" 2>&1 | grep -vE "$placeholders" | head -n 1; }
+  if [ -z "$(first_of --others)" ] && [ -n "$(first_of --cached)" ]; then echo tracked; else echo untracked; fi
+)
+
+# An unreadable directory may have content. Usage: is_empty_path PATH [OMITTED_PART...]
+is_empty_path() {
+  local omitted=("${@:2}")
+  [ -d "$1" ] || { [[ -f $1 && ! -s $1 ]]; return; }
+  [ -z "$({ cd -- "$1" && find_entries ! -type d -print; } 2>&1 | grep -vE "$placeholders" | head -n 1)" ]
+}
+
+# Usage: step_inspect_path - INDEX PATH [OMITTED_PART...]
+step_inspect_path() {
+  local content=empty type=directory parent=$3
+  require_mounted_path "$3"
+  [ ! -f "$3" ] || type='file'
+  if [ ! -e "$3" ]; then
+    # The path may exist within a directory that the user cannot enter.
+    while [ ! -e "$parent" ]; do parent=$(dirname "$parent"); done
+    if [ -x "$parent" ]; then content=absent; else content=untracked; fi
+  elif ! is_empty_path "${@:3}"; then
+    content=$(git_state "${@:3}")
+  fi
+  section "path $2 $content $type"
+}
+
+# Runs a script that reads /portolan-data, unless the host has no such directory. The first line of the output is the
+# directory of Docker's data. Usage: read_data HOST AGENT_IMAGE SCRIPT [ARGUMENT...]
+read_data() {
+  local root output
+  root=$(on "$1" info --format '{{.DockerRootDir}}') || return
+  echo "$root"
+  if output=$(run_file_helper "$1" "$2" "--mount=type=bind,source=$root/portolan-data,target=/portolan-data" \
+    sh -ec "cd /; $3" sh "${@:4}" 2>&1 </dev/null); then
+    printf '%s\n' "$output"
+  elif [[ $output != *'does not exist'* && $output != *'no such file or directory'* ]]; then
+    echo "$output" >&2
+    return 1
+  fi
+}
+
+# Usage: step_list_data HOST AGENT_IMAGE NAME...
+step_list_data() {
+  local listed
+  listed=$(read_data "$1" "$2" 'for name; do
+      [ -L "$name" ] || { [ -e "$name" ] && [ "$(stat -c %a "$name")" != '$parent_mode' ]; } || continue
+      if [ -n "$(find "$name" ! -type d ! -empty -print -quit)" ]; then state=filled; else state=empty; fi
+      printf "%s %s\n" $state "$name"
+    done' "${@:3}") || return 0
+  section "data $1" "$listed"
+}
+
+# Prints the type, mode, owner, group and name of what a container would find at a path. Docker creates a missing one.
+print_skeleton() {
+  local sha256 print_modes print_sizes
+  choose_file_programs
+  if [ -f "$1" ]; then
+    "${print_modes[@]}" "$1" | awk '{ print "file", $1, $2, $3, "." }'
+  elif [ ! -d "$1" ]; then
+    echo directory 755 0 0 .
+  elif is_empty_path "$1"; then
+    (cd -- "$1" && find . -type d -exec "${print_modes[@]}" {} +) | sed 's/^/directory /'
+  else
+    "${print_modes[@]}" "$1" | awk '{ print "directory", $1, $2, $3, "." }'
+  fi
+}
+
+# A program that is not root needs the owner that the user has given the path.
+# Usage: step_create_data HOST AGENT_IMAGE DOCKER_DIRECTORY NAME PATH
+step_create_data() {
+  stop_if_interrupted
+  require_lock
+  require_mounted_path "$5"
+  say "$1: creating $3/$4"
+  print_skeleton "$5" | run_file_helper "$1" "$2" "--volume=$3/portolan-data:/portolan-data" \
+    sh -c "$(cat "$repository/deploy/application/create-data.sh")" sh "/$4" "$parent_mode" || die "cannot create $3/$4 on $1"
+}

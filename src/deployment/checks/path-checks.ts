@@ -1,0 +1,91 @@
+/** Checks the mounts whose sources Compose has resolved on the workstation. */
+import { overlap } from '../input/data-names.ts';
+import type { ContainerMount } from '../input/hosts.ts';
+import type { Mount } from '../input/project.ts';
+import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
+import { findingsOf } from '../severity.ts';
+
+/** Matches the names for which the user probably expects a file, whereas Docker creates a directory. */
+const fileName =
+  /\.(?:cfg|cnf|conf|crt|db|env|h?json|ini|key|php|pem|sh|sql|sqlite3?|toml|txt|xml|ya?ml)$|\/Caddyfile$/;
+
+const mountsOf = ({ containers }: Pick<Site, 'containers'>): ContainerMount[] =>
+  containers.flatMap(({ mounts }) => mounts);
+
+export function checkRelativePaths(situation: Situation, placement: Placement): void {
+  const { refusals, warnings } = situation;
+  const { service, targets } = placement;
+  for (const mount of targets.length > 0 ? service.mounts : []) {
+    const { relativePath, source, refusal, data } = mount;
+    if (refusal !== undefined) refusals.push(refusal);
+    else if (relativePath !== undefined && !mount.isCopied && data === undefined)
+      checkHostPath(situation, placement, mount);
+    if (data?.isAbsent && fileName.test(source) && targets.some(({ host }) => !host.volumes.has(source))) {
+      findingsOf(situation, 'guess').push(
+        `${relativePath} does not exist, so it becomes a directory, although it has the name of a file. Create the file or the directory, even if it stays empty.`,
+      );
+    }
+    if (mount.isExisting) {
+      warnings.push(
+        `${relativePath} stands for ${source} only while a container mounts that. Write that path in the file, so that a deployment after "remove" finds it too.`,
+      );
+    }
+  }
+}
+
+/** Docker would create the workstation's path on the host, as an empty directory. */
+function checkHostPath(situation: Situation, { service, targets }: Placement, mount: Mount): void {
+  const { project, workstation, refusals } = situation;
+  const hasPath = (site: Site): boolean =>
+    mount.isExisting
+      ? mountsOf(site.host).some(({ source, holdsData }) => holdsData && overlap(source, mount.source))
+      : mountsOf(site).some(({ source }) => source === mount.source);
+  const lacking = targets.filter((site) => !hasPath(site));
+  if (lacking.length === 0) return;
+  const current = lacking
+    .flatMap(mountsOf)
+    .find(({ target, source }) => target === mount.target && source.startsWith('/'));
+  const path =
+    (mount.isExisting ? mount : current)?.source ??
+    `/srv/${project.name}/${mount.relativePath!.replace(/^(?:(?:\.{1,2}|~)(?:\/|$))+/, '')}`;
+  if (project.block !== undefined && mount.section === undefined && !workstation.hasCurrentScript) {
+    refusals.push(
+      `${service.name} mounts ${mount.relativePath} for writing, which needs a newer cluster.sh. Update the clone. If the service only reads it, you can add ":ro" instead:\n  - ${mount.relativePath}:${mount.target}:ro`,
+    );
+    return;
+  }
+  const remedy = {
+    configs: `Write the config's text in "content:", or give its path on the host:\n  file: ${path}`,
+    secrets: `Take the secret from a variable with "environment:", or give its path on the host:\n  file: ${path}`,
+    volumes: `Give the volume its path on the host:\n  device: ${path}`,
+    service: `Write its path on the host, or use a named volume or a config:\n  - ${path}:${mount.target}${mount.holdsData ? '' : ':ro'}`,
+  }[mount.section ?? 'service'];
+  const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
+  const isDerived = project.block !== undefined && mount.section === undefined;
+  (leavesData || isDerived ? refusals : findingsOf(situation, 'declared')).push(
+    `${service.name} mounts ${mount.relativePath}, which is a path on ${mount.isExisting ? 'another host' : 'this workstation'} and is not copied to ${hostNames(lacking)}. ${remedy}`,
+  );
+}
+
+/** Compose replaces `${HOME}` on the workstation. This is no refusal, because the user may have the same directory on the host. */
+export function warnOfHomeDirectory({ project, warnings }: Situation, { service, targets }: Placement): void {
+  const added = targets.filter(({ containers }) => containers.length === 0);
+  for (const { source, relativePath } of added.length > 0 ? service.mounts : []) {
+    if (relativePath !== undefined || !source.startsWith(`${project.homeDirectory}/`)) continue;
+    warnings.push(
+      `${service.name} mounts ${source}, which is in your home directory on this workstation. It gets that path of ${hostNames(added)}, and no file is copied.`,
+    );
+  }
+}
+
+/** Data that could not be listed may exist, so its service must not start empty on another host. */
+export function checkDataListings({ workstation, hosts, refusals }: Situation, { service, targets }: Placement): void {
+  if (!service.mounts.some(({ data }) => data !== undefined)) return;
+  const isNew = targets.some(({ containers }) => containers.length === 0);
+  for (const { name, dataRoot } of isNew ? hosts : targets.map(({ host }) => host)) {
+    if (dataRoot !== undefined) continue;
+    refusals.push(
+      `A container of the agent's image could not list the data on ${name}. Find the cause with:\n  ${workstation.hostCommand} cli -host=${name} doctor`,
+    );
+  }
+}

@@ -1,0 +1,173 @@
+/** Decides whether each relative path is data on its host, or a read-only copy of the workstation's files. */
+import { posix } from 'node:path';
+import { formatFullList } from '../../views/index.ts';
+import { isCopy } from '../derivation/copies.ts';
+import { dataDirectoryOf, pathWithin } from '../input/data-names.ts';
+import type { ContainerMount } from '../input/hosts.ts';
+import type { Mount, Project, Service } from '../input/project.ts';
+import type { Report } from '../input/report.ts';
+import { sitesOf, type Situation } from '../placement.ts';
+import { partOf, type RelativePath, relativePathsOf } from './relative-paths.ts';
+
+/** What the workstation has at a path. Outside of a Git checkout, that is `unversioned`. A later entry outweighs an earlier one. */
+const contents = ['absent', 'empty', 'tracked', 'unversioned', 'untracked'] as const;
+
+interface InspectedPath extends RelativePath {
+  readonly content: (typeof contents)[number];
+  readonly isFile: boolean;
+}
+
+type Role =
+  | { readonly kind: 'copy' | 'data' }
+  /** A container that Compose has created by itself mounts this path of its host. */
+  | { readonly kind: 'existing'; readonly hostPath: string }
+  | { readonly kind: 'refused'; readonly refusal: string };
+
+const isEmpty = ({ content }: InspectedPath): boolean => content === 'absent' || content === 'empty';
+
+/** Returns the project with the mounts that its containers get. */
+export function withRoles(report: Report, situation: Situation): Project {
+  const { project } = situation;
+  const paths = relativePathsOf(situation).flatMap((path, index) => {
+    const [, word, type] = report.find('path', String(index))?.words ?? [];
+    const content = contents.find((each) => each === word);
+    return content === undefined ? [] : { ...path, content, isFile: type === 'file' };
+  });
+  if (paths.length === 0) return project;
+  const roles = rolesOf(situation, paths);
+  const services = [...project.services].map(
+    ([name, service]) => [name, { ...service, mounts: mountsOf(situation, service, roles) }] as const,
+  );
+  return { ...project, services: new Map(services) };
+}
+
+function rolesOf(situation: Situation, paths: readonly InspectedPath[]): ReadonlyMap<InspectedPath, Role> {
+  const roles = new Map<InspectedPath, Role>();
+  // The content of a directory includes that of the inner paths, except for data.
+  for (const path of paths.toReversed()) {
+    const inner = paths.filter((each) => each.isWritable && partOf(path, each) !== undefined);
+    const others = inner.filter((each) => roles.get(each)!.kind !== 'data');
+    const content = contents[Math.max(...[path, ...others].map((each) => contents.indexOf(each.content)))]!;
+    roles.set(path, roleOf(situation, { ...path, content }, others.length < inner.length));
+  }
+  // A part of data is data, unless it is read-only content that only the workstation has.
+  for (const path of paths) {
+    const outer = paths.findLast((each) => partOf(each, path) !== undefined);
+    const role = outer && roles.get(outer);
+    const isOwnContent = path.content === 'tracked' || (!path.isWritable && !isEmpty(path));
+    if (outer === undefined || roles.get(path)!.kind === 'existing' || isOwnContent) continue;
+    if (isMountedAsCopy(situation, path) && !isConfirmed(situation, path)) {
+      if (role?.kind === 'data') roles.set(path, changeToData(path));
+    } else if (role?.kind === 'data') roles.set(path, role);
+    else if (role?.kind === 'existing')
+      roles.set(path, { ...role, hostPath: `${role.hostPath}/${partOf(outer, path)}` });
+  }
+  return roles;
+}
+
+/** What the hosts already have outweighs the content, which a local `docker compose up` may have written. */
+function roleOf(situation: Situation, path: InspectedPath, containsData: boolean): Role {
+  const { hosts } = situation;
+  const { content, dataName, isWritable } = path;
+  const mounted = path.uses.flatMap((use) => currentMountsOf(situation, use.service, use.mount));
+  const wasCopy = isMountedAsCopy(situation, path);
+  const wasData =
+    mounted.some(({ source }) => source === dataName) ||
+    (!wasCopy && hosts.some(({ filledVolumes }) => filledVolumes.has(dataName)));
+  const existing = mounted.find(({ source, holdsData }) => holdsData && isCheckoutPath(situation, path, source));
+  if (existing !== undefined && isWritable && !wasData) return { kind: 'existing', hostPath: existing.source };
+
+  const isCopyByContent = content === 'tracked' || (!isWritable && !isEmpty(path));
+  if (wasData && isCopyByContent && isConfirmed(situation, path)) return { kind: 'copy' };
+  if (wasData) return content === 'tracked' ? changeToCopy(path) : { kind: 'data' };
+  if (isEmpty(path) && (isWritable || containsData))
+    return wasCopy && !isConfirmed(situation, path) ? changeToData(path) : { kind: 'data' };
+  if (!wasCopy && !isCopyByContent && !path.isFile && hosts.some(({ volumes }) => volumes.has(dataName)))
+    return { kind: 'data' };
+  // A CI job may have the files of a commit without Git.
+  if (isCopyByContent || !isWritable || (wasCopy && content === 'unversioned')) return { kind: 'copy' };
+  return unknownContent(situation, path, wasCopy);
+}
+
+const currentMountsOf = (situation: Situation, service: Service, { target }: Mount): readonly ContainerMount[] =>
+  sitesOf(situation, service)
+    .flatMap(({ containers }) => containers.flatMap(({ mounts }) => mounts))
+    .filter((each) => each.target === target);
+
+const isMountedAsCopy = (situation: Situation, { uses }: RelativePath): boolean =>
+  uses.some(({ service, mount }) => currentMountsOf(situation, service, mount).some(isCopy));
+
+/** Whether Compose may have made a host's path from this one, in this checkout or another. */
+function isCheckoutPath({ project }: Situation, { source, dataName }: RelativePath, hostPath: string): boolean {
+  const ending = dataName.slice(dataDirectoryOf(project.name).length).replace(/^(?:\/@(?:parent|home))+/, '');
+  return hostPath === source || (hostPath.startsWith('/') && ending !== '' && hostPath.endsWith(ending));
+}
+
+const usersOf = ({ uses }: RelativePath): string[] => [...new Set(uses.map(({ service }) => service.name))];
+
+const isConfirmed = ({ request }: Situation, path: RelativePath): boolean =>
+  usersOf(path).some((name) => request.confirmedVolumes.includes(name));
+
+const refused = (refusal: string): Role => ({ kind: 'refused', refusal });
+
+const changeToCopy = (path: RelativePath): Role =>
+  refused(
+    `${path.text} is the data of ${formatFullList(usersOf(path))} on its host, but Git now tracks files in it. To keep the data, remove those files from Git. To mount a read-only copy of them instead, add --confirm-volumes=${usersOf(path).join(',')}`,
+  );
+
+const changeToData = (path: RelativePath): Role =>
+  refused(
+    `${path.text} was copied for ${formatFullList(usersOf(path))}, but it is absent or empty here, and would become data on the host. Restore its files, or add --confirm-volumes=${usersOf(path).join(',')}`,
+  );
+
+function unknownContent({ hosts }: Situation, path: InspectedPath, wasCopy: boolean): Role {
+  const { text, content, uses, dataName, isFile } = path;
+  const writers = uses.filter(({ mount }) => mount.holdsData);
+  const lines = [...new Set(writers.map(({ mount }) => `\n  - ${mount.relativePath}:${mount.target}:ro`))].join('');
+  const cause = content === 'untracked' ? 'that Git does not track' : 'outside of a Git checkout that you own';
+  const hostPath = posix.join(hosts[0]?.dataRoot ?? '', dataName);
+  const otherwise = wasCopy
+    ? 'If the untracked files are only local, remove them.'
+    : `If it is data, ${isFile ? 'replace it with an empty file' : 'move it away'} to start empty, or first copy it to ${hostPath} on the service's host.`;
+  return refused(
+    `${text} is writable for ${formatFullList(usersOf({ ...path, uses: writers }))}, and has content ${cause}, which may be a local database. If it is only read, commit it or add ":ro", so that it is copied:${lines}\n${otherwise}`,
+  );
+}
+
+/** The data within a copied directory is left out of the copy, and is mounted in its place. */
+function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<InspectedPath, Role>): readonly Mount[] {
+  const paths = [...roles.keys()];
+  const nested: Mount[] = [];
+  const asData = (mount: Mount, { dataName, source, text, isFile, content }: InspectedPath): Mount => ({
+    ...mount,
+    source: dataName,
+    relativePath: text,
+    isCopied: false,
+    isFile,
+    data: { template: source, isAbsent: content === 'absent' },
+  });
+  const mounts = service.mounts.map((mount): Mount => {
+    const path = paths.find(({ uses }) => uses.some((use) => use.mount === mount));
+    if (path === undefined) return mount;
+    const role = roles.get(path)!;
+    if (role.kind === 'refused') return { ...mount, refusal: role.refusal };
+    if (role.kind === 'data') return asData(mount, path);
+    if (role.kind === 'existing') {
+      const staysCopy = mount.isCopied && currentMountsOf(situation, service, mount).some(isCopy);
+      return staysCopy ? mount : { ...mount, source: role.hostPath, isCopied: false, isExisting: true };
+    }
+    const inner = paths.filter((each) => roles.get(each)!.kind === 'data' && partOf(path, each) !== undefined);
+    for (const each of inner.toReversed()) {
+      const target = posix.join(mount.target, partOf(path, each)!);
+      const isCovered = [...service.mounts, ...nested].some(
+        (other) =>
+          pathWithin(mount.target, other.target) !== undefined &&
+          (other.target === target || pathWithin(other.target, target) !== undefined),
+      );
+      if (!isCovered) nested.push({ ...asData(mount, each), target, isNested: true });
+    }
+    const omitted = [...new Set([...path.covered, ...inner.map((each) => partOf(path, each)!)])];
+    return { ...mount, holdsData: false, isCopied: true, wasWritable: mount.holdsData, isFile: path.isFile, omitted };
+  });
+  return [...mounts, ...nested];
+}
