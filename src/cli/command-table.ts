@@ -12,6 +12,7 @@ import { aclTemplatedPolicy } from './commands/acl-templated-policy.ts';
 import { aclBootstrap, aclToken } from './commands/acl-token.ts';
 import { aclTranslateRules } from './commands/acl-translate-rules.ts';
 import { agent } from './commands/agent.ts';
+import { app, deploy } from './commands/app.ts';
 import { catalogDatacenters } from './commands/catalog-datacenters.ts';
 import { catalogNodes } from './commands/catalog-nodes.ts';
 import { catalogServices } from './commands/catalog-services.ts';
@@ -38,6 +39,7 @@ import { event } from './commands/event.ts';
 import { exec } from './commands/exec.ts';
 import { forceLeave } from './commands/force-leave.ts';
 import { health } from './commands/health.ts';
+import { host } from './commands/host.ts';
 import { info } from './commands/info.ts';
 import { intentionCheck } from './commands/intention-check.ts';
 import { intentionCreate } from './commands/intention-create.ts';
@@ -86,6 +88,9 @@ import type { CompletionNode } from './completion.ts';
 import { suggestion } from './typo-suggestion.ts';
 import { wrap } from './text-formatting.ts';
 
+/** The commands that only deploy/cluster.sh runs. No list of commands shows them. */
+export const internalCommands: readonly Command[] = [deploymentLock, deploymentPlan, deploymentProbe];
+
 export const commands: readonly Command[] = [
   ...aclAuthMethod,
   ...aclBindingRule,
@@ -97,6 +102,7 @@ export const commands: readonly Command[] = [
   aclSetAgentToken,
   aclTranslateRules,
   agent,
+  ...app,
   catalogDatacenters,
   catalogNodes,
   catalogServices,
@@ -114,15 +120,14 @@ export const commands: readonly Command[] = [
   connectExpose,
   ...connectProxy,
   debug,
-  deploymentLock,
-  deploymentPlan,
-  deploymentProbe,
+  deploy,
   doctor,
   drain,
   event,
   exec,
   forceLeave,
   health,
+  ...host,
   info,
   intentionCheck,
   intentionCreate,
@@ -194,6 +199,11 @@ const groups: Readonly<Record<string, { readonly summary: string; readonly descr
     description: 'Inspects templated policies, which generate ACL rules from a variable such as a service name.',
   },
   'acl token': { summary: 'Manage tokens', description: 'Manages ACL tokens, which authenticate API requests.' },
+  app: {
+    summary: 'Deploy, inspect and operate a Compose application',
+    description:
+      "Deploys, inspects and operates a Compose application on the cluster's hosts. These commands run on a workstation, and need Bash, SSH and Docker with the Compose plugin.",
+  },
   catalog: {
     summary: 'List datacenters, nodes and services',
     description: 'Queries the catalog, which holds all nodes and services that are registered in a datacenter.',
@@ -215,6 +225,11 @@ const groups: Readonly<Record<string, { readonly summary: string; readonly descr
   'connect ca': {
     summary: 'Manage the certificate authority (CA)',
     description: 'Manages the certificate authority (CA) of the service mesh.',
+  },
+  host: {
+    summary: "Set up and maintain the cluster's hosts over SSH",
+    description:
+      "Installs, upgrades and removes the agents of the cluster's hosts. These commands run on a workstation, and need Bash, SSH and Docker.",
   },
   intention: {
     summary: 'Allow or deny connections between services',
@@ -277,7 +292,7 @@ const nameWordsMax = 3;
 export function findCommand(argv: readonly string[]): CommandLookup {
   for (let words = Math.min(nameWordsMax, argv.length); words > 0; words--) {
     const name = argv.slice(0, words).join(' ');
-    const command = commands.find((one) => one.name === name);
+    const command = [...commands, ...internalCommands].find((one) => one.name === name);
     if (command) return { kind: 'command', command, argv: argv.slice(words) };
     if (Object.hasOwn(groups, name)) return { kind: 'group', help: groupHelp(name), hint: hintFor(name, argv[words]) };
   }
@@ -343,7 +358,19 @@ function subcommands(group: string): readonly (readonly [string, string])[] {
 }
 
 /** The commands of daily work, which the overview lists first and in this order. */
-const everydayCommands = ['ps', 'top', 'doctor', 'wait', 'drain', 'members', 'agent', 'cluster'];
+const everydayCommands = [
+  'deploy',
+  'app',
+  'host',
+  'ps',
+  'top',
+  'doctor',
+  'wait',
+  'drain',
+  'members',
+  'agent',
+  'cluster',
+];
 
 /** Returns the help that is printed when no command is given. */
 export function overview(): string {

@@ -84,6 +84,8 @@ interface FlagSpec {
   readonly help: string;
   /** The placeholder for the value in the help, such as `ADDR` in `-http-addr=ADDR`. */
   readonly value?: string;
+  /** The ways to write the flag, such as `-f` and `--file`. The default is its name after one dash. */
+  readonly spellings?: readonly string[];
   /** Marks a flag that configures the connection to the agent. Such flags are listed last in the help. */
   readonly isForConnection?: true;
   /** Marks a `-namespace` flag that does not select a Consul namespace, so the API client must ignore it. */
@@ -123,6 +125,10 @@ export interface CommandDefinition<S extends FlagSpecs> {
   readonly flags: S;
   /** Also accepts flags after the first positional argument, which Consul's commands do not. */
   readonly allowsTrailingFlags?: true;
+  /** Marks a command whose own flags end at the first positional argument, because another command line follows. */
+  readonly wrapsCommand?: true;
+  /** The environment variables that the help lists, with their descriptions. */
+  readonly environment?: Readonly<Record<string, string>>;
   /** The exit code for invalid flags. */
   readonly usageExitCode?: number;
   /**
@@ -138,7 +144,7 @@ export interface CommandDefinition<S extends FlagSpecs> {
   run(context: CommandContext<S>): Promise<number> | number;
 }
 
-type CommandDocumentation = Omit<CommandDefinition<FlagSpecs>, 'run'>;
+export type CommandDocumentation = Omit<CommandDefinition<FlagSpecs>, 'run'>;
 
 export interface Command {
   readonly name: string;
@@ -146,7 +152,7 @@ export interface Command {
   readonly help: string;
   /** The command's definition, from which its help and its entry in the manual are generated. */
   readonly documentation: CommandDocumentation;
-  /** The flags for shell completion, sorted by name. */
+  /** The flags for shell completion, sorted. A name lacks the first dash, so that of `--file` is `-file`. */
   readonly flags: readonly { readonly name: string; readonly help: string }[];
   /** Runs the command with the arguments after its name and resolves with the exit code. */
   execute(argv: readonly string[], io: CliIo, dependencies: CliDependencies): Promise<number>;
@@ -335,7 +341,7 @@ export function formatFlagError(error: FlagError, help: string, flags: readonly 
  * @param first The most commonly used flags, which are listed before the others.
  */
 export function formatHelp(
-  { name, operands, description, flags }: CommandDocumentation,
+  { name, operands, description, flags, environment }: CommandDocumentation,
   first: readonly string[] = [],
 ): string {
   const lines = [
@@ -347,10 +353,7 @@ export function formatHelp(
   const list = (title: string, names: readonly string[]): void => {
     if (names.length === 0) return;
     lines.push('', title);
-    for (const flag of names) {
-      const { kind, help, value = kind === 'map' ? 'KEY=VALUE' : 'VALUE' } = flags[flag]!;
-      lines.push('', `  -${flag}${kind === 'bool' ? '' : `=${value}`}`, ...wrap(help, 6));
-    }
+    for (const flag of names) lines.push('', `  ${flagSyntax(flag, flags[flag]!)}`, ...wrap(flags[flag]!.help, 6));
   };
   const others = Object.keys(flags)
     .filter((flag) => !first.includes(flag))
@@ -362,5 +365,17 @@ export function formatHelp(
     'Connection options:',
     others.filter((flag) => flags[flag]!.isForConnection === true),
   );
+  if (environment !== undefined) {
+    lines.push('', 'Environment variables:');
+    for (const [variable, help] of Object.entries(environment)) lines.push('', `  ${variable}`, ...wrap(help, 6));
+  }
   return lines.join('\n');
+}
+
+export const spellingsOf = (name: string, { spellings }: FlagSpec): readonly string[] => spellings ?? [`-${name}`];
+
+/** Returns a flag as the help shows it, such as `-http-addr=ADDR` or `-f, --file=FILE`. */
+export function flagSyntax(name: string, flag: FlagSpec): string {
+  const { kind, value = kind === 'map' ? 'KEY=VALUE' : 'VALUE' } = flag;
+  return `${spellingsOf(name, flag).join(', ')}${kind === 'bool' ? '' : `=${value}`}`;
 }

@@ -82,7 +82,7 @@ function fish(nodes: readonly CompletionNode[]): string {
     const at = `complete -c portolan -n ${quote(`test (__portolan_node) = ${quote(name)}`)}`;
     return [
       ...words.map(([word, summary]) => `${at} -a ${quote(word)} -d ${quote(summary)}`),
-      ...flags.map((flag) => `${at} -o ${quote(flag.name)} -d ${quote(firstSentence(flag.help))}`),
+      ...flags.map((flag) => `${at} ${fishOption(flag.name)} -d ${quote(firstSentence(flag.help))}`),
     ];
   });
   return `# fish completion for portolan: source this file, or put it into ~/.config/fish/completions.
@@ -101,6 +101,11 @@ function __portolan_node
 end
 ${lines.join('\n')}
 `;
+}
+
+/** Fish declares an option with two dashes with `-l`, and one with a single dash with `-o`. */
+function fishOption(name: string): string {
+  return name.startsWith('-') ? `-l ${quote(name.slice(1))}` : `-o ${quote(name)}`;
 }
 
 function firstSentence(text: string): string {

@@ -14,10 +14,11 @@ const suspendKey = '\u001a';
 export function processTerminal(): Terminal | undefined {
   const { stdout } = process;
   if (!stdout.isTTY) return undefined;
-  const { stdin } = process;
+  // `process.stdin` is not used, because opening it makes the descriptor non-blocking for other processes too.
+  const hasKeyboard = process.getBuiltinModule('node:tty').isatty(0);
   return {
     size: () => ({ columns: stdout.columns || defaultSize.columns, rows: stdout.rows || defaultSize.rows }),
-    enterFullScreen: stdin.isTTY ? enterFullScreen : undefined,
+    enterFullScreen: hasKeyboard ? enterFullScreen : undefined,
   };
 }
 

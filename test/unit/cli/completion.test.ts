@@ -26,6 +26,13 @@ describe('bash completion', () => {
     [['acl', 'token', 'cr'], ['create']],
     [['kv', 'get', '-stale', 'key', '-det'], ['-detailed']],
     [['registrator', 'expl'], ['explain']],
+    [['dep'], ['deploy']],
+    [
+      ['app', 'logs', '--f'],
+      ['--file', '--follow'],
+    ],
+    [['app', 'exec', '-T'], ['-T']],
+    [['host', 'cli', '-'], ['-host']],
     [['nothing', 'of', 'the', 'kind', 'zz'], []],
   ])('bash completion completes %j to %j', async (words, expected) => {
     const { stdout } = await run(['completion', 'bash']);
@@ -54,6 +61,13 @@ test.each(['zsh', 'fish'])('the %s script contains the commands and flags with b
   for (const word of ['kv get', 'acl auth-method create', 'datacenter', 'leave']) expect(stdout).toContain(word);
   // The quotes are balanced if the number of unescaped quotes is even.
   expect((stdout.replaceAll(`'\\''`, '').match(/'/g) ?? []).length % 2).toBe(0);
+});
+
+test.each([
+  ['zsh', "'--follow:"],
+  ['fish', " -l 'follow' "],
+])('the %s script declares options with two dashes', async (shell, declaration) => {
+  expect((await run(['completion', shell])).stdout).toContain(declaration);
 });
 
 test('an unsupported shell is rejected', async () => {

@@ -61,6 +61,17 @@ describe('help', () => {
   });
 });
 
+test.each(['deployment-lock', 'deployment-plan', 'deployment-probe'])(
+  'the internal command %s has help, but is not listed, completed or suggested',
+  async (name) => {
+    expect((await run([name, '-help'])).stdout).toContain(`Usage: portolan ${name} `);
+    const { stderr } = await run([name.slice(0, -1)]);
+    expect(stderr).toMatch(/Available commands are:\n +deploy .*\n +app .*\n +host /);
+    expect(stderr).not.toContain(name);
+    expect(JSON.stringify(completionNodes())).not.toContain(name);
+  },
+);
+
 describe('the example in the help', () => {
   const commands = completionNodes().flatMap(({ name }) => {
     const found = findCommand(name.split(' '));
@@ -74,7 +85,7 @@ describe('the example in the help', () => {
       const found = findCommand(line.split(' '));
       expect(found.kind === 'command' && found.command.name).toBe(name);
       const known = flags.map((flag) => flag.name);
-      for (const [, flag] of line.matchAll(/ -([a-z][\w-]*)/g)) expect(known).toContain(flag);
+      for (const [, flag] of line.matchAll(/ -(-?[a-z][\w-]*)/g)) expect(known).toContain(flag);
     },
   );
 

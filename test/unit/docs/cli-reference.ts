@@ -1,8 +1,9 @@
 // Builds the sections of docs/reference/cli.md from the command table.
 import { commands } from '../../../src/cli/command-table.ts';
-import type { Command, FlagSpecs } from '../../../src/cli/command.ts';
+import { type Command, type FlagSpecs, flagSyntax } from '../../../src/cli/command.ts';
 import { clientFlags, formatFlag, namespaceFlag, serverFlags } from '../../../src/cli/shared-flags.ts';
 import { mappingFlags } from '../../../src/cli/shared/registrator-flags.ts';
+import { projectOptions } from '../../../src/cli/workstation/app-options.ts';
 
 /** The groups of flags that the page describes once, by the title of their section. */
 const sharedFlags: Readonly<Record<string, FlagSpecs>> = {
@@ -11,12 +12,13 @@ const sharedFlags: Readonly<Record<string, FlagSpecs>> = {
   Namespace: namespaceFlag,
   Output: formatFlag,
   Mapping: mappingFlags,
+  Project: projectOptions,
 };
 
 /** Converts help text to Markdown. Flags and quoted commands become inline code, and the rest is escaped. */
 function markdown(text: string): string {
   return text
-    .split(/("portolan [^"]+"|(?<=^|[ (])-[a-z][\w-]*(?:=[\w-]+)?)/)
+    .split(/("portolan [^"]+"|(?<=^|[ (])--?[a-z][\w-]*(?:=[\w-]+)?)/)
     .map((part, index) =>
       index % 2 === 1 ? `\`${part.replaceAll('"', '')}\`` : part.replaceAll(/[*|<$]|(?<!\w)_/g, String.raw`\$&`),
     )
@@ -27,9 +29,8 @@ function flagTable(flags: FlagSpecs): string {
   const rows = Object.keys(flags)
     .sort()
     .map((name) => {
-      const { kind, help, value = kind === 'map' ? 'KEY=VALUE' : 'VALUE' } = flags[name]!;
-      const syntax = kind === 'bool' ? name : `${name}=${value.replaceAll('|', String.raw`\|`)}`;
-      return `| \`-${syntax}\` | ${markdown(help)} |`;
+      const syntax = flagSyntax(name, flags[name]!).replaceAll('|', String.raw`\|`);
+      return `| \`${syntax}\` | ${markdown(flags[name]!.help)} |`;
     });
   return ['| Flag | Description |', '| --- | --- |', ...rows].join('\n');
 }

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { problemKinds } from '../../../src/interfaces/index.ts';
 import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
+import { ownArguments } from '../../../src/cli/workstation/script-command.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { tiersIn } from '../../helpers/tiers.ts';
@@ -57,7 +58,9 @@ function problemOf(line: string): string {
   if (found.kind === 'unknown') return `no such command: ${line}`;
   if (found.kind === 'group') return '';
   const known = [...found.command.flags.map(({ name }) => name), 'h'];
-  const flags = [...line.matchAll(/ -([a-z][\w-]*)/g)].map(([, flag = '']) => flag);
+  const flags = ownArguments(found.command.documentation, found.argv).flatMap(
+    (word) => /^-([a-z][\w-]*)/.exec(word)?.[1] ?? [],
+  );
   return flags
     .filter((flag) => !known.includes(flag))
     .map((flag) => `no -${flag}: ${line}`)

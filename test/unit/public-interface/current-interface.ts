@@ -1,5 +1,5 @@
 // Lists the names that users' programs and files depend on, as the source defines them today.
-import { commands } from '../../../src/cli/command-table.ts';
+import { commands, internalCommands } from '../../../src/cli/command-table.ts';
 import { problemKinds } from '../../../src/interfaces/index.ts';
 import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { captures, sourceText, textOf } from '../docs/source-text.ts';
@@ -34,12 +34,14 @@ function clusterScriptNames(): Readonly<Record<string, readonly string[]>> {
 export async function currentInterface(): Promise<string[]> {
   const [, [routes]] = Object.entries(sourceAndManualNames).find(([name]) => name.startsWith('HTTP routes'))!;
   const parameters = await parametersOf(routes);
+  // The scripts of earlier releases run the internal commands.
+  const allCommands = [...commands, ...internalCommands];
   const entries = {
     alert: captures(textOf(['deploy/alerts.yaml']), /^ +- alert: (\w+)/gm),
-    command: commands.map(({ name }) => name),
+    command: allCommands.map(({ name }) => name),
     environment: firstColumnOf('environment variables'),
     finding: findingCodes,
-    flag: commands.flatMap(({ name, flags }) => flags.map((flag) => `${name} -${flag.name}`)),
+    flag: allCommands.flatMap(({ name, flags }) => flags.map((flag) => `${name} -${flag.name}`)),
     key: keysOf('agent keys', 'keys without effect'),
     'key-of-check': keysOf('check keys'),
     'key-of-registrator': keysOf('registrator keys'),
