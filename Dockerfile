@@ -10,8 +10,8 @@ ARG NODE_IMAGE=node:24-bookworm-slim
 FROM ${NODE_IMAGE} AS build
 WORKDIR /build
 COPY . .
-# The script reuses dist/portolan.js if it is newer than every source file. Otherwise it installs the packages and
-# builds the bundle.
+# The script reuses dist/portolan.js if it belongs to an installed package or is newer than every source file.
+# Otherwise it installs the packages and builds the bundle.
 RUN node deploy/build/setup.mjs --bundle
 # COPY keeps the modes of the checkout, which depend on its owner's umask. The agent's user must be able to read the files.
 RUN chmod -R u=rwX,go=rX LICENSE dist docker && chmod 0755 docker/*.sh

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { copyManual } from './copy-manual.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
+const bundle = join(root, 'dist', 'portolan.js');
 const stamp = join(root, 'node_modules', '.portolan-lock');
 
 function run(description, command, args) {
@@ -38,7 +39,6 @@ if (major < 20 || (major === 20 && minor < 19)) {
 }
 
 function bundleIsFresh() {
-  const bundle = join(root, 'dist', 'portolan.js');
   if (!existsSync(bundle)) return false;
   const folders = ['src', 'deploy/build'].map((folder) => newestMtimeMs(join(root, folder)));
   return statSync(bundle).mtimeMs >= Math.max(statSync(join(root, 'package.json')).mtimeMs, ...folders);
@@ -76,6 +76,11 @@ function installPackages() {
   rmSync(join(root, 'node_modules', 'cpu-features'), { recursive: true, force: true });
   writeFileSync(stamp, lockHash);
 }
+
+// An installed package, which has no lock file, gives the image the bundle that its own command runs. Its modification
+// times only show the order in which npm unpacked the files.
+const isBuiltPackage = existsSync(bundle) && !existsSync(join(root, 'package-lock.json'));
+if (process.argv.includes('--bundle') && isBuiltPackage) process.exit(0);
 
 // Without a flag, the script only installs the packages. With --build, it also builds the bundle. --bundle (used for
 // the image) is like --build, but skips the installation if the bundle is up to date.
