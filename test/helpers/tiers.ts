@@ -51,6 +51,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'e2e/write-fuzz.',
     'engine/calls-by-name/cluster.',
     'engine/calls-by-name/removed-services.',
+    'engine/deployment/installed-command.',
     'engine/diagnosis.',
     'engine/ecs/cluster.',
     'engine/image.',

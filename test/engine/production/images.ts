@@ -41,7 +41,7 @@ export async function buildArchives(busybox: string, directory: string): Promise
     create_root nginx /usr/sbin/nginx
     mkdir -p nginx/var/lib/nginx nginx/var/log/nginx
     create_root postgres $postgres/bin/postgres $postgres/bin/initdb $postgres/bin/psql $postgres/bin/pg_isready \\
-      $postgres/lib/plpgsql.so $postgres/lib/dict_snowball.so
+      $postgres/bin/pg_dump $postgres/bin/pg_restore $postgres/lib/plpgsql.so $postgres/lib/dict_snowball.so
     cp -r --parents /usr/share/postgresql /usr/share/zoneinfo/Etc postgres
     install -d -o ${postgresUser} -m 700 postgres${dataDirectory}
     for root in nginx postgres; do tar -cf $root.tar -C $root .; done`;

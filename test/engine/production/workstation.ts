@@ -1,5 +1,5 @@
 /** The reader of the manual: a terminal with Docker in a clone of the repository, which reaches the hosts over SSH. */
-import { execFile, execFileSync } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from 'node:child_process';
 import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -75,6 +75,15 @@ export class Workstation {
       const { stdout, stderr } = error as { stdout: string; stderr: string };
       throw new Error(`${commands}\nfailed:\n${stdout.slice(-4000)}${stderr.slice(-4000)}`, { cause: error });
     }
+  }
+
+  /** Starts commands in a new process group, for a test that sends them input or signals. */
+  start(commands: string): ChildProcessWithoutNullStreams {
+    return spawn('bash', ['-eo', 'pipefail', '-c', commands], {
+      cwd: this.#repository,
+      env: this.#env,
+      detached: true,
+    });
   }
 
   /** Makes deploy/cluster.sh install the image `portolan` that the engine already has, which saves a build. */
