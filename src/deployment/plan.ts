@@ -5,7 +5,12 @@ import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/de
 import { checkChangedNetworks, warnOfChangedVolumes } from './checks/host-checks.ts';
 import { checkChoices, checkImages } from './checks/image-checks.ts';
 import { checkOrphans } from './checks/orphan-checks.ts';
-import { checkDataListings, checkRelativePaths, warnOfHomeDirectory } from './checks/path-checks.ts';
+import {
+  checkDataListings,
+  checkRelativePaths,
+  checkUnknownContents,
+  warnOfHomeDirectory,
+} from './checks/path-checks.ts';
 import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
   checkAgents,
@@ -32,6 +37,7 @@ import { dataSteps, pathRows } from './paths/steps.ts';
 import type { Request, Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
+import { warnOfAvoidableDowntime } from './steps/convergence.ts';
 import { capabilitySteps, comparisonSteps, preparationSteps, servesVerification } from './steps/preparation.ts';
 import { pathChecks } from './steps/private-paths.ts';
 import { withRestartLimit } from './steps/proxies.ts';
@@ -102,6 +108,7 @@ export function planDeployment(report: string, request: Request): Plan {
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copies = readCopies(examination.report, situation, placements);
   const copying = copyingOf(situation.project, placements, copies);
+  warnOfAvoidableDowntime(situation, actions);
   const updated = actions.filter(({ effect }) => effect === 'update').map(({ site }) => site);
   const changes = [
     ...copying.steps,
@@ -198,8 +205,10 @@ function check({ situation, placements, calls }: Examination): void {
     checkRelativePaths(situation, placement);
     checkDataListings(situation, placement);
     // The correction of a path, such as ":ro", decides whether the service has data at all.
-    if (situation.refusals.length === refusalCount) checkVolumes(situation, placement, placements);
+    const isUndecided = placement.service.mounts.some(({ unknownContent }) => unknownContent);
+    if (situation.refusals.length === refusalCount && !isUndecided) checkVolumes(situation, placement, placements);
   }
+  checkUnknownContents(situation, placements);
   if (isTask) return;
   checkDependencies(situation, calls);
   checkPrivatePorts(situation, placements);

@@ -101,7 +101,7 @@ export const app: readonly Command[] = [
       ...common,
       ...processOptions,
       ...options({
-        '--index=NUMBER': 'Select a container if the service has several replicas.',
+        '--index=NUMBER': 'Select one of several containers by its position in "app ps", from 1.',
         '--privileged': 'Give the command extended privileges.',
         '-d, --detach': 'Run the command in the background.',
       }),

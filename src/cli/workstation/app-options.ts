@@ -13,7 +13,8 @@ export const projectOptions = options({
 });
 
 export const planOptions = options({
-  '--no-strict': 'Only warn about what is probably wrong, such as an unreachable host in a variable.',
+  '--no-strict':
+    'Let each host pull or build its own images, and only warn about a failed pull and about what is probably wrong.',
   '--pull=always|missing|never': 'When to pull images. "always" also updates the images of services that store data.',
   '--build': 'Also rebuild the images of services that store data, and images with an earlier tag.',
   '--no-build': 'Build no image.',
@@ -34,7 +35,8 @@ export const rolloutOptions = {
   ...options({
     '--dry-run': 'Pull and build the images, print the plan, and change no container.',
     '--force-recreate': 'Also replace the containers that have not changed.',
-    '--strict': 'Also stop for what is only probably wrong. This is the default.',
+    '--strict':
+      'Give each service one image, and also stop for a failed pull and for what is probably wrong. This is the default.',
   }),
 };
 

@@ -6,7 +6,8 @@ const environment = {
   PORTOLAN_CLUSTER_DIR: 'The directory of the secrets and of the list of hosts. The default is ~/cluster.',
   PORTOLAN_DRAIN_WAIT: 'The seconds for requests to finish before a container or host is removed. The default is 10.',
   PORTOLAN_IMAGE: 'A local image of the agent to use instead of building one from this installation.',
-  PORTOLAN_TIMEOUT: 'The seconds to wait for a new agent or container. The default is 120.',
+  PORTOLAN_TIMEOUT:
+    'The seconds to wait for a new agent or container. The default is 120, or the longer start that a healthcheck allows.',
 };
 
 /** Creates a command whose last word is the script's subcommand. */

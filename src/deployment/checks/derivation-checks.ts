@@ -145,11 +145,13 @@ function checkUdp(situation: Situation, separation: Separation): void {
     mentionsOf(text, callee.name).some(({ port }) =>
       port === undefined ? udp.length > 0 && tcp.length === 0 : udp.includes(port) && !tcp.includes(port),
     );
+  // Many images expose a UDP port beside their main one, such as for HTTP/3 or syslog.
+  const mayBeCalled = tcp.length === 0 || caller.dependencies.some(({ name }) => name === callee.name);
   if (isCalled) {
     findingsFor(situation, separation).push(
       `${caller.name} on ${hostNames(from)} sends UDP to ${callee.name}, but calls between hosts carry only TCP. Give ${caller.name} the same hosts:\n  ${hostsLine(to)}`,
     );
-  } else if (udp.length > 0 && isNew(separation)) {
+  } else if (udp.length > 0 && mayBeCalled && isNew(separation)) {
     situation.warnings.push(
       `Only the containers on ${hostNames(to)} reach ${callee.name} by name on UDP port ${formatPorts(udp)}, because calls between hosts carry only TCP. A service that sends to it needs this line:\n  ${hostsLine(to)}`,
     );

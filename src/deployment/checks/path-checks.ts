@@ -1,6 +1,8 @@
 /** Checks the mounts whose sources Compose has resolved on the workstation. */
-import { overlap } from '../input/data-names.ts';
-import type { ContainerMount } from '../input/hosts.ts';
+import { posix } from 'node:path';
+import { formatFullList } from '../../views/index.ts';
+import { overlap, pathWithin } from '../input/data-names.ts';
+import { agentImageOf, type ContainerMount } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
@@ -18,7 +20,7 @@ export function checkRelativePaths(situation: Situation, placement: Placement): 
   for (const mount of targets.length > 0 ? service.mounts : []) {
     const { relativePath, source, refusal, data } = mount;
     if (refusal !== undefined) refusals.push(refusal);
-    else if (relativePath !== undefined && !mount.isCopied && data === undefined)
+    else if (relativePath !== undefined && !mount.isCopied && (data ?? mount.unknownContent) === undefined)
       checkHostPath(situation, placement, mount);
     if (data?.isAbsent && fileName.test(source) && targets.some(({ host }) => !host.volumes.has(source))) {
       findingsOf(situation, 'guess').push(
@@ -32,6 +34,38 @@ export function checkRelativePaths(situation: Situation, placement: Placement): 
     }
   }
 }
+
+/** One refusal covers all such paths, so that its advice appears once. */
+export function checkUnknownContents({ refusals }: Situation, placements: readonly Placement[]): void {
+  const all = placements.flatMap(({ service, targets: [site] }) =>
+    service.mounts.flatMap((mount) =>
+      site && mount.unknownContent ? { ...mount, ...mount.unknownContent, site } : [],
+    ),
+  );
+  if (all.length === 0) return;
+  const outermost = all.filter(({ dataName }) => !all.some((other) => pathWithin(other.dataName, dataName)));
+  const linesOf = (lines: readonly string[]): string => [...new Set(lines)].map((line) => `\n  ${line}`).join('');
+  const paths = formatFullList([...new Set(outermost.map(({ relativePath }) => relativePath!))]);
+  const cause = all.some(({ isVersioned }) => isVersioned)
+    ? 'Git does not track it'
+    : 'it is not in a Git checkout that you own';
+  const mounts = all
+    .filter(({ holdsData }) => holdsData)
+    .map(({ relativePath, target }) => `- ${relativePath}:${target}:ro`);
+  const commands = outermost.map(({ source, dataName, isFile, site: { host } }) => {
+    const [from, to] = [source, posix.join(host.dataRoot ?? '', dataName)].map((path) =>
+      isFile ? posix.dirname(path) : path,
+    );
+    const unpack = `run --rm -i -u 0 -v ${quoted(`${to}:/data`)} --entrypoint tar ${agentImageOf(host)} -xpf - -C /data --numeric-owner`;
+    return `tar -cf - -C ${quoted(from!)} ${isFile ? quoted(`./${posix.basename(source)}`) : '.'} | docker -H ssh://${host.name} ${unpack}`;
+  });
+  refusals.push(
+    `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}`,
+  );
+}
+
+const quoted = (word: string): string =>
+  /^[\w./:@-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
 /** Docker would create the workstation's path on the host, as an empty directory. */
 function checkHostPath(situation: Situation, { service, targets }: Placement, mount: Mount): void {

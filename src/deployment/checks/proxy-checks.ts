@@ -3,6 +3,7 @@ import { calledPortsOf, clusterPortsOf } from '../calls/cluster-ports.ts';
 import { appliesTo, derivesPorts, formatClusterPorts } from '../derivation/port-labels.ts';
 import { type Placement, type Site, type Situation, variablesAt } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
+import { hasSocketTraefik } from './socket-proxy-checks.ts';
 
 const routingTag = /traefik\.enable=true|urlprefix-/i;
 const portSetting = /loadbalancer\.server\.port\W+(\d+)/i;
@@ -14,8 +15,8 @@ export function checkProxyRoutes(situation: Situation, { targets }: Placement): 
 function checkSite(situation: Situation, site: Site): void {
   const { name, definition } = site.service;
   const tags = variablesAt(site).filter(({ key, value }) => key === 'tags' && routingTag.test(value));
-  // Traefik may also read such a label from Docker, and then dials the container itself.
-  if (tags.length === 0 && String(definition.labels?.['traefik.enable']) !== 'true') return;
+  const hasLabel = String(definition.labels?.['traefik.enable']) === 'true';
+  if (tags.length === 0 && (!hasLabel || hasSocketTraefik(situation, site))) return;
   const portInTag = portSetting.exec(tags.map(({ value }) => value).join())?.[1];
   const namedPort = Number(portInTag ?? portSetting.exec(JSON.stringify(definition.labels ?? {}))?.[1]);
   const routed = calledPortsOf(site).filter((port) =>

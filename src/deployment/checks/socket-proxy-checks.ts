@@ -52,6 +52,15 @@ export function checkSocketProxies(situation: Situation, placements: readonly Pl
   }
 }
 
+/** Whether the project or the host has a Traefik that reads the socket. It dials the container itself. */
+export function hasSocketTraefik(situation: Situation, { host }: Site): boolean {
+  const instances = [...situation.project.services.values()].map((service) => [{ service, host, containers: [] }]);
+  return proxiesOf(traefik, instances).length > 0 || host.containers.some((each) => isProxyContainer(traefik, each));
+}
+
+const isProxyContainer = ({ program }: ProxyKind, container: Container): boolean =>
+  container.status === 'running' && hasSocket(container) && program.test(`${container.service} ${container.image}`);
+
 /** Another service may filter the socket for the proxy. One with an image of its own is known by its published ports. */
 function proxiesOf({ program }: ProxyKind, instances: readonly (readonly Site[])[]): readonly (readonly Site[])[] {
   const withSocket = instances.map((sites) => sites[0]!.service).filter(hasSocket);
@@ -105,15 +114,9 @@ function checkOwnProxy(
 }
 
 /** A proxy of another project is known only by its container. */
-function checkForeignProxy(situation: Situation, { program }: ProxyKind, placement: Placement | undefined): void {
+function checkForeignProxy(situation: Situation, kind: ProxyKind, placement: Placement | undefined): void {
   const proxyOn = ({ containers }: Host): Container | undefined =>
-    containers.find(
-      (each) =>
-        each.project !== situation.project.name &&
-        each.status === 'running' &&
-        hasSocket(each) &&
-        program.test(`${each.service} ${each.image}`),
-    );
+    containers.find((each) => each.project !== situation.project.name && isProxyContainer(kind, each));
   const left = placement?.leaving.filter(({ host }) => proxyOn(host)) ?? [];
   if (left[0] === undefined || placement!.targets.some(({ host }) => proxyOn(host))) return;
   const { service, host } = left[0];

@@ -133,6 +133,9 @@ export interface Mount {
   readonly isNested?: boolean;
   /** Whether the source is the path that a container already mounts for the relative one. */
   readonly isExisting?: boolean;
+  /** It is set if the path is neither empty nor tracked, and no host has its data. */
+  readonly unknownContent?: { readonly dataName: string; readonly isVersioned: boolean };
+  /** The reason why the path cannot change between data and copy. */
   readonly refusal?: string;
 }
 

@@ -21,6 +21,8 @@ type Role =
   | { readonly kind: 'copy' | 'data' }
   /** A container that Compose has created by itself mounts this path of its host. */
   | { readonly kind: 'existing'; readonly hostPath: string }
+  /** The content may be a local database. */
+  | { readonly kind: 'unknown'; readonly isVersioned: boolean }
   | { readonly kind: 'refused'; readonly refusal: string };
 
 const isEmpty = ({ content }: InspectedPath): boolean => content === 'absent' || content === 'empty';
@@ -71,13 +73,15 @@ function roleOf(situation: Situation, path: InspectedPath, containsData: boolean
   const { content, dataName, isWritable } = path;
   const mounted = path.uses.flatMap((use) => currentMountsOf(situation, use.service, use.mount));
   const wasCopy = isMountedAsCopy(situation, path);
+  const isCopyByContent = content === 'tracked' || (!isWritable && !isEmpty(path));
+  // A host also has the directory of a copy if the user has filled the data within it.
+  const mayBeOnHost = !wasCopy && !(containsData && isCopyByContent);
   const wasData =
     mounted.some(({ source }) => source === dataName) ||
-    (!wasCopy && hosts.some(({ filledVolumes }) => filledVolumes.has(dataName)));
+    (mayBeOnHost && hosts.some(({ filledVolumes }) => filledVolumes.has(dataName)));
   const existing = mounted.find(({ source, holdsData }) => holdsData && isCheckoutPath(situation, path, source));
   if (existing !== undefined && isWritable && !wasData) return { kind: 'existing', hostPath: existing.source };
 
-  const isCopyByContent = content === 'tracked' || (!isWritable && !isEmpty(path));
   if (wasData && isCopyByContent && isConfirmed(situation, path)) return { kind: 'copy' };
   if (wasData) return content === 'tracked' ? changeToCopy(path) : { kind: 'data' };
   if (isEmpty(path) && (isWritable || containsData))
@@ -86,7 +90,7 @@ function roleOf(situation: Situation, path: InspectedPath, containsData: boolean
     return { kind: 'data' };
   // A CI job may have the files of a commit without Git.
   if (isCopyByContent || !isWritable || (wasCopy && content === 'unversioned')) return { kind: 'copy' };
-  return unknownContent(situation, path, wasCopy);
+  return { kind: 'unknown', isVersioned: content !== 'unversioned' };
 }
 
 const currentMountsOf = (situation: Situation, service: Service, { target }: Mount): readonly ContainerMount[] =>
@@ -120,20 +124,6 @@ const changeToData = (path: RelativePath): Role =>
     `${path.text} was copied for ${formatFullList(usersOf(path))}, but it is absent or empty here, and would become data on the host. Restore its files, or add --confirm-volumes=${usersOf(path).join(',')}`,
   );
 
-function unknownContent({ hosts }: Situation, path: InspectedPath, wasCopy: boolean): Role {
-  const { text, content, uses, dataName, isFile } = path;
-  const writers = uses.filter(({ mount }) => mount.holdsData);
-  const lines = [...new Set(writers.map(({ mount }) => `\n  - ${mount.relativePath}:${mount.target}:ro`))].join('');
-  const cause = content === 'untracked' ? 'that Git does not track' : 'outside of a Git checkout that you own';
-  const hostPath = posix.join(hosts[0]?.dataRoot ?? '', dataName);
-  const otherwise = wasCopy
-    ? 'If the untracked files are only local, remove them.'
-    : `If it is data, ${isFile ? 'replace it with an empty file' : 'move it away'} to start empty, or first copy it to ${hostPath} on the service's host.`;
-  return refused(
-    `${text} is writable for ${formatFullList(usersOf({ ...path, uses: writers }))}, and has content ${cause}, which may be a local database. If it is only read, commit it or add ":ro", so that it is copied:${lines}\n${otherwise}`,
-  );
-}
-
 /** The data within a copied directory is left out of the copy, and is mounted in its place. */
 function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<InspectedPath, Role>): readonly Mount[] {
   const paths = [...roles.keys()];
@@ -151,6 +141,12 @@ function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<Ins
     if (path === undefined) return mount;
     const role = roles.get(path)!;
     if (role.kind === 'refused') return { ...mount, refusal: role.refusal };
+    if (role.kind === 'unknown')
+      return {
+        ...mount,
+        isFile: path.isFile,
+        unknownContent: { dataName: path.dataName, isVersioned: role.isVersioned },
+      };
     if (role.kind === 'data') return asData(mount, path);
     if (role.kind === 'existing') {
       const staysCopy = mount.isCopied && currentMountsOf(situation, service, mount).some(isCopy);

@@ -1,4 +1,5 @@
 /** Decides what one service needs on one host. */
+import { formatFullList } from '../../views/index.ts';
 import { hasChangedPortOrigin } from '../derivation/port-labels.ts';
 import type { Container } from '../input/hosts.ts';
 import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts';
@@ -55,11 +56,6 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
         `The pre_stop hooks of ${service.name} do not run, because Docker stops its previous containers.`,
       );
     }
-    if (hasAvoidableDowntime(situation.project, site, method)) {
-      situation.warnings.push(
-        `${service.name} stops before its new version starts, because it may be a worker that must not run twice. If it is a server, this label replaces it without downtime:\n  SERVICE_CHECK_TCP: "true"`,
-      );
-    }
     const steps = replacementSteps(situation, site, method, mustRecreate, probes);
     return result(methodDescriptions[method], 'update', ...steps);
   }
@@ -82,6 +78,20 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
   return containers.every(isSteady) && isRegisteredIfNeeded
     ? result('unchanged', 'none')
     : result(verification, 'wait', gate);
+}
+
+export function warnOfAvoidableDowntime({ project, warnings }: Situation, actions: readonly Action[]): void {
+  const stopped = actions.filter(({ description }) =>
+    [methodDescriptions.swap, methodDescriptions.trial].includes(description),
+  );
+  const [first, ...others] = new Set(
+    stopped.flatMap(({ site }) => (hasAvoidableDowntime(project, site) ? site.service.name : [])),
+  );
+  if (first === undefined) return;
+  const also = others.length === 0 ? '' : ` The same applies to ${formatFullList(others)}.`;
+  warnings.push(
+    `${first} stops before its new version starts, because it may be a worker that must not run twice.${also} If it is a server, this label replaces it without downtime:\n  SERVICE_CHECK_TCP: "true"`,
+  );
 }
 
 /** The reasons to replace unchanged containers still hold afterwards, so the verification ignores them. */

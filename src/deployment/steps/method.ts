@@ -103,13 +103,13 @@ function mayBeWorker(site: Site): boolean {
 }
 
 /** Whether a service that looks like a server is stopped first only because no setting shows that it is one. */
-export function hasAvoidableDowntime({ services }: Project, site: Site, method: Method): boolean {
+export function hasAvoidableDowntime({ services }: Project, site: Site): boolean {
   const { name, definition } = site.service;
   const looksLikeServer =
     definition.expose !== undefined ||
     [...services.values()].some(({ dependencies }) => dependencies.some((each) => each.name === name));
   const isUndecided = !isStateful(site) && updateConfigOf(site).order === undefined;
-  return (method === 'swap' || method === 'trial') && isUndecided && canOverlap(site) && looksLikeServer;
+  return isUndecided && canOverlap(site) && looksLikeServer;
 }
 
 /** Says so if a replacement cannot do what `deploy.update_config` asks for. */
