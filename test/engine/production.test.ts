@@ -84,7 +84,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect((await onEachHost('ps', '--format={{.Ports}}')).join().match(/\d+->\d+/g)).toSatisfy((ports: string[]) =>
       ports.every((each) => each === '8080->80'),
     );
-    expect(await fromManual('guides/split-compose.md', 'Logs')).toContain('ready to accept connections');
+    expect(await type('deploy/cluster.sh logs -p shop --tail=20 db')).toContain('ready to accept connections');
   });
 
   test('further deployments skip a dead host, remove a former service, and change nothing else', async () => {
