@@ -47,7 +47,8 @@ through_api() { docker -H "ssh://$1" "${@:2}"; }
 # Usage: on HOST DOCKER_ARGUMENT...
 # shellcheck disable=SC2016
 on() {
-  has_cli "$1" || { through_api "$@"; return; }
+  # In a trap, `return` needs an explicit code.
+  has_cli "$1" || { through_api "$@"; return $?; }
   case "${*:2} " in
     'exec -e CONSUL_HTTP_TOKEN '*)
       quiet_shell_on "$1" 'read -r CONSUL_HTTP_TOKEN; export CONSUL_HTTP_TOKEN; exec docker "$@"' "${@:2}" \

@@ -11,6 +11,11 @@ parent_mode=1711
 # Usage: git_state PATH [OMITTED_PART...]
 git_state() (
   pathspecs=(.)
+  # Git tracks a symbolic link by itself, whatever its target holds.
+  while [ -f "$1" ] && target=$(readlink "$1"); do
+    [[ $target == /* ]] || target=${1%/*}/$target
+    set -- "$target"
+  done
   if [ -d "$1" ]; then cd -- "$1"; else cd -- "${1%/*}/" && pathspecs=(":(literal)${1##*/}"); fi 2>/dev/null || { echo untracked && exit; }
   for part in "${@:2}"; do pathspecs+=(":(exclude,literal)$part"); done
   git rev-parse --git-dir >/dev/null 2>&1 || { echo unversioned && exit; }

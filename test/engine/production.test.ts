@@ -92,7 +92,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const before = await containers();
     await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
     const skip = workstation.commandsOf('guides/application-lifecycle.md', 'Deploy while a host is dead').trim();
-    expect(await type(`${skip} 2>&1`)).toMatch(/worker connects to db:5432\n.*Everything is up to date/);
+    expect(await type(`${skip} 2>&1`)).toMatch(
+      /worker connects to db:5432\n[^]*No container was changed\. A pull has failed/,
+    );
     await type('mv ~/hosts ~/cluster/hosts');
 
     const labels = ['project=shop', 'service=former', 'oneoff=False', 'config-hash=0'];

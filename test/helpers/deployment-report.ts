@@ -15,6 +15,9 @@ export interface SampleContainer {
   /** The status of its `HEALTHCHECK`. */
   health?: string | undefined;
   restartCount?: number;
+  restart?: string;
+  /** Compose's number of the container. */
+  number?: number;
   /** The time of its creation and start, in seconds. */
   at?: number;
   /** The sources of its writable mounts by their targets. A source that is not a path is a volume. */
@@ -47,6 +50,8 @@ export function inspectedLine(container: SampleContainer): string {
     oneOff: container.isOneOff ? 'True' : 'False',
     worker: container.mayBeWorker ? 'true' : '',
     configFiles: container.configFiles,
+    number: container.number?.toString(),
+    restart: container.restart,
     created: time,
     restartCount: container.restartCount ?? 0,
     state: {

@@ -52,6 +52,8 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/calls-by-name/cluster.',
     'engine/calls-by-name/removed-services.',
     'engine/deployment/installed-command.',
+    'engine/deployment/relative-paths.',
+    'engine/deployment/ssh-settings.',
     'engine/diagnosis.',
     'engine/ecs/cluster.',
     'engine/image.',

@@ -146,7 +146,10 @@ function checkUdp(situation: Situation, separation: Separation): void {
       port === undefined ? udp.length > 0 && tcp.length === 0 : udp.includes(port) && !tcp.includes(port),
     );
   // Many images expose a UDP port beside their main one, such as for HTTP/3 or syslog.
-  const mayBeCalled = tcp.length === 0 || caller.dependencies.some(({ name }) => name === callee.name);
+  const mayBeCalled =
+    tcp.length === 0 ||
+    mentionsOf(text, callee.name).length > 0 ||
+    caller.dependencies.some(({ name }) => name === callee.name);
   if (isCalled) {
     findingsFor(situation, separation).push(
       `${caller.name} on ${hostNames(from)} sends UDP to ${callee.name}, but calls between hosts carry only TCP. Give ${caller.name} the same hosts:\n  ${hostsLine(to)}`,

@@ -1,9 +1,11 @@
 /** Plans `ps`, `logs` and `exec`, which need only the containers of the hosts that respond. */
 import { formatFullList } from '../../views/index.ts';
 import { type Plan, planOf, situationOf } from '../examination.ts';
+import { namesIn } from '../input/block.ts';
 import type { Container, Host } from '../input/hosts.ts';
 import { formerService, type Service } from '../input/project.ts';
 import { Report } from '../input/report.ts';
+import { isSameHost } from '../input/unknown-hosts.ts';
 import { isListed, isNamedHost, isStateful, rankOf, type Request, sitesOf, type Situation } from '../placement.ts';
 import { type ApplicationRow, rowsOf } from './rows.ts';
 
@@ -66,7 +68,10 @@ export function planExec(report: string, request: InspectionRequest): Plan {
     .filter(({ host, containers }) => hosts.includes(host) && containers.length > 0)
     .toSorted((a, b) => rankOf(a) - rankOf(b));
   // A copy on another host has other data, so it does not stand in for a stopped one.
-  const own = sites.some(isStateful) && sites.some(isListed) ? sites.filter(isListed) : sites;
+  const mayHaveOwn =
+    sites.some(isListed) ||
+    situation.unknownHosts.some((host) => namesIn(service.hosts).some((name) => isSameHost(host.name, name)));
+  const own = request.hosts.length === 0 && sites.some(isStateful) && mayHaveOwn ? sites.filter(isListed) : sites;
   const running = own
     .flatMap(({ host, containers }) => containers.map((container) => ({ host, container })))
     .filter(({ container }, index) => container.status === 'running' && index + 1 === (request.index ?? index + 1));

@@ -5,6 +5,7 @@ import { dryRunOutput, inspectedLine, type SampleContainer, serviceRows } from '
 
 export interface Definition {
   readonly container_name?: string;
+  readonly deploy?: object;
   readonly networks?: object;
   readonly labels?: object;
   readonly ports?: readonly object[];
@@ -49,8 +50,8 @@ export class FakeHost {
 
   /** Docker starts every container that has ever run, even a stopped one, unless its port is taken. */
   reboot(): void {
-    const started = this.containers.filter(({ status }) => status !== 'created');
-    for (const container of started) container.status = 'exited';
+    const started = this.containers.filter(({ status, restart }) => status !== 'created' && restart === 'always');
+    for (const container of this.containers) this.#stop(container);
     for (const container of started.toReversed())
       if (!container.isOneOff && !this.#isPortTaken()) this.#start(container);
   }
@@ -95,7 +96,11 @@ export class FakeHost {
         for (const each of named) this.#remove(each);
         return '';
       case 'rename':
+        if (this.containers.some(({ name }) => name === args[1])) throw new Error('the name is in use');
         named[0]!.name = args[1]!;
+        return '';
+      case 'update':
+        named[0]!.restart = args[0]!.replace('--restart=', '');
         return '';
       case 'volume':
       case 'network':
@@ -199,6 +204,7 @@ export class FakeHost {
       service: 'web',
       image: this.#requestedImage,
       status: 'created',
+      restart: 'always',
       at: ++this.#clock,
       mounts,
     };

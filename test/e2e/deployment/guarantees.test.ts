@@ -336,3 +336,19 @@ test.each([
   const { code, output } = await workstation.run(command);
   expect([code, host.state], output).toEqual([0, state]);
 });
+
+test('the installed command plans on the workstation, and is strict by default', { timeout }, async () => {
+  const received: string[] = [];
+  const host = hostWith((call, input) => {
+    if (call.includes(' exec ')) received.push(call + input);
+    return call.includes(' pull ') ? expect.fail('the registry is down') : undefined;
+  });
+  host.topLevel = { 'x-password': 'hidden' };
+  const installed = {
+    PORTOLAN_CLI_NODE: process.execPath,
+    PORTOLAN_CLI_PROGRAM: join(import.meta.dirname, '../../../dist/portolan.js'),
+  };
+  expect([(await workstation.run('deploy', installed)).code, host.state]).toEqual([1, unchanged]);
+  expect([(await workstation.run('deploy --no-strict', installed)).code, host.state]).toEqual([0, deployed]);
+  expect(received.join()).not.toMatch(/hidden|deployment-plan/);
+});

@@ -8,12 +8,14 @@ import { FakeWorkstation } from './fake-workstation.ts';
 
 const timeout = 300_000;
 const labels = { SERVICE_CLUSTER_PORTS: '80', SERVICE_CHECK_TCP: 'true' };
+const volumes = [{ type: 'volume', source: 'data', target: '/data' }];
 const services: Readonly<Record<string, Definition>> = {
   'a stateless service': { labels },
   'a fixed port': { labels, ports: [{ published: '80' }] },
   'a fixed name': { labels, container_name: 'web' },
   'a worker': {},
-  'a volume': { labels, volumes: [{ type: 'volume', source: 'data', target: '/data' }] },
+  'a volume': { labels, volumes },
+  'a volume with a rollback': { labels, volumes, deploy: { update_config: { failure_action: 'rollback' } } },
 };
 
 const workstation = new FakeWorkstation();
@@ -30,7 +32,7 @@ describe.each(Object.entries(services))('the deployment of %s', { timeout }, (na
   const serving = (image: string): string[] => [`${image} running${definition.labels ? ' passing' : ''}`];
 
   describe.each(['new', 'broken'])('with a %s version', (image) => {
-    const brokenState = definition.volumes ? ['broken running critical'] : serving('old');
+    const brokenState = name === 'a volume' ? ['broken running critical'] : serving('old');
     const finalState = image === 'new' ? serving('new') : brokenState;
 
     /** Interrupts the deployment before each of its steps in turn, until one deployment has no further step. */
@@ -81,6 +83,7 @@ describe.each(Object.entries(services))('the deployment of %s', { timeout }, (na
             finalState,
           ]);
           expect(host.containers[0]!.name).toMatch(/^(?:web|shop-web-\d+)$/);
+          if (definition.deploy) expect(host.containers).toMatchObject([{ name: 'shop-web-1', restart: 'always' }]);
         }
       });
       expect(steps).toBeGreaterThan(5);
@@ -113,6 +116,20 @@ describe('the script', { timeout }, () => {
     const { output } = await workstation.run('deploy', { PORTOLAN_TIMEOUT: '1' });
     expect(output).toContain('a: pulling broken\n');
     expect(output.match(/Timed out.*/g)).toEqual(['Timed out after 1s (PORTOLAN_TIMEOUT): the check is critical']);
+  });
+
+  test('a failed pull is never "up to date", and is an error with --strict', async () => {
+    const host = hostWith({ labels }, 'old');
+    workstation.docker = (args, input) =>
+      args.includes('pull') ? expect.fail('no basic auth credentials') : host.docker(args, input);
+    expect(await workstation.run('deploy')).toEqual({
+      code: 0,
+      output: expect.stringMatching(/docker login[^]*No container was changed. A pull has failed.*\n$/),
+    });
+    expect(await workstation.run('deploy --strict')).toEqual({
+      code: 1,
+      output: expect.stringMatching(/no basic auth credentials[^]*docker login[^]*--pull=missing/),
+    });
   });
 
   test('a broken first version is removed, and the output claims no previous containers', async () => {

@@ -1,6 +1,8 @@
 // Runs deploy/cluster.sh on two real hosts, for what depends on Compose's version, on Docker or on real connections.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { parse } from 'yaml';
 import { composeConfigDirs } from '../../helpers/engine/engine-programs.ts';
+import { otherClient } from '../../helpers/programs/clients.ts';
 import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { exampleAddress } from '../support/router.ts';
@@ -8,6 +10,7 @@ import { skipReason, TwoHosts } from './two-hosts.ts';
 
 const timeout = 600_000;
 const [server, client] = ['10.0.0.11', '10.0.0.12'];
+const traefik = otherClient('traefik');
 const checked = { image: 'acme/app', labels: { SERVICE_CLUSTER_PORTS: '8000', SERVICE_CHECK_TCP: 'true' } };
 
 describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }, () => {
@@ -81,9 +84,11 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
       worker: { ...checked, 'x-hosts': client, environment: { STATE_URL: 'sqlite:////app/state.db' } },
     };
     const file = cluster.write({ name: 'guess', services });
-    await expect(run(`deploy --strict ${file}`)).rejects.toThrow(/app has no cluster port[^]*no container was changed/);
+    await expect(run(`deploy --strict --pull=never ${file}`)).rejects.toThrow(
+      /app has no cluster port[^]*no container was changed/,
+    );
     expect(await run(`deploy ${file}`)).toMatch(/Warning: worker .* cannot reach app[^]*The deployment is complete/);
-    expect(await run(`deploy --strict ${file}`)).toMatch(
+    expect(await run(`deploy --strict --pull=never ${file}`)).toMatch(
       /Warning: worker .* cannot reach app[^]*Everything is up to date/,
     );
   });
@@ -95,7 +100,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
         name: 'lost',
         services: { web: { ...web, ...settings }, db: { ...checked, 'x-hosts': client } },
       });
-    await run(`deploy --strict ${fileWith({ dns: '172.17.0.1' })}`);
+    await run(`deploy --strict --pull=never ${fileWith({ dns: '172.17.0.1' })}`);
     const before = await cluster.containersOf('lost');
     await expect(run(`deploy ${fileWith({})}`, 'PORTOLAN_TIMEOUT=30')).rejects.toThrow(
       /That worked before this deployment[^]*keeps its previous containers/,
@@ -116,14 +121,14 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
           'x-portolan': { hosts: server },
           services: { db, worker: { ...worker, ...settings } },
         });
-      expect((await run(`deploy --strict ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
+      expect((await run(`deploy --strict --pull=never ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
         `==> ${server}: private calls reach ${client}`,
       ]);
 
       // This rule blocks only the host's own programs.
       const egress = `OUTPUT -p tcp -d ${client} --syn --dport 56000:60999 -j REJECT`;
       await cluster.hosts[0].sh(`iptables -I ${egress}`);
-      const output = await run(`deploy --strict ${fileWith({})}`).catch(String);
+      const output = await run(`deploy --strict --pull=never ${fileWith({})}`).catch(String);
       await cluster.hosts[0].sh(`iptables -D ${egress}`);
       expect(output).toMatch(/private calls reach[^]*Everything is up to date/);
 
@@ -132,7 +137,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
       onTestFinished(async () => void (await cluster.hosts[1].sh('nft delete table ip scrub')));
       const finding = `${server} cannot connect to the private ports of ${client}`;
       expect(await run(`deploy ${fileWith({})}`)).toContain(`Warning: ${finding}`);
-      await expect(run(`deploy --strict ${fileWith({})}`)).rejects.toThrow(finding);
+      await expect(run(`deploy --strict --pull=never ${fileWith({})}`)).rejects.toThrow(finding);
       await expect(run(`deploy ${fileWith({ depends_on: ['db'] })}`)).rejects.toThrow(finding);
     },
   );
@@ -157,6 +162,69 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
         exampleAddress,
       );
       expect(await deploy({ gw_priority: 1 }, { depends_on: ['db'] })).toContain('hub connects to db:8000');
+    },
+  );
+
+  test('run reaches the deployed store with the new files, and a stray copy of that store is explained', async () => {
+    const app = { image: 'acme/app', pull_policy: 'never', labels: { SERVICE_CHECK_TCP: 'true' } };
+    const services = {
+      db: { ...app, 'x-hosts': client, working_dir: '/data', volumes: ['./data:/data'] },
+      task: { ...app, profiles: ['tools'], depends_on: ['db'], secrets: ['key'] },
+    };
+    const key = `it's a #key with a name ${'that is long '.repeat(6)}enough to be folded`;
+    const project = { name: 'daily', 'x-portolan': { hosts: server }, services, secrets: { key: { file: key } } };
+    const file = cluster.write(project, { [key]: 'secret ' });
+    await run(`deploy --strict ${file}`);
+    await run(
+      `exec -f ${file} db sh -c 'cat >rows' </bin/true; cmp /bin/true <(${release.directory}/deploy/cluster.sh exec -p daily db cat rows)`,
+    );
+    const before = await cluster.containersOf('daily');
+    const task = `sh -c 'cat /run/secrets/key; cat >/input; wget -qO- db:8000/rows | cmp - /input && exit 7'`;
+    expect(await run(`run -f ${file} task ${task} </bin/true || echo $?`)).toBe('secret 7');
+    expect(await cluster.containersOf('daily')).toEqual(before);
+
+    await cluster.workstation.type(`docker -H ssh://${server} compose -f ${file} run --rm task true`);
+    expect(await run(`ps -f ${file}`)).toMatch(
+      new RegExp(`db +${client} .* running\ndb +${server} .*not one of its hosts`),
+    );
+    const refusal = await run(`deploy ${file}`).catch(String);
+    expect(refusal).toContain('db has two copies');
+    await cluster.workstation.type(/docker -H .*/.exec(refusal)![0]);
+    expect(await cluster.containersOf('daily')).toEqual(before);
+  });
+
+  test.skipIf(traefik === undefined)(
+    'the printed labels restore the route of Traefik',
+    { tags: 'release' },
+    async () => {
+      const proxy = {
+        image: 'acme/app',
+        command: '/traefik --providers.docker.exposedByDefault=false --global.checkNewVersion=false',
+        ports: ['8088:80'],
+        volumes: [`${traefik!.path}:/traefik:ro`, '/run/docker.sock:/var/run/docker.sock'],
+      };
+      const labels = {
+        'traefik.enable': 'true',
+        'traefik.http.routers.site.rule': 'Host(`shop.test`)',
+        'traefik.http.routers.site.middlewares': 'path',
+        'traefik.http.middlewares.path.replacepathregex.regex': '^/a/(.*)$$',
+        'traefik.http.middlewares.path.replacepathregex.replacement': '/etc/$$1',
+        'traefik.http.services.site.loadbalancer.server.port': '8000',
+      };
+      const deploy = (ofWeb: object, ofProxy: object): Promise<string> => {
+        const web = { image: 'acme/app', hostname: 'backend', 'x-hosts': client, labels: ofWeb };
+        const services = { web, proxy: { ...proxy, labels: ofProxy } };
+        return run(
+          `deploy --strict --pull=never ${cluster.write({ name: 'routed', 'x-portolan': { hosts: server }, services })}`,
+        );
+      };
+      const refusal = await deploy(labels, {}).catch(String);
+      expect(refusal).toContain('no container was changed');
+      await deploy({}, parse(refusal.match(/^ {2}traefik\..*/gm)!.join('\n')));
+      const request = `curl -fsS --noproxy '*' -m 5 -H 'Host: shop.test' http://${server}:8088/a/hostname`;
+      expect(await pollCommand('the route', () => cluster.hosts[1].sh(request).catch(() => false as const))).toBe(
+        'backend',
+      );
     },
   );
 

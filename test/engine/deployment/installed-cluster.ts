@@ -1,11 +1,12 @@
 /** Three hosts without agents, and a workstation that has only the installed package and a project's directory. */
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
 import { installPackage } from '../../helpers/installed-package.ts';
+import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { buildArchives, importArguments } from '../production/images.ts';
 import { type Machine, Switch } from '../production/machine.ts';
 import { SshMachine, Workstation } from '../production/workstation.ts';
@@ -69,6 +70,12 @@ export class InstalledCluster {
   /** Runs commands on the workstation, and returns their standard output. */
   type(commands: string): Promise<string> {
     return this.#workstation.type(`PATH=${this.#bin}:$PATH; ${commands}`);
+  }
+
+  /** Runs the commands below a heading of the guide to these commands. */
+  follow(heading: string): Promise<string> {
+    const text = readFileSync(join(repository, 'docs/guides/daily-commands.md'), 'utf8');
+    return this.type(commandBlocks(text.split(`## ${heading}`)[1]!)[0]!.code);
   }
 
   /** Starts one command on the workstation. It replaces the shell, so it receives the signals to the process. */

@@ -153,6 +153,14 @@ describe.skipIf(skipReason !== undefined)('the installed command', { timeout }, 
     expect(await query(checksum)).toBe(before);
   });
 
+  test('the commands of the guide work', async () => {
+    expect(await cluster.follow('See what runs')).toMatch(/^db .* postgres:17 .* healthy$/m);
+    expect(await cluster.follow('Read the logs')).toMatch(logLine(webHost, 'web', 'web is ready'));
+    await cluster.follow('Run a command in a container');
+    await cluster.follow('Run a one-off task');
+    expect(await query('SELECT count(*) FROM orders LEFT JOIN invoices USING (id)')).toBe('20000');
+  });
+
   test('app logs names a host without power, and shows the logs of the others', async () => {
     await cluster.hosts[1]!.cutPower();
     // The host must run again so that its containers can be removed.

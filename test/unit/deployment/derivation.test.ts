@@ -46,12 +46,6 @@ describe('the block', () => {
     });
   });
 
-  test('a writable relative path on two hosts has only the refusal of the path', () => {
-    const services = { web: { ...at('a, b'), volumes: [{ type: 'bind', source: './app', target: '/app' }] } };
-    const { refusal } = planDerived({ services });
-    expect([refusal.includes('add ":ro"'), refusal.includes('--confirm-volumes')]).toEqual([true, false]);
-  });
-
   test.each<[string, object, object, boolean]>([
     ['an exposed port', { expose: ['80'] }, {}, true],
     ['a dependent service', {}, { proxy: { depends_on: { web: {} } } }, true],
@@ -229,13 +223,6 @@ describe('files', () => {
     expect(planDerived({ services: { web: readOnly('/etc/ssl') } })).toMatchObject({ refusal: '', copies: [] });
   });
 
-  test.each([undefined, 'web a'])('are never copied if they are writable (rollout: %s)', (rollout) => {
-    const services = { web: { volumes: [{ type: 'bind', source: './acme.json', target: '/acme.json' }] } };
-    expect(planDerived({ services, ...(rollout && { rollout }) }).refusal).toMatch(
-      /- \.\/acme\.json:\/acme\.json:ro\n.*use a volume.*\n {2}- web-acme\.json:\/acme\.json$/,
-    );
-  });
-
   test('do not make a rollout replace an unchanged service', () => {
     const sections = { 'copies a': `/docker\n${current}` };
     const sample = { services: { web: readOnly('./conf') }, running: { a: [web] }, rollout: 'web', sections };
@@ -278,8 +265,14 @@ describe('what works only on one host is named', () => {
     expect(split(caller, callee)).toMatchObject({ refusal: '', warning: expect.stringMatching(text) });
   });
 
+  test.each([{ container_name: 'pg' }, { expose: ['443/udp', '443'] }])(
+    '%j gets no warning if nothing calls it',
+    (callee) => {
+      expect(split({}, callee)).toMatchObject({ refusal: '', warning: '' });
+    },
+  );
+
   test.each<[object, object, string]>([
-    [{}, { container_name: 'pg' }, 'reach db as pg'],
     [{}, { expose: ['53/udp'] }, 'UDP port 53'],
     [{ dns: ['1.1.1.1'] }, {}, 'The "dns" of web'],
   ])('%j with %j gets a warning', (caller, callee, text) => {
@@ -450,4 +443,14 @@ describe('the separation of two services', () => {
   test('gets a warning if the called one has only UDP ports', () => {
     expect(split(named('db'), udp).warning).toContain('sends UDP to db');
   });
+});
+
+test('a check for an image with several ports says which one it tests, until the file chooses', () => {
+  const warningOf = (settings: object): string =>
+    planDerived({
+      services: { queue: { labels: { SERVICE_CHECK_TCP: 'true' }, ...settings } },
+      imageConfig: exposing('5672/tcp', '4369/tcp'),
+    }).warning;
+  expect(warningOf({})).toContain('tests port 4369, which is the lowest of its image, and not 5672');
+  expect(warningOf({ expose: [5672] })).toBe('');
 });

@@ -27,7 +27,8 @@ export function derived(sample: Sample, block: unknown = { hosts: 'a' }): Sample
     ...sample,
     services: Object.fromEntries(services),
     topLevel: { 'x-portolan': block, ...sample.topLevel },
-    sections: { ...defaults, ...sample.sections },
+    // The sample's own sections come first, and keep their values.
+    sections: { ...sample.sections, ...defaults, ...sample.sections },
   };
 }
 

@@ -63,12 +63,13 @@ export function requestOf({ rollout, confirm = [], force = false, strict = false
 }
 
 export function plan(sample: Sample, planner = planDeployment) {
-  const { refusals, warnings, rows, copies, steps } = planner(reportOf(sample), requestOf(sample));
+  const { refusals, warnings, rows, copies, paths, steps } = planner(reportOf(sample), requestOf(sample));
   return {
     refusal: refusals.join('\n'),
     warning: warnings.join('\n'),
     rows,
     copies,
+    paths,
     actions: rows.map((row) => row.slice(0, 3).join(' ')),
     steps: steps
       .filter(

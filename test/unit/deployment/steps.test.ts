@@ -452,8 +452,9 @@ describe('the existing containers', () => {
   test.each([
     [called, 'The pre_stop hooks of web do not run, because Docker stops its previous containers.'],
     [database, ''],
-  ])('run their pre_stop hooks only if Compose stops them: %j', (service, warning) => {
-    expect(deployWeb({ ...service, pre_stop: [{}] }, outdated).warning).toBe(warning);
+  ])('run their pre_stop hooks with the script of 0.5.0 only if Compose stops them: %j', (service, warning) => {
+    const services = { web: { ...on('a'), ...service, pre_stop: [{}] } };
+    expect(plan({ services, running: { a: [outdated] }, sections: { version: '3' } }).warning).toBe(warning);
   });
 
   test.each([

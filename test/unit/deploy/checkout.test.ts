@@ -1,0 +1,46 @@
+// Runs the steps that read a real Git checkout.
+import { describe, expect, test } from 'vitest';
+import { runFunctions } from './script-functions.ts';
+
+const run = (script: string): string[] =>
+  runFunctions(`require_mounted_path() { :; }; is_printed_line() { :; }
+    commit() { git add -A; git -c user.name=Test -c user.email=test@example.org commit -qm Change; }
+    mkdir first; cd first; git init -q 2>/dev/null; touch compose.yaml; first_file=compose.yaml
+    ${script}`).filter(Boolean);
+
+test.each([
+  [':', 'absent directory'],
+  ['mkdir -p p/logs; echo "*" >p/logs/.gitignore; touch p/.gitkeep; commit', 'empty directory'],
+  ['touch p', 'empty file'],
+  ['mkdir -p p/inner; echo x >p/inner/row', 'empty directory'],
+  ['echo x >p; commit; echo y >p', 'tracked file'],
+  ['mkdir -p p/inner; echo x >p/conf; commit; touch p/inner/row p/.DS_Store', 'tracked directory'],
+  ['mkdir p; touch p/.gitkeep; echo row >.gitignore; commit; touch p/row', 'untracked directory'],
+  ['mkdir p; echo x >p/conf; commit; touch p/row', 'untracked directory'],
+  ['mkdir -p p/db; echo x >p/conf; commit; git init -q p/db 2>/dev/null', 'untracked directory'],
+  ['mkdir q; touch q/row; ln -s q p; git add p', 'untracked directory'],
+  ['echo x >q; ln -s q p; git add p', 'untracked file'],
+  ['echo x >p; rm -rf .git', 'unversioned file'],
+])('after "%s", the path is %s', (change, result) => {
+  expect(run(`${change}; step_inspect_path - 0 "$PWD/p" inner`)).toEqual([`### path 0 ${result}`]);
+});
+
+describe.runIf(process.platform === 'linux').each(['002', '027', '077'])('a checkout with the umask %s', (umask) => {
+  const site = 'mkdir -p site/bin; echo x >site/page; echo y >site/bin/run; chmod +x site/bin/run; commit';
+  const clone = `(umask ${umask}; git clone -q . ../second); cd ../second`;
+
+  test('sends the same copy, without the data within it', () => {
+    const [digest, variant, , received] = run(`${site}; choose_file_programs; digest=$(digest_of site); echo $digest
+      ${clone}; mkdir site/uploads ../host; touch site/uploads/row
+      step_describe_file - 0 "$PWD/site" 1 20 uploads | cut -d ' ' -f 7
+      run_file_helper() { sh -c "\${6//\\/files/$scratch/host}" "\${@:7}"; }
+      step_copy_file a image /files/shop $digest "$PWD/site" uploads; digest_of ../host/shop/$digest`);
+    expect([variant, received]).toEqual([digest, digest]);
+  });
+
+  test('is built with the modes of Git, and keeps those of an untracked key', () => {
+    const lines = run(`echo modules >.dockerignore; ${site}; ${clone}; mkdir modules; install -m 600 /dev/null key
+      step_normalize_context - web "$PWD"; cd $(grep -o '/[^ ]*' ../contexts.yaml); stat -c '%a %n' * site/page site/bin/run`);
+    expect(lines).toEqual(['644 compose.yaml', '600 key', '755 site', '644 site/page', '755 site/bin/run']);
+  });
+});

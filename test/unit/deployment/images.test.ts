@@ -1,0 +1,210 @@
+import { describe, expect, test } from 'vitest';
+import { planDeployment, planPreparation } from '../../../src/deployment/index.ts';
+import { called, database, db, needs, on, plan, reportOf, requestOf, type Sample, volume, web } from './sample.ts';
+
+const day = 86_400_000;
+const build = { context: '/src' };
+
+interface Facts {
+  at?: number;
+  platform?: string;
+  tags?: string[];
+  isPulled?: boolean;
+  config?: object;
+  /** Another image store gives the same content another ID. */
+  content?: string;
+}
+
+function image(
+  id: string,
+  { at = 0, platform = 'linux/amd64', tags = [], isPulled, config = {}, content = id }: Facts = {},
+) {
+  const time = new Date(at).toISOString();
+  return JSON.stringify([
+    id,
+    config,
+    platform,
+    time,
+    [content],
+    tags,
+    isPulled ? ['app@sha256:d'] : [],
+    { LastTagTime: time },
+  ]);
+}
+
+const found = (moment: string, host: string, images: Record<string, string>) => ({
+  [`${moment}-images ${host} ${Object.keys(images).join(' ')}`]: Object.values(images).join('\n'),
+});
+
+function imageSteps(sample: Sample, options: object = {}): string[] {
+  const sections = { workstation: `time ${(2 * day) / 1000}`, ...sample.sections };
+  const { steps, refusals } = planPreparation(reportOf({ ...sample, sections }), { ...requestOf(sample), ...options });
+  expect(refusals).toEqual([]);
+  return steps.filter(([kind]) => /pull|^build|keep_|kept_|copy_image/.test(kind)).map((step) => step.join(' '));
+}
+
+describe.each([false, true])('a stated policy is that of Compose (strict: %s)', (strict) => {
+  const kindOf = (service: object, isPresent: boolean, options?: object): string => {
+    const sections = isPresent ? found('initial', 'a', { app: image('1') }) : {};
+    const services = { web: { ...on('a'), image: 'app', ...service } };
+    return imageSteps({ services, strict, sections }, options)[0]?.split(' ')[0] ?? 'none';
+  };
+
+  test.each([
+    ['always', 'pull', 'pull'],
+    ['missing', 'pull', 'none'],
+    ['if_not_present', 'pull', 'none'],
+    ['never', 'none', 'none'],
+    ['daily', 'pull', 'pull'],
+    ['weekly', 'pull', 'none'],
+    ['every_1d12h', 'pull', 'pull'],
+    ['every_1d25h', 'pull', 'none'],
+  ])('%s for an untagged image', (policy, ...expected) => {
+    expect([false, true].map((isPresent) => kindOf({ pull_policy: policy }, isPresent))).toEqual(expected);
+  });
+
+  test.each([
+    ['always', 'pull_or_build', 'try_pull'],
+    ['missing', 'pull_or_build', 'none'],
+    ['never', 'build', 'none'],
+    ['build', 'build', 'build'],
+  ])('%s beside build', (policy, ...expected) => {
+    expect([false, true].map((isPresent) => kindOf({ build, pull_policy: policy }, isPresent))).toEqual(expected);
+  });
+
+  test.each([
+    [{ pull_policy: 'always' }, { pull: 'missing' }, 'none'],
+    [{ pull_policy: 'never' }, { pull: 'always' }, 'pull'],
+    [{ build }, { pull: 'missing' }, 'build'],
+    [{ build }, { builds: false }, 'none'],
+    [{ build, pull_policy: 'build' }, { builds: false }, 'none'],
+    [{ build, pull_policy: 'never' }, { builds: true }, 'build'],
+    [{ build, image: 'cf512f7f718a' }, { builds: true }, 'none'],
+  ])('%j with the options %j', (service, options, kind) => {
+    expect(kindOf(service, true, options)).toBe(kind);
+  });
+});
+
+describe('with --strict, an image', () => {
+  const services = { web: { ...on('b', 'a', 'c'), build, pull_policy: 'build' } };
+
+  test('is built on the first host of each platform, and otherwise on each host', () => {
+    const sections = found('initial', 'c', { portolan: image('p', { platform: 'linux/arm64' }) });
+    expect(imageSteps({ services, strict: true, sections })).toEqual(['build b app:2 web', 'build c app:2 web']);
+    expect(imageSteps({ services })).toHaveLength(3);
+  });
+
+  test('is copied only to a host that has other layers or settings', () => {
+    const sections = {
+      'completed images': '',
+      ...found('obtained', 'b', { 'app:2': image('new') }),
+      ...found('initial', 'a', { 'app:2': image('other', { content: 'new', config: { User: '', Labels: {} } }) }),
+      ...found('initial', 'c', { 'app:2': image('old', { content: 'new', config: { Env: ['A=1'] } }) }),
+    };
+    expect(imageSteps({ services, strict: true, sections })).toEqual(['copy_image c b app:2 new']);
+  });
+
+  test('that is missing on a new host is the one that already runs', () => {
+    const sections = {
+      ...found('initial', 'b', { 'app:2': image('1') }),
+      ...found('initial', 'c', { 'app:2': image('2', { at: 1 }) }),
+    };
+    const sample = {
+      services: { web: { ...on('a', 'b', 'c'), pull_policy: 'missing' } },
+      running: { b: [web] },
+      sections,
+    };
+    expect(imageSteps({ ...sample, strict: true })).toEqual(['copy_image a b app:2 1', 'copy_image c b app:2 1']);
+  });
+
+  test.each([
+    ['has no build', {}, {}],
+    ['has come from a registry', { build }, { 'app:2': image('1', { isPulled: true }) }],
+    ['follows one from a registry', { build }, { 'sha256:111111111111aaaa': image('1', { isPulled: true }) }],
+  ])('must be pulled if it %s', (_, service, images) => {
+    const sample = {
+      services: { web: { ...on('a'), ...service } },
+      running: { a: [web] },
+      sections: found('initial', 'a', images),
+    };
+    expect(imageSteps({ ...sample, strict: true })).toEqual(['pull a app:2 web']);
+    expect(imageSteps(sample)).toEqual([expect.stringMatching(/^(try_pull|pull_or_build) /)]);
+  });
+
+  test.each([
+    [9, []],
+    [1, ['pull_or_build a app:2 web']],
+  ])('is built again only if no other tag is later (%i)', (at, steps) => {
+    const sections = {
+      ...found('initial', 'a', { 'app:2': image('2', { at: 5 }) }),
+      'built-images a': image('3', { at, tags: ['app:3'] }),
+    };
+    expect(imageSteps({ services: { web: { ...on('a'), build } }, strict: true, sections })).toEqual(steps);
+  });
+});
+
+describe('a store', () => {
+  const caller = { ...on('a'), ...called, ...needs('db'), image: 'web', pull_policy: 'never' };
+  const sampleWith = (store: object, others: Sample['services'] = { web: caller }): Sample => ({
+    services: { db: { ...on('a'), ...database, ...store }, ...others },
+    running: { a: [{ ...db, image: 'app:2', imageId: 'running' }] },
+    sections: found('initial', 'a', { 'app:2': image('moved'), running: image('running') }),
+    strict: true,
+  });
+
+  test('keeps its image, and the pull only looks for a newer one', () => {
+    const sample = sampleWith({});
+    expect(imageSteps(sample)).toEqual([
+      'keep_images a app:2 running moved',
+      'try_pull a app:2 db',
+      'tag_kept_images a app:2 running moved',
+    ]);
+    const sections = { ...sample.sections, ...found('obtained', 'a', { 'app:2': image('newest') }) };
+    const { warning, steps } = plan({ ...sample, sections }, planDeployment);
+    expect([warning, steps[0]]).toEqual([
+      expect.stringMatching(/A newer image exists for db.*--pull=always/),
+      'qualify_result - A newer image exists for db.',
+    ]);
+  });
+
+  test('keeps it after "remove", and on a new host', () => {
+    const { sections, ...sample } = sampleWith({});
+    expect(imageSteps({ ...sample, running: {}, sections: { ...sections, 'volumes a': 'shop_data' } })[0]).toBe(
+      'keep_images a app:2 moved moved',
+    );
+    const moved = { ...sampleWith(on('b')), confirm: ['db'], sections: { ...sections, 'completed images': '' } };
+    expect(imageSteps(moved)).toEqual(['copy_image b a app:2 running']);
+  });
+
+  test('is also known by its port', () => {
+    expect(imageSteps(sampleWith({ expose: [5432] }, { web: { ...caller, depends_on: {} } }))[0]).toMatch(
+      /^keep_images/,
+    );
+  });
+
+  test.each<[string, Sample, object?]>([
+    ['on request', { ...sampleWith({}), rollout: 'db' }, { pull: 'always' }],
+    ['with its own policy', sampleWith({ pull_policy: 'always' })],
+    ['with another tag', sampleWith({ image: 'app:3' })],
+    ['if only a proxy needs it', sampleWith({}, { front: { ...caller, image: 'nginx:1' } })],
+    ['if only its worker needs it', sampleWith({}, { worker: { ...caller, image: 'app:2' } })],
+    [
+      'if it needs a service itself',
+      sampleWith(needs('cache'), { web: caller, cache: { ...caller, depends_on: {}, ...volume('other') } }),
+    ],
+  ])('is updated %s', (_, sample, options) => {
+    expect(imageSteps(sample, options)).toEqual([expect.stringMatching(/^pull a app:\d db$/)]);
+  });
+
+  test('is updated with a warning without --strict', () => {
+    expect(plan({ ...sampleWith({}), strict: false }).warning).toContain('db has data, and restarts');
+  });
+});
+
+test('the script of 0.5.0 gets the steps of that version', () => {
+  const services = {
+    web: { ...on('a'), build, pull_policy: 'never' },
+    db: { ...on('a'), image: 'db', pull_policy: 'never' },
+  };
+  expect(imageSteps({ services, sections: { version: '3' } })).toEqual(['pull a db db', 'build a app:2 web']);
+});

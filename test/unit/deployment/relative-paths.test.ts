@@ -1,0 +1,162 @@
+import { describe, expect, test } from 'vitest';
+import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { additions, at, digests, directory, planDerived } from './derived-sample.ts';
+import type { Sample } from './sample.ts';
+
+const data = '/docker/portolan-data/shop';
+const copy = `${directory}/${digests[0]}`;
+const mounting = (...entries: string[]) => ({
+  volumes: entries.map((entry) => {
+    const [source, target, mode] = entry.split(':');
+    return { type: 'bind', source, target, ...(mode === 'ro' && { read_only: true }) };
+  }),
+});
+
+/** @param contents What the workstation has at each path, in the order of their names. */
+function withPaths(sample: Sample, ...contents: string[]): Sample {
+  const sections = {
+    workstation: 'directory /home/me/shop',
+    ...Object.fromEntries(['a', 'b', 'c'].map((host) => [`data ${host}`, '/docker'])),
+    ...Object.fromEntries(contents.map((content, index) => [`path ${index} ${content}`, ''])),
+  };
+  return { ...sample, sections: { ...sections, ...sample.sections } };
+}
+
+function mountsOf(sample: Sample, service = 'db'): string[] {
+  expect(planDerived(sample).refusal).toBe('');
+  const volumes = additions(sample)['a']!.services[service]!.volumes as Record<string, string>[];
+  return volumes.map(({ source, target, read_only: isReadOnly }) => `${source}:${target}${isReadOnly ? ':ro' : ''}`);
+}
+
+const services = { db: mounting('./data:/file') };
+const filled = { 'data a': '/docker\nfilled portolan-data/shop/data' };
+const running = (container: Partial<SampleContainer>) => ({ a: [{ name: 'shop-db-1', ...container }] });
+const asData = { services, sections: filled, running: running({ mounts: { '/file': `${data}/data` } }) };
+const asCopy = { services, running: running({ files: [copy] }) };
+
+describe('a writable path', () => {
+  test.each(['absent', 'empty'])('that is %s is created as data', (content) => {
+    const sample = withPaths({ services }, content);
+    expect(mountsOf(sample)).toEqual([`${data}/data:/file`]);
+    const { steps, paths } = planDerived(sample);
+    expect(steps[0]).toBe('create_data a portolan /docker portolan-data/shop/data /home/me/shop/data');
+    expect(paths).toEqual([['./data', 'a', `new, empty data in ${data}/data`]]);
+  });
+
+  test('that Git tracks is a read-only copy, and may run on several hosts', () => {
+    const sample = withPaths({ services: { db: { ...services.db, ...at('a, b') } } }, 'tracked');
+    expect(mountsOf(sample)).toEqual([`${copy}:/file:ro`]);
+    expect(planDerived(sample).paths[0]).toContain('a read-only copy, because Git tracks it');
+  });
+
+  test.each([undefined, 'db a'])('with other content is refused once, with both remedies (rollout: %s)', (rollout) => {
+    const all = { db: { ...mounting('./data:/file', './key:/key'), ...at('a, b') } };
+    const { refusal } = planDerived(
+      withPaths({ services: all, ...(rollout && { rollout }) }, 'untracked', 'untracked file'),
+    );
+    expect(refusal.split('\n').filter((line) => line.startsWith(' '))).toEqual([
+      '  - ./data:/file:ro',
+      '  - ./key:/key:ro',
+      expect.stringContaining(`-C /home/me/shop/data . | docker -H ssh://a run --rm -i -u 0 -v ${data}/data:/data`),
+      expect.stringContaining(`-C /home/me/shop ./key | docker -H ssh://a run --rm -i -u 0 -v ${data}:/data`),
+    ]);
+  });
+
+  test('stays data after a local run has filled it, with or without its container', () => {
+    expect(mountsOf(withPaths(asData, 'untracked'))).toEqual([`${data}/data:/file`]);
+    expect(mountsOf(withPaths({ ...asData, running: {} }, 'untracked'))).toEqual([`${data}/data:/file`]);
+  });
+
+  test('stays a copy in a job without Git', () => {
+    expect(mountsOf(withPaths(asCopy, 'unversioned'))).toEqual([`${copy}:/file:ro`]);
+  });
+
+  test.each([
+    [asData, 'tracked', `${copy}:/file:ro`],
+    [asCopy, 'absent', `${data}/data:/file`],
+  ])('changes between data and copy only on request (%#)', (sample, content, mount) => {
+    expect(planDerived(withPaths(sample, content)).refusal).toMatch(/--confirm-volumes=db$/);
+    expect(mountsOf(withPaths({ ...sample, confirm: ['db'] }, content))).toEqual([mount]);
+  });
+
+  test('keeps the path that a container has from another checkout, and shares it with a new service', () => {
+    const all = { ...services, web: mounting('./data/images:/images:ro') };
+    const sample = withPaths(
+      { services: all, running: running({ mounts: { '/file': '/opt/shop/data' } }) },
+      'absent',
+      'absent',
+    );
+    expect([...mountsOf(sample), ...mountsOf(sample, 'web')]).toEqual([
+      '/opt/shop/data:/file',
+      '/opt/shop/data/images:/images:ro',
+    ]);
+  });
+
+  test("that is absent and has a file's name is an error with --strict", () => {
+    const sample = withPaths({ services: { db: mounting('./acme.json:/file') } }, 'absent');
+    expect(planDerived(sample)).toMatchObject({ refusal: '', warning: expect.stringContaining('becomes a directory') });
+    expect(planDerived({ ...sample, strict: true }).refusal).toContain('becomes a directory');
+  });
+
+  test('needs a newer script than that of 0.5.0', () => {
+    expect(planDerived({ services, sections: { version: '3' } }).refusal).toMatch(
+      /needs a newer cluster.sh.*\n {2}- .\/data:\/file:ro$/,
+    );
+  });
+});
+
+describe('data', () => {
+  const moved = { db: { ...services.db, ...at('b') } };
+
+  test.each<[string, Sample, string]>([
+    ['a move', { ...asData, services: moved }, 'would not move to b'],
+    ['a move after "remove"', { services: moved, sections: filled }, 'would be separate from that on a'],
+    ['another path', { ...asData, services: { db: mounting('./other:/file') } }, 'would get portolan-data/shop/other'],
+    [
+      'a former volume',
+      { services, running: running({ mounts: { '/file': 'shop_data' } }) },
+      'keeps /file in shop_data',
+    ],
+    ['a host that cannot list it', { services, sections: { 'data c': '' } }, 'could not list the data on c'],
+    [
+      'a part on another host',
+      { services: { ...services, web: { ...mounting('./data/x:/x:ro'), ...at('b') } } },
+      'would not see the files',
+    ],
+  ])('is protected against %s', (_, sample, text) => {
+    expect(planDerived(withPaths(sample, 'absent', 'absent')).refusal).toContain(text);
+  });
+
+  test('within a copy is left out of it, and is mounted in its place', () => {
+    const all = { db: mounting('./public/uploads:/uploads'), web: mounting('./public:/www:ro') };
+    const sample = withPaths({ services: all }, 'tracked', 'absent');
+    expect(mountsOf(sample, 'web')).toEqual([`${copy}:/www:ro`, `${data}/public/uploads:/www/uploads:ro`]);
+    expect(planDerived(sample).steps.slice(0, 2)).toEqual([
+      `copy_file a portolan ${directory} ${digests[0]} /home/me/shop/public uploads`,
+      `create_mount_points a portolan ${directory} ${digests[0]}/uploads/`,
+    ]);
+  });
+
+  test("outside of the project's directory stays within the project's data", () => {
+    const sample = { services: { db: mounting('./../db:/a', '~/db:/b') } };
+    expect(mountsOf(withPaths(sample, 'absent', 'absent'))).toEqual([`${data}/@parent/db:/a`, `${data}/@home/db:/b`]);
+  });
+});
+
+describe('the copy from a checkout with the umask 077', () => {
+  const [all, group, user] = ['a', 'b', 'c'].map((digit) => digit.repeat(32));
+
+  test.each([
+    ['tracked', undefined, all],
+    ['tracked', user, user],
+    ['untracked', undefined, user],
+    ['untracked', all, all],
+  ])('of a %s file beside the deployed one %s is %s', (state, deployed, digest) => {
+    const sample = {
+      services: { db: mounting('./site:/file:ro') },
+      running: running({ files: [`${directory}/${deployed}`] }),
+      sections: { [`file 0 ${user} 12 ${state} ${all} ${group} ${user}`]: '' },
+    };
+    expect(mountsOf(sample)).toEqual([`${directory}/${digest}:/file:ro`]);
+  });
+});
