@@ -212,14 +212,14 @@ print_project_directories() {
   local path physical
   [ -n "$project_directory" ] || return 0
   physical=$(cd -P -- "$project_directory" && pwd)
-  for path in "$project_directory" "$physical" "$PWD${physical#"$(pwd -P)"}"; do
+  for path in "$project_directory" "$physical" "$(pwd)${physical#"$(pwd -P)"}"; do
     [ ! "$path" -ef "$physical" ] || printf 'directory %s\n' "$path"
   done
 }
 
 # The name of a project is enough to find its containers.
 resolve_input_or_name() {
-  [ -n "$named_project" ] && [ -z "$has_files" ] || { resolve_input; return; }
+  [[ -n $named_project && -z $has_files ]] || { resolve_input; return; }
   [[ $named_project =~ ^[a-z0-9][a-z0-9_-]*$ ]] || die "'$named_project' is not the name of a Compose project"
   project=$named_project resolved="name: '$named_project'" resolved_with_relative_paths=$resolved
 }
