@@ -17,6 +17,9 @@ command -v mmdebstrap >/dev/null 2>&1 || missing="$missing mmdebstrap"
 # The workstation script is checked with ShellCheck, and reaches its hosts over SSH.
 command -v shellcheck >/dev/null 2>&1 || missing="$missing shellcheck"
 [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
+# Deployments pull from a registry that needs a login, and must work with a login shell that is not a POSIX shell.
+command -v docker-registry >/dev/null 2>&1 || missing="$missing docker-registry"
+command -v fish >/dev/null 2>&1 || missing="$missing fish"
 # The hosts of one test are connected by WireGuard, and their public side is captured.
 command -v wireguard-go >/dev/null 2>&1 || missing="$missing wireguard-go"
 command -v wg >/dev/null 2>&1 || missing="$missing wireguard-tools"
