@@ -11,11 +11,21 @@ import { SshMachine, Workstation } from '../production/workstation.ts';
 
 export const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
-/** Docker's default pools have room for only 31 networks. */
-const dockerdArgs = ['--bip=172.17.0.1/16', '--default-address-pool=base=172.20.0.0/16,size=24'];
+const dockerdArgs = [
+  '--bip=172.17.0.1/16',
+  // Docker's default pools have room for only 31 networks.
+  '--default-address-pool=base=172.20.0.0/16,size=24',
+  // A registry on the LAN has no certificate.
+  '--insecure-registry=10.0.0.0/24',
+];
 const busybox = join(repository, '.cache/base-images/busybox-1.36.tar');
 /** The settings of the image `acme/app`. */
 const appSettings = ['CMD ["httpd", "-f", "-p", "8000"]', 'EXPOSE 8000', 'STOPSIGNAL SIGKILL'];
+
+/** Creates an image like `acme/app`, with further Dockerfile instructions. */
+export async function importApp(machine: Machine, image: string, ...settings: readonly string[]): Promise<void> {
+  await machine.docker('import', ...[...appSettings, ...settings].map((each) => `--change=${each}`), busybox, image);
+}
 
 export class TwoHosts {
   readonly workstation: Workstation;
@@ -52,7 +62,7 @@ export class TwoHosts {
       await preinstallImage(join(this.#directory, machine.name), release);
       await machine.boot();
       await machine.docker('import', busybox, 'busybox');
-      await machine.docker('import', ...appSettings.map((each) => `--change=${each}`), busybox, 'acme/app');
+      await importApp(machine, 'acme/app');
     };
     await Promise.all([...this.#machines.map(boot), this.#load(release)]);
     await this.run(release, `setup ${this.hosts[0].address}`);
@@ -69,13 +79,19 @@ export class TwoHosts {
     return this.workstation.type(`${variables} PORTOLAN_IMAGE=${image} ${directory}/deploy/cluster.sh ${command} 2>&1`);
   }
 
+  /** Creates a directory that all machines see, and that `close` removes. */
+  createDirectory(name: string): string {
+    const directory = join(this.#directory, 'projects', name);
+    mkdirSync(directory, { recursive: true });
+    return directory;
+  }
+
   /** Writes a project's files, and returns the path of its Compose file. */
   write(
     project: Readonly<Record<string, unknown>> & { readonly name: string },
     files: Readonly<Record<string, string>> = {},
   ): string {
-    const directory = join(this.#directory, 'projects', project.name);
-    mkdirSync(directory, { recursive: true });
+    const directory = this.createDirectory(project.name);
     for (const [name, text] of Object.entries({ 'compose.yaml': JSON.stringify(project), ...files }))
       writeFileSync(join(directory, name), text);
     return join(directory, 'compose.yaml');
