@@ -37,7 +37,7 @@ shell_on() { ssh -n "$1" "$(remote_command "PATH=\$PATH:/usr/sbin:/sbin; $2" "${
 quiet_shell_on() {
   local status=0
   ssh -qT "$1" "$(remote_command "${@:2}")" || status=$?
-  [ "$status" != 255 ] || echo "The connection to $1 has failed, or its command has exited with code 255." >&2
+  [ "$status" != 255 ] || echo "The command on $1 was interrupted, such as by a lost connection or a closed pipe, or has exited with code 255." >&2
   return "$status"
 }
 

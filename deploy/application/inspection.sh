@@ -54,12 +54,14 @@ follow_logs() {
   }
 }
 
-# The fourth word of each line is its time.
+# The fourth word of each line is its time. Docker repeats that time after each 16 KiB of a long line.
 print_sorted_logs() {
   local label without_time='s/ [|] [^ ]* / | /'
   [ -z "$has_timestamps" ] || without_time=''
   for label in "${log_labels[@]}"; do
-    read_logs_or_warn "$label" --timestamps | LC_ALL=C awk -v label="$label" '{ print label, $0 }'
+    read_logs_or_warn "$label" --timestamps | LC_ALL=C awk -v label="$label" '
+      length($0) > 16384 && $3 ~ /^[0-9T:.-]+Z$/ { time = $3 " "; gsub(time, ""); sub(/ [|] /, "&" time) }
+      { print label, $0 }'
   done | LC_ALL=C sort -s -k 4,4 | LC_ALL=C sed "$without_time"
 }
 

@@ -24,7 +24,7 @@ export interface Choice extends Source {
 }
 
 export function choicesOf(situation: Situation, placements: readonly Placement[]): readonly Choice[] {
-  return sourcesOf(situation, placements).map((source): Choice => {
+  return sourcesOf(situation, placements).flatMap((source): Choice | readonly Choice[] => {
     const acquisition = acquisitionOf(situation, source);
     const kept = keptImagesOf(situation, source);
     if (kept[0] !== undefined) {
@@ -33,13 +33,42 @@ export function choicesOf(situation: Situation, placements: readonly Placement[]
       const inquiry = acquisition === 'pull' ? 'try_pull' : acquisition;
       return { ...source, acquisition: inquiry, acquirers: [host], kept, chosen: image && { host, image } };
     }
-    if (acquisition === 'none') return { ...source, acquisition, acquirers: [], kept, chosen: presentImageOf(source) };
+    if (acquisition === 'none') {
+      return independentPartsOf(situation, source).map((part) => {
+        const chosen = presentImageOf(part) ?? presentImageOf(source);
+        return { ...part, acquisition, acquirers: [], kept, chosen };
+      });
+    }
     // A registry is usually closer to the hosts than the workstation, through which a copy passes.
     const acquirers = acquisition === 'pull' ? source.hosts : [source.sites[0]!.host];
     const image = acquirers[0]!.obtainedImages.get(source.service.image);
     const chosen = image === undefined ? presentImageOf(source) : { host: acquirers[0]!, image };
     return { ...source, acquisition, acquirers, kept, chosen };
   });
+}
+
+/**
+ * Nobody has asked for another image, so only the replicas of a service must agree, and the services of one build. A
+ * store keeps what its host has.
+ */
+function independentPartsOf({ project }: Situation, source: Source): readonly Source[] {
+  const { service, sites } = source;
+  const hasOwnImage = (site: Site): boolean =>
+    site.containers.length > 0 && site.host.initialImages.has(service.image) && isStore(project, site);
+  const hosts = source.hosts.filter((host) => !sites.some((site) => site.host === host && hasOwnImage(site)));
+  if (service.definition.build !== undefined) return [{ ...source, hosts }];
+  let parts: (readonly Site[])[] = [];
+  for (const site of sites) {
+    const related = parts.filter((part) =>
+      part.some((each) => each.host === site.host || each.service === site.service),
+    );
+    parts = [...parts.filter((part) => !related.includes(part)), [...related.flat(), site]];
+  }
+  return parts.map((part) => ({
+    service,
+    sites: part,
+    hosts: hosts.filter((host) => part.some((site) => site.host === host)),
+  }));
 }
 
 function keptImagesOf(situation: Situation, { service, sites }: Source): readonly KeptImage[] {

@@ -4,6 +4,7 @@ import { hasChangedPortOrigin } from '../derivation/port-labels.ts';
 import type { Container } from '../input/hosts.ts';
 import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts';
 import { type Action, action, type Effect } from './action.ts';
+import { canRunStopHooks } from './hooks.ts';
 import { recover } from './leftovers.ts';
 import {
   checkUpdateConfig,
@@ -56,6 +57,10 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
         `The pre_stop hooks of ${service.name} do not run, because Docker stops its previous containers.`,
       );
     }
+    if (!canRunStopHooks(service))
+      situation.warnings.push(
+        `The pre_stop hooks of ${service.name} may not run, because one has a variable of several lines.`,
+      );
     const steps = replacementSteps(situation, site, method, mustRecreate, probes);
     return result(methodDescriptions[method], 'update', ...steps);
   }

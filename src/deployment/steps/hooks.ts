@@ -10,7 +10,7 @@ export const canRunStopHooks = ({ definition: { pre_stop: hooks = [] } }: Servic
   hooks.every(({ environment = {} }) => Object.values(environment).every((value) => !String(value).includes('\n')));
 
 export function stopHookSteps({ service, host }: Site, containers: readonly Container[]): readonly Step[] {
-  return containers
+  return (canRunStopHooks(service) ? containers : [])
     .filter(({ status }) => status === 'running')
     .flatMap(({ name }) =>
       (service.definition.pre_stop ?? []).map(

@@ -4,7 +4,6 @@ import { type Container, type ContainerMount, isFixedPort } from '../input/hosts
 import { type Project, restartPolicyOf } from '../input/project.ts';
 import { isStateful, settingsOf, type Site, type Situation } from '../placement.ts';
 import { followsStatedLimits } from '../severity.ts';
-import { canRunStopHooks } from './hooks.ts';
 
 /**
  * - `overlap` starts the new containers beside the old ones.
@@ -55,8 +54,7 @@ function reasonForCompose({ services }: Project, { service }: Site): string | un
   );
   if (isAttached) return "a network, processes or volumes that it shares with another service's container";
   // Compose runs that hook only while no container of the service runs.
-  if (service.definition.pre_start !== undefined) return 'a pre_start hook';
-  return canRunStopHooks(service) ? undefined : 'a pre_stop hook with a variable of several lines';
+  return service.definition.pre_start && 'a pre_start hook';
 }
 
 /** Another image may have migrated the data. A return is useless if the old containers have the same settings. */

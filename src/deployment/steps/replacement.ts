@@ -80,7 +80,12 @@ export function replacementSteps(
   // A container that Compose leaves running would stay drained.
   const replaced = containers.filter(({ isOutdated, isSurplus }) => isForced || isOutdated || isSurplus);
   const limits: Step[] = followsStatedLimits(situation) ? [['fail_early', restartsMax]] : [];
-  if (method === 'recreate') return [...limits, ...drainSteps(site, replaced, 1), ...recreate, ...probes.afterStart];
+  if (method === 'recreate') {
+    // Only some versions of Compose run these hooks when they replace a container, and none does for a stopped one.
+    const hooks = situation.workstation.hasCurrentScript ? stopHookSteps(site, replaced) : [];
+    const stop: Step[] = hooks.length > 0 ? [...hooks, ['stop', host, ...namesOf(replaced)]] : [];
+    return [...limits, ...drainSteps(site, replaced, 1), ...stop, ...recreate, ...probes.afterStart];
+  }
 
   const previous = previousOf(site);
   const names = namesOf(previous);

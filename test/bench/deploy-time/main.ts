@@ -157,7 +157,7 @@ async function compareAll(): Promise<readonly Section[]> {
   const onEachHost = (script: string) => Promise.all(machines.map((host) => host.sh(script)));
   const label = 'com.docker.compose.project=other';
   await onEachHost(
-    `for n in $(seq ${stoppedContainers}); do docker create -l ${label} -l com.docker.compose.service=task$n acme/app; done`,
+    `for n in $(seq ${stoppedContainers}); do docker create -l ${label} -l com.docker.compose.service=task$n -l com.docker.compose.config-hash=0 acme/app; done`,
   );
   const besideOthers = await compare({
     ...small,

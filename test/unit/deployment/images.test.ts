@@ -104,6 +104,20 @@ describe('with --strict, an image', () => {
     expect(imageSteps({ services, strict: true, sections })).toEqual(['copy_image c b app:2 new']);
   });
 
+  test('stays as it is where unrelated services, or the members of a store, have different ones', () => {
+    const sections = {
+      ...found('initial', 'a', { 'app:2': image('1') }),
+      ...found('initial', 'b', { 'app:2': image('2') }),
+    };
+    const at = (...hosts: string[]) => ({ ...on(...hosts), pull_policy: 'missing' });
+    expect(imageSteps({ services: { web: at('a'), other: at('b') }, sections, strict: true })).toEqual([]);
+    const withStore = {
+      db: { ...at('a', 'b'), ...database, expose: [5432] },
+      web: { ...on('c'), image: 'web', pull_policy: 'never' },
+    };
+    expect(imageSteps({ services: withStore, running: { a: [db], b: [db] }, sections, strict: true })).toEqual([]);
+  });
+
   test('that is missing on a new host is the one that already runs', () => {
     const sections = {
       ...found('initial', 'b', { 'app:2': image('1') }),
