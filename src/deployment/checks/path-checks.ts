@@ -4,7 +4,7 @@ import { formatFullList } from '../../views/index.ts';
 import { overlap, pathWithin } from '../input/data-names.ts';
 import { agentImageOf, type ContainerMount } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
-import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
+import { hostNames, hostsLine, type Placement, type Site, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
 
 /** Matches the names for which the user probably expects a file, whereas Docker creates a directory. */
@@ -52,7 +52,16 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
   const mounts = all
     .filter(({ holdsData }) => holdsData)
     .map(({ relativePath, target }) => `- ${relativePath}:${target}:ro`);
-  const commands = outermost.map(({ source, dataName, isFile, site: { host } }) => {
+  const firstUses = outermost.filter((use) => outermost.find(({ dataName }) => dataName === use.dataName) === use);
+  const moves = firstUses.flatMap(({ dataName, relativePath, site }) =>
+    all
+      .filter((other) => overlap(other.dataName, dataName) && other.site.host !== site.host)
+      .map(
+        (other) =>
+          `\nIf ${relativePath} is data, ${other.site.service.name} also needs the host of ${site.service.name}:\n  ${hostsLine([site])}`,
+      ),
+  );
+  const commands = firstUses.map(({ source, dataName, isFile, site: { host } }) => {
     const [from, to] = [source, posix.join(host.dataRoot ?? '', dataName)].map((path) =>
       isFile ? posix.dirname(path) : path,
     );
@@ -60,7 +69,7 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
     return `tar -cf - -C ${quoted(from!)} ${isFile ? quoted(`./${posix.basename(source)}`) : '.'} | docker -H ssh://${host.name} ${unpack}`;
   });
   refusals.push(
-    `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}`,
+    `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}${[...new Set(moves)].join('')}`,
   );
 }
 

@@ -208,7 +208,20 @@ function splitVolume(
       all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
     const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
     if (apart.length === 0 || otherSites.length === 0) continue;
+    // If both are new, only the later one is told to move, because the two remedies would undo each other.
+    const isOtherRefused = otherSites.some(
+      (site) =>
+        site.containers.length === 0 &&
+        !declaresSeparateVolumes(site) &&
+        !targets.some(({ host }) => host === site.host),
+    );
+    if (shared.data !== undefined && isOtherRefused && !isFirstUser(all, other, shared)) continue;
     return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.data === undefined ? shared.source : shared.relativePath}. Give both the same hosts:\n  ${hostsLine(otherSites)}`;
   }
   return undefined;
 }
+
+const isFirstUser = (all: readonly Placement[], user: Service, { source }: Mount): boolean =>
+  all.find(
+    ({ service, targets }) => targets.length > 0 && service.mounts.some((each) => isSharedSource(each.source, source)),
+  )?.service === user;

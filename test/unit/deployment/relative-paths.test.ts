@@ -127,6 +127,13 @@ describe('data', () => {
     expect(planDerived(withPaths(sample, 'absent', 'absent')).refusal).toContain(text);
   });
 
+  test.each(['absent', 'untracked'])('that two hosts would share gets one remedy if it is %s', (content) => {
+    const { refusal } = planDerived(
+      withPaths({ services: { ...services, web: moved.db, worker: services.db } }, content),
+    );
+    expect(refusal.match(/x-hosts: .|ssh:\/\/b/g)).toEqual(['x-hosts: a']);
+  });
+
   test('within a copy is left out of it, and is mounted in its place', () => {
     const all = { db: mounting('./public/uploads:/uploads'), web: mounting('./public:/www:ro') };
     const sample = withPaths({ services: all }, 'tracked', 'absent');
