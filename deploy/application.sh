@@ -93,7 +93,7 @@ examine_again() {
 }
 
 # Print the steps that change containers or wait for them, and those that need no protection from an interruption.
-final_step='^(connect|check_paths|check_ports|remove_copies|qualify_result) '
+final_step='^(connect|check_paths|check_ports|remove_copies|link_data|qualify_result) '
 protected_steps() { sed -E "/$final_step/d" <<<"$1"; }
 final_steps() { sed -nE "/$final_step/p" <<<"$1"; }
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in a container of the agent's image, and creates the empty directories or the empty file of print_skeleton (data.sh).
+# Runs in a container of the agent's image, and creates the empty directories, the empty file or the link that data.sh lists.
 # It changes nothing that exists, except for a directory that has only led to other data. Usage: create-data.sh PATH PARENT_MODE
 set -eu
 parent_mode=$2
@@ -16,6 +16,7 @@ create_parent() {
 
 create_parent "${1%/*}"
 while read -r type mode owner group name; do
+  if [ "$type" = link ]; then exec ln -sT "$name" "$1"; fi
   path=$1${name#.}
   if [ ! -e "$path" ]; then
     if [ "$type" = file ]; then : >"$path"; else mkdir "$path"; fi

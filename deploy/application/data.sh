@@ -65,7 +65,8 @@ read_data() {
 step_list_data() {
   local listed
   listed=$(read_data "$1" "$2" 'for name; do
-      [ -L "$name" ] || { [ -e "$name" ] && [ "$(stat -c %a "$name")" != '$parent_mode' ]; } || continue
+      if [ -L "$name" ]; then printf "link %s\t%s\n" "$name" "$(readlink "$name")" && continue; fi
+      [ -e "$name" ] && [ "$(stat -c %a "$name")" != '$parent_mode' ] || continue
       if [ -n "$(find "$name" ! -type d ! -empty -print -quit)" ]; then state=filled; else state=empty; fi
       printf "%s %s\n" $state "$name"
     done' "${@:3}") || return 0
@@ -87,6 +88,19 @@ print_skeleton() {
   fi
 }
 
+# Usage: create_from_skeleton HOST AGENT_IMAGE DOCKER_DIRECTORY NAME
+create_from_skeleton() {
+  run_file_helper "$1" "$2" "--volume=$3/portolan-data:/portolan-data" \
+    sh -c "$(cat "$repository/deploy/application/create-data.sh")" sh "/$4" "$parent_mode"
+}
+
+# Records where the data is, so that it is also found without its container.
+# Usage: step_link_data HOST AGENT_IMAGE DOCKER_DIRECTORY NAME HOST_PATH
+step_link_data() {
+  printf 'link - - - %s\n' "$5" | create_from_skeleton "$@" ||
+    say "Warning: $5 was not recorded on $1, so a deployment after 'remove' would not find it."
+}
+
 # A program that is not root needs the owner that the user has given the path.
 # Usage: step_create_data HOST AGENT_IMAGE DOCKER_DIRECTORY NAME PATH
 step_create_data() {
@@ -94,6 +108,5 @@ step_create_data() {
   require_lock
   require_mounted_path "$5"
   say "$1: creating $3/$4"
-  print_skeleton "$5" | run_file_helper "$1" "$2" "--volume=$3/portolan-data:/portolan-data" \
-    sh -c "$(cat "$repository/deploy/application/create-data.sh")" sh "/$4" "$parent_mode" || die "cannot create $3/$4 on $1"
+  print_skeleton "$5" | create_from_skeleton "$@" || die "cannot create $3/$4 on $1"
 }

@@ -23,7 +23,7 @@ require_permitted_step() {
   case $1 in
     advise | print | qualify_result | describe_file | inspect_path | normalize_context) return ;;
     set_additions) checked=("$2" "${@:4}") ;;
-    compare_content | compare_variable | run_hook | copy_file | create_data | create_mount_points | list_data) checked=("$2" "$3") ;;
+    compare_content | compare_variable | run_hook | copy_file | *_data | create_mount_points) checked=("$2" "$3") ;;
   esac
   for word in ${checked[@]+"${checked[@]}"}; do
     [[ ! $word =~ $option || "$1 $word" =~ ^up\ --(force-recreate|no-recreate|no-start|scale=[^[:space:]]+)$ ]] ||

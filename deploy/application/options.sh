@@ -41,7 +41,9 @@ parse_arguments() {
       shift
     elif [[ $known == *" $1 "* ]]; then
       parse_flag "$1"
-    elif [[ $1 =~ ^-(it|ti|iT|Ti|ft|tf)$ ]]; then
+    elif [[ $known == *" ${1:0:2}= "* && $1 != -[fp]* ]]; then
+      parse_option "${1:0:2}" "${1:2}"
+    elif [[ $1 == -[!-][!-]* && $known == *" ${1:0:2} "* ]]; then
       set -- "$1" "${1:0:2}" "-${1:2}" "${@:2}"
     else
       die "unknown option $1. See: $help_command"

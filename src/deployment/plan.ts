@@ -10,6 +10,7 @@ import {
   checkRelativePaths,
   checkUnknownContents,
   warnOfHomeDirectory,
+  warnOfRemainingPaths,
 } from './checks/path-checks.ts';
 import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
@@ -33,7 +34,7 @@ import { choicesOf } from './images/choice.ts';
 import { acquisitionSteps, imageCopySteps, imageSurveySteps, needsSecondRound } from './images/steps.ts';
 import { shortIdOf } from './input/images.ts';
 import { pathSurveySteps } from './paths/relative-paths.ts';
-import { dataSteps, pathRows } from './paths/steps.ts';
+import { dataSteps, linkSteps, pathRows } from './paths/steps.ts';
 import type { Request, Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
@@ -185,6 +186,7 @@ function finalSteps({ situation, placements, calls }: Examination): readonly Ste
   return [
     ...pathChecks(situation, placements, calls),
     ...finalConnections(situation, calls),
+    ...linkSteps(placements),
     ...cleaningSteps(situation),
   ];
 }
@@ -201,6 +203,7 @@ function check({ situation, placements, calls }: Examination): void {
     warnOfUnknownKeys(situation, placement);
     checkJob(situation, placement);
     warnOfHomeDirectory(situation, placement);
+    warnOfRemainingPaths(situation, placement);
     const refusalCount = situation.refusals.length;
     checkRelativePaths(situation, placement);
     checkDataListings(situation, placement);

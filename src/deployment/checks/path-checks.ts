@@ -27,9 +27,9 @@ export function checkRelativePaths(situation: Situation, placement: Placement): 
         `${relativePath} does not exist, so it becomes a directory, although it has the name of a file. Create the file or the directory, even if it stays empty.`,
       );
     }
-    if (mount.isExisting) {
+    if (mount.existing?.isTracked) {
       warnings.push(
-        `${relativePath} stands for ${source} only while a container mounts that. Write that path in the file, so that a deployment after "remove" finds it too.`,
+        `${relativePath} stands for ${source} on the host, so your edits of it are not deployed. To mount a read-only copy instead, add --confirm-volumes=${service.name}`,
       );
     }
   }
@@ -80,8 +80,9 @@ const quoted = (word: string): string =>
 function checkHostPath(situation: Situation, { service, targets }: Placement, mount: Mount): void {
   const { project, workstation, refusals } = situation;
   const hasPath = (site: Site): boolean =>
-    mount.isExisting
-      ? mountsOf(site.host).some(({ source, holdsData }) => holdsData && overlap(source, mount.source))
+    mount.existing
+      ? [...site.host.dataLinks.values()].some((target) => overlap(target, mount.source)) ||
+        mountsOf(site.host).some(({ source, holdsData }) => holdsData && overlap(source, mount.source))
       : mountsOf(site).some(({ source }) => source === mount.source);
   const lacking = targets.filter((site) => !hasPath(site));
   if (lacking.length === 0) return;
@@ -89,7 +90,7 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
     .flatMap(mountsOf)
     .find(({ target, source }) => target === mount.target && source.startsWith('/'));
   const path =
-    (mount.isExisting ? mount : current)?.source ??
+    (mount.existing ? mount : current)?.source ??
     `/srv/${project.name}/${mount.relativePath!.replace(/^(?:(?:\.{1,2}|~)(?:\/|$))+/, '')}`;
   if (project.block !== undefined && mount.section === undefined && !workstation.hasCurrentScript) {
     refusals.push(
@@ -106,8 +107,21 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
   const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
   const isDerived = project.block !== undefined && mount.section === undefined;
   (leavesData || isDerived ? refusals : findingsOf(situation, 'declared')).push(
-    `${service.name} mounts ${mount.relativePath}, which is a path on ${mount.isExisting ? 'another host' : 'this workstation'} and is not copied to ${hostNames(lacking)}. ${remedy}`,
+    `${service.name} mounts ${mount.relativePath}, which is a path on ${mount.existing ? 'another host' : 'this workstation'} and is not copied to ${hostNames(lacking)}. ${remedy}`,
   );
+}
+
+/** Only a deployment records such a path, so the next one may not know of it. */
+export function warnOfRemainingPaths({ request, warnings }: Situation, { service, leaving }: Placement): void {
+  for (const site of request.removal === 'application' ? leaving : []) {
+    for (const { source, target } of mountsOf(site).filter((each) => each.holdsData && each.source.startsWith('/'))) {
+      const path = service.mounts.find((each) => each.target === target)?.relativePath;
+      if (path === undefined) continue;
+      warnings.push(
+        `The data of ${path} stays in ${source} on ${site.host.name}. If a later plan shows another place, write that path in the file.`,
+      );
+    }
+  }
 }
 
 /** Compose replaces `${HOME}` on the workstation. This is no refusal, because the user may have the same directory on the host. */

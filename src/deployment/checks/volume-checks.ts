@@ -26,8 +26,8 @@ const disposableName = /(?:^|[^a-z])(?:cache|caches|tmp|temp)(?:$|[^a-z])/i;
 const disposablePath = /^\/var\/(?:cache|log)(?:\/|$)/;
 
 /** Whether the source is still a path of the workstation. */
-const isUnresolved = ({ relativePath, data, isExisting }: Mount): boolean =>
-  relativePath !== undefined && data === undefined && isExisting !== true;
+const isUnresolved = ({ relativePath, data, existing }: Mount): boolean =>
+  relativePath !== undefined && data === undefined && existing === undefined;
 
 /** Refuses what would separate a service from its data, unless the user has confirmed it. */
 export function checkVolumes(situation: Situation, placement: Placement, all: readonly Placement[]): void {

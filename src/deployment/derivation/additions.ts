@@ -39,7 +39,7 @@ export function additionsOf(host: Host, sites: readonly Site[], copies: Copies):
       const mount = mounts[index]!;
       if (mount.isCopied) return { ...entry, source: pathOf(mount), read_only: true };
       if (mount.data !== undefined) return { ...entry, source: dataPathOf(host, mount) };
-      return mount.isExisting && mount.source !== entry.source ? { ...entry, source: mount.source } : [];
+      return mount.existing && mount.source !== entry.source ? { ...entry, source: mount.source } : [];
     });
     const nested = mounts
       .filter(({ isNested }) => isNested)

@@ -130,6 +130,8 @@ export interface Host {
   readonly volumes: ReadonlySet<string>;
   /** The directory in which those names of data are paths. It is undefined if that data was not listed. */
   readonly dataRoot: string | undefined;
+  /** The targets of the names that are symbolic links. */
+  readonly dataLinks: ReadonlyMap<string, string>;
   /** The volumes that are known not to be empty. Compose creates all volumes of a project on each of its hosts. */
   readonly filledVolumes: ReadonlySet<string>;
   /** Whether {@link filledVolumes} is known. */
@@ -172,6 +174,8 @@ export function readHosts(report: Report): readonly Host[] {
     const sizes = linesOf(report.find('volume-sizes', name)).map((line) => line.split(' '));
     const filledVolumes = new Set(sizes.filter(([, size]) => size !== '0B').map(([volume]) => volume!));
     const [dataRoot, ...data] = linesOf(report.find('data', name));
+    const links = [...data.join('\n').matchAll(/^link (.*)\t(.*)/gm)];
+    for (const dataName of links.map((link) => link[1]!)) volumes.add(dataName);
     for (const [, state, dataName] of data.join('\n').matchAll(/^(empty|filled) (.*)/gm)) {
       volumes.add(dataName!);
       if (state === 'filled') filledVolumes.add(dataName!);
@@ -179,6 +183,7 @@ export function readHosts(report: Report): readonly Host[] {
     return {
       name,
       dataRoot,
+      dataLinks: new Map(links.map(([, dataName, target]) => [dataName!, target!])),
       aliases: [],
       filledVolumes,
       isMeasured: report.find('volume-sizes', name) !== undefined,

@@ -131,8 +131,8 @@ export interface Mount {
   readonly data?: { readonly template: string; readonly isAbsent: boolean };
   /** Whether the file lacks this mount, which puts data into its place within a copy. */
   readonly isNested?: boolean;
-  /** Whether the source is the path that a container already mounts for the relative one. */
-  readonly isExisting?: boolean;
+  /** It is set if the source is the path that `docker compose up` has mounted. A link under that name records it. */
+  readonly existing?: { readonly linkName: string | undefined; readonly isTracked: boolean };
   /** It is set if the path is neither empty nor tracked, and no host has its data. */
   readonly unknownContent?: { readonly dataName: string; readonly isVersioned: boolean };
   /** The reason why the path cannot change between data and copy. */

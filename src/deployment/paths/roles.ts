@@ -57,7 +57,8 @@ function rolesOf(situation: Situation, paths: readonly InspectedPath[]): Readonl
     const outer = paths.findLast((each) => partOf(each, path) !== undefined);
     const role = outer && roles.get(outer);
     const isOwnContent = path.content === 'tracked' || (!path.isWritable && !isEmpty(path));
-    if (outer === undefined || roles.get(path)!.kind === 'existing' || isOwnContent) continue;
+    if (outer === undefined || isOwnContent || (roles.get(path)!.kind === 'existing' && role?.kind !== 'data'))
+      continue;
     if (isMountedAsCopy(situation, path) && !isConfirmed(situation, path)) {
       if (role?.kind === 'data') roles.set(path, changeToData(path));
     } else if (role?.kind === 'data') roles.set(path, role);
@@ -80,9 +81,12 @@ function roleOf(situation: Situation, path: InspectedPath, containsData: boolean
     mounted.some(({ source }) => source === dataName) ||
     (mayBeOnHost && hosts.some(({ filledVolumes }) => filledVolumes.has(dataName)));
   const existing = mounted.find(({ source, holdsData }) => holdsData && isCheckoutPath(situation, path, source));
-  if (existing !== undefined && isWritable && !wasData) return { kind: 'existing', hostPath: existing.source };
+  const linked = hosts.flatMap(({ dataLinks }) => (wasCopy ? [] : (dataLinks.get(dataName) ?? [])));
+  const hostPath = linked.find((target) => target.startsWith('/')) ?? existing?.source;
+  const becomesCopy = isCopyByContent && isConfirmed(situation, path);
+  if (hostPath !== undefined && isWritable && !wasData && !becomesCopy) return { kind: 'existing', hostPath };
 
-  if (wasData && isCopyByContent && isConfirmed(situation, path)) return { kind: 'copy' };
+  if (becomesCopy) return { kind: 'copy' };
   if (wasData) return content === 'tracked' ? changeToCopy(path) : { kind: 'data' };
   if (isEmpty(path) && (isWritable || containsData))
     return wasCopy && !isConfirmed(situation, path) ? changeToData(path) : { kind: 'data' };
@@ -149,8 +153,17 @@ function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<Ins
       };
     if (role.kind === 'data') return asData(mount, path);
     if (role.kind === 'existing') {
+      const isPart = paths.some((each) => roles.get(each)!.kind === 'existing' && partOf(each, path) !== undefined);
+      const linkName = isPart ? undefined : path.dataName;
       const staysCopy = mount.isCopied && currentMountsOf(situation, service, mount).some(isCopy);
-      return staysCopy ? mount : { ...mount, source: role.hostPath, isCopied: false, isExisting: true };
+      return staysCopy
+        ? mount
+        : {
+            ...mount,
+            source: role.hostPath,
+            isCopied: false,
+            existing: { linkName, isTracked: path.content === 'tracked' },
+          };
     }
     const inner = paths.filter((each) => roles.get(each)!.kind === 'data' && partOf(path, each) !== undefined);
     for (const each of inner.toReversed()) {

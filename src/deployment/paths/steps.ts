@@ -17,7 +17,7 @@ function usesOf(placements: readonly Placement[]): readonly Use[] {
   const all = placements
     .flatMap(({ targets }) => targets)
     .flatMap(({ host, service }) => service.mounts.map((mount) => ({ host, mount })))
-    .filter(({ mount }) => mount.data !== undefined || mount.wasWritable || mount.isExisting);
+    .filter(({ mount }) => mount.data !== undefined || mount.wasWritable || mount.existing);
   return [...groupBy(all, ({ host, mount }) => `${mount.source}\0${host.name}`)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([, uses]) => uses[0]!);
@@ -31,12 +31,20 @@ export function dataSteps(placements: readonly Placement[]): readonly Step[] {
   );
 }
 
+export function linkSteps(placements: readonly Placement[]): readonly Step[] {
+  return usesOf(placements).flatMap(({ host, mount: { source, existing } }): Step[] =>
+    existing?.linkName === undefined || host.dataRoot === undefined || host.volumes.has(existing.linkName)
+      ? []
+      : [['link_data', host.name, agentImageOf(host), host.dataRoot, existing.linkName, source]],
+  );
+}
+
 export function pathRows(placements: readonly Placement[]): readonly (readonly string[])[] {
   return usesOf(placements).map((use) => [use.mount.relativePath!, use.host.name, describe(use)]);
 }
 
 function describe({ host, mount }: Use): string {
   if (mount.isCopied) return 'a read-only copy, because Git tracks it';
-  if (mount.isExisting) return `${mount.source}, which a container already mounts`;
+  if (mount.existing) return `${mount.source}, which "docker compose up" has mounted`;
   return `${host.volumes.has(mount.source) ? 'data' : 'new, empty data'} in ${dataPathOf(host, mount)}`;
 }

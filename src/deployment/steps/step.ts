@@ -96,6 +96,7 @@ export type Step =
     ]
   /** The path of a directory ends with a slash. */
   | readonly ['create_mount_points', host: string, agentImage: string, directory: string, ...paths: Names]
+  | readonly ['link_data', host: string, agentImage: string, root: string, name: string, hostPath: string]
   | readonly ['create_data', host: string, agentImage: string, root: string, name: string, template: string]
   /** Removes the copies, except those that a container mounts. */
   | readonly ['remove_copies', host: string, agentImage: string, directory: string, ...names: Names]

@@ -6,6 +6,7 @@ test.each([
   ['exec db -- sh -- x', 'db sh -- x||||'],
   ['run --rm --strict --pull never web', 'web|||-pull=never -strict|'],
   ['logs web -f --file a.yaml -n 5 db', 'web db|-n 5|-f a.yaml||1'],
+  ['logs -fn1', '|-n 1|||1'],
   ['deployment --strict a.yaml --no-strict', 'a.yaml||||'],
   ['ps --dry-run', 'unknown option --dry-run. See: help'],
   ['logs --tail', '--tail needs a value'],

@@ -92,6 +92,17 @@ describe('a writable path', () => {
     ]);
   });
 
+  test('that "docker compose up" has mounted is recorded, and is found again without its container', () => {
+    const adopted = { services, running: running({ mounts: { '/file': '/opt/shop/data' } }) };
+    expect(planDerived(withPaths(adopted, 'absent')).steps).toEqual([
+      'link_data a portolan /docker portolan-data/shop/data /opt/shop/data',
+    ]);
+    const sections = { 'data a': '/docker\nlink portolan-data/shop/data\t/opt/shop/data' };
+    expect(mountsOf(withPaths({ services, sections }, 'absent'))).toEqual(['/opt/shop/data:/file']);
+    expect(planDerived(withPaths(adopted, 'tracked')).warning).toContain('your edits of it are not deployed');
+    expect(mountsOf(withPaths({ ...adopted, confirm: ['db'] }, 'tracked'))).toEqual([`${copy}:/file:ro`]);
+  });
+
   test("that is absent and has a file's name is an error with --strict", () => {
     const sample = withPaths({ services: { db: mounting('./acme.json:/file') } }, 'absent');
     expect(planDerived(sample)).toMatchObject({ refusal: '', warning: expect.stringContaining('becomes a directory') });
