@@ -1,5 +1,5 @@
 /** Turns the report of deploy/application.sh into its next steps. */
-import { formatFullList, groupBy } from '../views/index.ts';
+import { groupBy } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, warnOfChangedVolumes } from './checks/host-checks.ts';
@@ -105,7 +105,7 @@ export function planDeployment(report: string, request: Request): Plan {
     warnOfCheckedPort(situation, placement);
     checkProxyRoutes(situation, placement);
   }
-  const behind = checkChoices(situation, choicesOf(situation, placements));
+  const reservations = checkChoices(situation, choicesOf(situation, placements));
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copies = readCopies(examination.report, situation, placements);
   const copying = copyingOf(situation.project, placements, copies);
@@ -122,9 +122,7 @@ export function planDeployment(report: string, request: Request): Plan {
   const unchanged = actions.filter(({ effect }) => effect === 'none').map(({ site }) => site);
   const ports = unchanged.flatMap((site) => portChecks(situation, placements, calls, site));
   const steps = [
-    ...(behind.length > 0
-      ? [['qualify_result', '-', `A newer image exists for ${formatFullList(behind)}.`] as const]
-      : []),
+    ...reservations.map((text) => ['qualify_result', '-', text] as const),
     ...ports,
     ...(changes.length > 0 ? [...requirementSteps(situation, calls), ...changes] : finalSteps(examination)),
   ];

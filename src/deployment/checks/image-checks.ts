@@ -34,10 +34,10 @@ export function checkImages(situation: Situation, { service, targets }: Placemen
 const canBecomeStrict = (situation: Situation): boolean =>
   situation.workstation.hasCurrentScript && !choosesImagesOnce(situation);
 
-/** @returns the services that stay on an image although a newer one exists. */
+/** @returns the sentences with which the last line says that an image is not the newest. */
 export function checkChoices(situation: Situation, choices: readonly Choice[]): readonly string[] {
   const { request, warnings } = situation;
-  const behind: string[] = [];
+  const reservations: string[] = [];
   const outdatedStores = choices.filter(({ service, kept, chosen }) => {
     const newest = chosen?.host.obtainedImages.get(service.image);
     return kept.length > 0 && newest !== undefined && newest.id !== kept[0]!.id;
@@ -45,7 +45,7 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
   const optionOf = ({ acquisition }: Choice): string => (acquisition.endsWith('build') ? '--build' : '--pull=always');
   for (const [option, all] of groupBy(outdatedStores, optionOf)) {
     const names = all.map(({ kept }) => kept[0]!.site.service.name);
-    behind.push(...names);
+    reservations.push(`A newer image exists for ${formatFullList(names)}.`);
     warnings.push(
       `A newer image exists for ${formatFullList(names)}, but a store keeps its image, because a new version may change its data. To update it, change its "image", or add ${option}`,
     );
@@ -55,12 +55,12 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
     const isDefault = service.definition.pull_policy === undefined;
     const later = isDefault && request.builds === undefined ? laterTagOf(situation, choice) : undefined;
     if (later !== undefined && acquisition === 'none') {
-      behind.push(service.name);
+      reservations.push(`${service.image} was not built again.`);
       warnings.push(`${service.image} is not built again, because it is older than ${later}. To build it, add --build`);
     } else if (later !== undefined) warnOfRebuiltTag(situation, choice, later);
     if (isDefault && canBecomeStrict(situation)) warnOfUpdatedStores(situation, choice);
   }
-  return [...new Set(behind)];
+  return [...new Set(reservations)];
 }
 
 function warnOfRebuiltTag({ warnings }: Situation, { service: { image }, hosts }: Choice, later: string): void {

@@ -1,22 +1,17 @@
 /** Finds the services that a proxy would lose, because it reads the Docker socket of another host. */
-import { groupBy } from '../../views/index.ts';
 import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
-import { declaredPortsOf } from '../derivation/declared-ports.ts';
 import type { Container, Host } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
 import { hostNames, hostsLine, instancesOf, type Placement, type Site, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
+import { methodOf } from '../steps/method.ts';
+import { hasLabel, labelsOf, traefikAdvice } from './traefik-labels.ts';
 
 interface ProxyKind {
   /** Matches the proxy's name, image or command. */
   readonly program: RegExp;
   readonly hasRoute: (service: Service) => boolean;
 }
-
-const labelsOf = ({ definition }: Service): ReadonlyMap<string, string> =>
-  new Map(Object.entries(definition.labels ?? {}).map(([key, value]) => [key, String(value)]));
-const hasLabel = (service: Service, key: RegExp): boolean =>
-  [...labelsOf(service).keys()].some((each) => key.test(each));
 
 const traefik: ProxyKind = {
   program: /traefik|--providers\.docker/i,
@@ -41,21 +36,20 @@ export function checkSocketProxies(situation: Situation, placements: readonly Pl
   for (const kind of kinds) {
     const proxies = proxiesOf(kind, instances);
     for (const sites of instances.filter((each) => kind.hasRoute(each[0]!.service) && !proxies.includes(each))) {
-      if (proxies.length === 0)
-        checkForeignProxy(
-          situation,
-          kind,
-          placements.find(({ targets }) => targets === sites),
-        );
-      else if ([sites, ...proxies].some(isPlaced)) checkOwnProxy(situation, kind, proxies, sites);
+      const placement = placements.find(({ targets }) => targets === sites);
+      if (proxies.length === 0 && placement !== undefined) checkForeignProxy(situation, kind, placement);
+      else if (proxies.length > 0 && [sites, ...proxies].some(isPlaced)) checkOwnProxy(situation, kind, proxies, sites);
     }
   }
 }
 
-/** Whether the project or the host has a Traefik that reads the socket. It dials the container itself. */
+/** Whether the project or a host has a Traefik that reads the socket. It dials the container itself. */
 export function hasSocketTraefik(situation: Situation, { host }: Site): boolean {
   const instances = [...situation.project.services.values()].map((service) => [{ service, host, containers: [] }]);
-  return proxiesOf(traefik, instances).length > 0 || host.containers.some((each) => isProxyContainer(traefik, each));
+  return (
+    proxiesOf(traefik, instances).length > 0 ||
+    situation.hosts.some(({ containers }) => containers.some((each) => isProxyContainer(traefik, each)))
+  );
 }
 
 const isProxyContainer = ({ program }: ProxyKind, container: Container): boolean =>
@@ -89,16 +83,17 @@ function checkOwnProxy(
   const { service } = sites[0]!;
   const isApart = (from: readonly Site[]) => (site: Site) => !from.some(({ host }) => host === site.host);
   const hasOwnRoute = (proxy: readonly Site[]): boolean =>
-    mentionsOf([...labelsOf(proxy[0]!.service).values()].join('\n'), service.name).length > 0;
+    [...labelsOf(proxy[0]!.service)].some(
+      ([key, value]) => /server\.url$|reverse_proxy/i.test(key) && mentionsOf(value, service.name).length > 0,
+    );
   if (proxies.some(hasOwnRoute)) return;
   const proxy = proxies.find((each) => !each.some(isApart(sites))) ?? proxies[0]!;
-  const [blind, unseen] = [proxy.filter(isApart(sites)), sites.filter(isApart(proxy))];
+  const blind = proxy.filter(isApart(sites));
   const { name } = proxy[0]!.service;
-  const lines = kind === traefik ? traefikLabelsFor(sites[0]!) : [];
-  const labels =
-    lines.length === 0
-      ? ''
-      : `\nWith Traefik 3.4 or later, you can instead remove the Traefik labels of ${service.name}, and give ${name} these:${lines.map((line) => `\n  ${line}`).join('')}`;
+  const isEnabled =
+    labelsOf(proxy[0]!.service).get('traefik.enable') === 'true' ||
+    [...situation.refusals, ...situation.warnings].some((text) => text.includes('traefik.enable: '));
+  const labels = kind === traefik ? traefikAdvice(sites[0]!, name, isEnabled) : '';
   const remedy = `Give ${service.name} the same hosts:\n  ${hostsLine(proxy)}`;
   if (blind.length > 0) {
     // A proxy that also reads the catalog may get the route from there.
@@ -106,53 +101,44 @@ function checkOwnProxy(
     findingsOf(situation, readsCatalog ? 'hint' : 'guess').push(
       `${name} on ${hostNames(blind)} reads its routes from the Docker socket, so it has none to ${service.name} on ${hostNames(sites)}. ${remedy}${labels}`,
     );
-  } else if (unseen.some(({ containers }) => containers.length === 0)) {
-    situation.warnings.push(
-      `${name} reads its routes from the Docker socket, so it sends no requests to ${service.name} on ${hostNames(unseen)}.`,
-    );
-  }
+  } else warnOfLocalRoutes(situation, kind, sites, (site) => !isApart(proxy)(site));
 }
 
 /** A proxy of another project is known only by its container. */
-function checkForeignProxy(situation: Situation, kind: ProxyKind, placement: Placement | undefined): void {
+function checkForeignProxy(situation: Situation, kind: ProxyKind, { service, targets, leaving }: Placement): void {
   const proxyOn = ({ containers }: Host): Container | undefined =>
     containers.find((each) => each.project !== situation.project.name && isProxyContainer(kind, each));
-  const left = placement?.leaving.filter(({ host }) => proxyOn(host)) ?? [];
-  if (left[0] === undefined || placement!.targets.some(({ host }) => proxyOn(host))) return;
-  const { service, host } = left[0];
-  findingsOf(situation, 'guess').push(
-    `${proxyOn(host)!.name} on ${host.name} reads its routes from the Docker socket, so it would lose the one to ${service.name}. Keep ${service.name} there:\n  ${hostsLine(left)}`,
-  );
+  const isSeen = ({ host }: Site): boolean => proxyOn(host) !== undefined;
+  const left = leaving.filter(isSeen);
+  if (left[0] !== undefined && !targets.some(isSeen)) {
+    const { host } = left[0];
+    findingsOf(situation, 'guess').push(
+      `${proxyOn(host)!.name} on ${host.name} reads its routes from the Docker socket, so it would lose the one to ${service.name}. Keep ${service.name} there:\n  ${hostsLine(left)}`,
+    );
+  } else if (situation.hosts.some(proxyOn)) warnOfLocalRoutes(situation, kind, targets, isSeen);
 }
 
-/** Returns the service's labels in the form that routes to its name. There is none for TCP, UDP and the default rule. */
-function traefikLabelsFor(site: Site): readonly string[] {
-  const { name } = site.service;
-  const labels = new Map([...labelsOf(site.service)].filter(([key]) => key.startsWith('traefik.http.')));
-  const namesOf = (section: string): string[] => [
-    ...groupBy(
-      [...labels.keys()].filter((key) => key.split('.')[2] === section),
-      (key) => key.split('.')[3]!,
-    ).keys(),
-  ];
-  const take = (wanted: string): string | undefined => {
-    const [key = '', value] = [...labels].find(([each]) => each.toLowerCase() === wanted.toLowerCase()) ?? [];
-    labels.delete(key);
-    return value;
-  };
-  const routers = namesOf('routers');
-  const hasRules = routers.length > 0 && routers.every((each) => labels.has(`traefik.http.routers.${each}.rule`));
-  if (!hasRules || hasLabel(site.service, /^traefik\.(?:tcp|udp)\./)) return [];
-  const services = namesOf('services').length > 0 ? namesOf('services') : [name];
-  for (const each of services) {
-    const server = `traefik.http.services.${each}.loadbalancer.server`;
-    const port = take(`${server}.port`) ?? Math.min(...declaredPortsOf(site, 'tcp'));
-    if (port === Infinity) return [];
-    labels.set(`${server}.url`, take(`${server}.url`) ?? `${take(`${server}.scheme`) ?? 'http'}://${name}:${port}`);
+/** Such a proxy knows neither the other hosts' replicas nor the agent's checks. */
+function warnOfLocalRoutes(
+  situation: Situation,
+  kind: ProxyKind,
+  sites: readonly Site[],
+  isSeen: (site: Site) => boolean,
+): void {
+  const { name, definition } = sites[0]!.service;
+  const unseen = sites.filter((site) => !isSeen(site));
+  if (unseen.some(({ containers }) => containers.length === 0)) {
+    situation.warnings.push(
+      `The proxy reads its routes from the Docker socket of its own host, so it sends no requests to ${name} on ${hostNames(unseen)}.`,
+    );
   }
-  for (const key of routers.map((each) => `traefik.http.routers.${each}.service`))
-    labels.set(key, take(key) ?? services[0]!);
-  return [['traefik.enable', 'true'] as const, ...labels].map(
-    ([key, value]) => `${key}: ${JSON.stringify(value.split('$').join('$$'))}`,
-  );
+  const startsUnchecked = (site: Site): boolean =>
+    site.host.images.has(site.service.image) &&
+    site.containers.some(({ isOutdated, health }) => isOutdated && health === undefined) &&
+    methodOf(situation, site) === 'overlap';
+  if (kind === traefik && definition.healthcheck === undefined && sites.filter(isSeen).some(startsUnchecked)) {
+    situation.warnings.push(
+      `Traefik reads the Docker socket, so it sends requests to a new container of ${name} before that is ready. Give ${name} a "healthcheck".`,
+    );
+  }
 }

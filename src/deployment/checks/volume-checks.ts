@@ -179,6 +179,9 @@ function changedHost(situation: Situation, placement: Placement): string | undef
     );
     const others = holders.length > 0 ? holders : targets.filter((site) => site !== target);
     if (declaresSeparateVolumes(target) && !others.some((site) => leaving.includes(site))) continue;
+    if (others.length > 0 && targets.length === 1 && !others.some(isActive)) {
+      return `${service.name} has a writable volume, so its data on ${target.host.name} would be separate from that on ${hostNames(others)}. If it needs that data, copy it first, or deploy the service there.`;
+    }
     if (others.length > 0) {
       return `${service.name} has a writable volume, so its data on ${target.host.name} would be separate from that on ${hostNames(others)}. Deploy it to one host. If each instance is meant to have its own data, declare that:\n  ${separateVolumesLine}`;
     }

@@ -201,7 +201,12 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
         image: 'acme/app',
         command: '/traefik --providers.docker.exposedByDefault=false --global.checkNewVersion=false',
         ports: ['8088:80'],
-        volumes: [`${traefik!.path}:/traefik:ro`, '/run/docker.sock:/var/run/docker.sock'],
+        volumes: [
+          `${traefik!.path}:/traefik:ro`,
+          '/lib:/lib:ro',
+          '/lib64:/lib64:ro',
+          '/run/docker.sock:/var/run/docker.sock',
+        ],
       };
       const labels = {
         'traefik.enable': 'true',

@@ -51,3 +51,21 @@ test("a service that leaves the host of another project's proxy is noticed", () 
   };
   expect(planDerived(sample).refusal).toMatch(/^edge-traefik-1 on a .* would lose the one to web.*\n {2}x-hosts: a$/);
 });
+
+test('the labels for two services can be pasted together, and an undeclared port gets its line', () => {
+  const api = {
+    'traefik.http.routers.api.rule': 'Path(`/`)',
+    'traefik.http.services.api.loadbalancer.server.port': '9000',
+  };
+  const { refusal } = split({ labels }, { proxy: traefik, api: { ...at('b'), labels: api } });
+  expect(refusal.match(/traefik\.enable|expose: .*/g)).toEqual(['traefik.enable', 'expose: [9000]']);
+});
+
+test('a replica that Traefik cannot see gets a warning, and so does a release without a healthcheck', () => {
+  const services = { web: { ...at('a, b'), labels: { ...labels, SERVICE_CHECK_TCP: 'true' } }, proxy: traefik };
+  const { warning } = planDerived({
+    services,
+    running: { a: [{ name: 'shop-web-1', check: 'passing', isOutdated: true }] },
+  });
+  expect(warning).toMatch(/^.*sends no requests to web on b\.\n.*Give web a "healthcheck"\.$/);
+});
