@@ -16,7 +16,7 @@ function is_permitted_value(value) {
 NR > 1 || !/^\{/ { exit 1 }
 {
   for (rest = $0; rest != ""; rest = substr(rest, length(token) + 1)) {
-    if (!match(rest, /^("([^"\\]|\\["\\t])*":?|[][{},]|true|false|null)/)) exit 1
+    if (!match(rest, /^("([^"\\]|\\["\\nt])*":?|[][{},0-9.]|true|false|null)/)) exit 1
     token = substr(rest, 1, RLENGTH)
     if (token == "{" || token == "[") depth++
     else if (token == "}" || token == "]") depth--

@@ -28,7 +28,7 @@ copy_context() (
   # chmod would follow a symbolic link, and a tracked file may have been deleted.
   git ls-files -z --recurse-submodules | while IFS= read -rd '' path; do
     [[ ! -f $path || -L $path ]] || printf '%s\0' "$2/$path"
-  done | xargs -0 chmod u=rwX,go=rX
+  done | xargs -0 chmod u+rw,go=rX
 )
 
 # Usage: step_normalize_context - SERVICE CONTEXT

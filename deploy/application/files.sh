@@ -116,9 +116,11 @@ step_list_copies() {
 
 # The last word confirms that the archive is complete, and has the content that was planned. Usage: print_archive PATH DIGEST
 print_archive() {
-  local sha256 print_modes print_sizes kind=file part exclusions=()
+  local sha256 print_modes print_sizes kind=file part anchor=./ exclusions=()
   choose_file_programs
-  for part in ${omitted[@]+"${omitted[@]}"}; do exclusions+=("--exclude=./$(literal_pattern "$part")"); done
+  # The tar of BSD ignores a leading dot, and would exclude that name in every directory.
+  [[ $(tar --version 2>&1) != bsdtar* ]] || anchor=^
+  for part in ${omitted[@]+"${omitted[@]}"}; do exclusions+=("--exclude=$anchor$(literal_pattern "$part")"); done
   # Without this variable, the tar of macOS adds a file for the attributes of each file.
   if [ -d "$1" ]; then
     kind=tree

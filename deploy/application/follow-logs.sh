@@ -5,7 +5,7 @@ project=$1 since=
 shift
 # Compose ends with the last container, which a release may be replacing.
 while :; do
-  docker compose -p "$project" logs --follow "$@" ${since:+--tail=all "--since=${since%.}"} &
+  docker compose --ansi never -p "$project" logs --follow "$@" ${since:+--tail=all "--since=${since%.}"} &
   reader=$!
   # Without a terminal, no signal tells a command that its connection has ended.
   while kill -0 "$reader"; do

@@ -36,7 +36,7 @@ read_logs() {
   if [ -n "$follows" ] && has_cli "$1" && [[ ${docker_options[*]-} != *--until* ]]; then
     script_on "$1" "$(cat "$repository/deploy/application/follow-logs.sh")" "$project" "${arguments[@]}"
   else
-    on "$1" compose -p "$project" logs ${follows:+--follow} "${arguments[@]}"
+    on "$1" compose --ansi never -p "$project" logs ${follows:+--follow} "${arguments[@]}"
   fi
 }
 

@@ -33,8 +33,6 @@ may_plan() {
 # Usage: find_planner_hosts [SERVICE [HOST...]]
 find_planner_hosts() {
   local name
-  # They then get only the requests for the lock.
-  [ -z "$is_installed" ] || { planner_hosts=("${agents[@]}") && return; }
   for name in "${agents[@]}"; do ! is_server "$name" || planner_hosts+=("$name"); done
   [ ${#planner_hosts[@]} = 0 ] || return 0
   for name in "${agents[@]}"; do ! may_plan "$name" "$@" || planner_hosts+=("$name"); done

@@ -61,6 +61,14 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
           `\nIf ${relativePath} is data, ${other.site.service.name} also needs the host of ${site.service.name}:\n  ${hostsLine([site])}`,
       ),
   );
+  const inUse = firstUses.flatMap(({ target, site }) =>
+    mountsOf(site)
+      .filter((each) => each.target === target && each.holdsData)
+      .map(
+        ({ source }) =>
+          `\n${site.service.name} now keeps ${target} in ${source} on ${site.host.name}. To keep that data, restore its previous mount instead.`,
+      ),
+  );
   const commands = firstUses.map(({ source, dataName, isFile, site: { host } }) => {
     const [from, to] = [source, posix.join(host.dataRoot ?? '', dataName)].map((path) =>
       isFile ? posix.dirname(path) : path,
@@ -69,7 +77,7 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
     return `tar -cf - -C ${quoted(from!)} ${isFile ? quoted(`./${posix.basename(source)}`) : '.'} | docker -H ssh://${host.name} ${unpack}`;
   });
   refusals.push(
-    `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}${[...new Set(moves)].join('')}`,
+    `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.${inUse.join('')}\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}${[...new Set(moves)].join('')}`,
   );
 }
 

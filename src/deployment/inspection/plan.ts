@@ -104,7 +104,7 @@ function inspect(text: string, request: InspectionRequest): Inspection {
   if (known.size === 0) refusals.push(`No container of the project ${project.name} was found.${absenceOf(situation)}`);
   else if (unknown.length > 0) {
     refusals.push(
-      `${project.name} has no service ${unknown[0]}. It has ${formatFullList([...known].sort())}.${absenceOf(situation)}`,
+      `No service ${unknown[0]} was found in ${project.name}, only ${formatFullList([...known].sort())}.${absenceOf(situation)}`,
     );
   }
   for (const name of request.hosts.filter((each) => !hosts.some((host) => isNamedHost(host, each))))

@@ -26,7 +26,8 @@ test.each([
 });
 
 describe.runIf(process.platform === 'linux').each(['002', '027', '077'])('a checkout with the umask %s', (umask) => {
-  const site = 'mkdir -p site/bin; echo x >site/page; echo y >site/bin/run; chmod +x site/bin/run; commit';
+  const site =
+    'mkdir -p site/bin/uploads; echo z >site/bin/uploads/form; echo x >site/page; echo y >site/bin/run; chmod +x site/bin/run; commit';
   const clone = `(umask ${umask}; git clone -q . ../second); cd ../second`;
 
   test('sends the same copy, without the data within it', () => {

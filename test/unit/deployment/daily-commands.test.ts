@@ -48,7 +48,7 @@ test.each([
   [{ only: ['db'] }, /^b\nc does/],
   [{ hosts: ['me@a'] }, /^a\nc does/],
   [{ hosts: ['c'] }, /^The host c does not respond/],
-  [{ only: ['wbe'] }, /^shop has no service wbe. It has db and web/],
+  [{ only: ['wbe'] }, /^No service wbe was found in shop, only db and web/],
 ])('logs with %j', (options, output) => {
   expect(inspect(planLogs, { running: { a: [web], b: [db] }, sections: deadHost }, options)).toMatch(output);
 });

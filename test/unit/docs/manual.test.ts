@@ -121,7 +121,9 @@ const values = new Set([
   'env_file',
   'network_mode',
   'post_start',
+  'pre_start',
   'pre_stop',
+  'deploy.update_config',
   'pull_policy',
   'service_completed_successfully',
   // These are chains of the nftables table.
