@@ -129,6 +129,15 @@ step_copy_image() {
   say "$1: copied $3 in $((SECONDS - start_s))s"
 }
 
+# Only a registry that the file names may get a login. Usage: step_provide_image HOST IMAGE pull|never
+step_provide_image() {
+  if on "$1" image inspect "$2" >/dev/null 2>&1; then return; fi
+  [[ $printed == *": $2"* ]] || reject_plan "the image $2"
+  [ "$3" = pull ] || die "$1 lacks the image $2, which its policy forbids to pull, so $outcome"
+  say "$1: pulling $2"
+  through_api "$1" pull --quiet "$2" >/dev/null || die "$1 cannot pull $2, so $outcome. $login_advice"
+}
+
 step_inspect_images() {
   local images
   images=$(on "$1" image inspect --format "$image_format" "${@:2}") ||

@@ -31,7 +31,13 @@ import { additionsOf } from './derivation/additions.ts';
 import { cleaningSteps, copyingOf, describingSteps, mountPointSteps, readCopies } from './derivation/copies.ts';
 import { type Examination, examine, type Plan, planOf } from './examination.ts';
 import { choicesOf } from './images/choice.ts';
-import { acquisitionSteps, imageCopySteps, imageSurveySteps, needsSecondRound } from './images/steps.ts';
+import {
+  acquisitionSteps,
+  auxiliaryImageSteps,
+  imageCopySteps,
+  imageSurveySteps,
+  needsSecondRound,
+} from './images/steps.ts';
 import { shortIdOf } from './input/images.ts';
 import { pathSurveySteps } from './paths/relative-paths.ts';
 import { dataSteps, linkSteps, pathRows } from './paths/steps.ts';
@@ -64,7 +70,12 @@ function nextRound(examination: Examination): readonly PreparationStep[] {
   const choices = choicesOf(situation, placements);
   const acquisitions = isDue('images') ? [...describingSteps(placements), ...acquisitionSteps(situation, choices)] : [];
   if (isDue('images') && choices.some(needsSecondRound)) return [...acquisitions, ['complete_round', '-', 'images']];
-  return [...acquisitions, ...imageCopySteps(choices), ...preparationSteps(situation, placements, calls)];
+  return [
+    ...acquisitions,
+    ...imageCopySteps(choices),
+    ...auxiliaryImageSteps(situation, placements),
+    ...preparationSteps(situation, placements, calls),
+  ];
 }
 
 /**

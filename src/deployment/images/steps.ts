@@ -86,3 +86,20 @@ export function imageCopySteps(choices: readonly Choice[]): readonly Preparation
       .map((host): PreparationStep => ['copy_image', host.name, chosen.host.name, reference, chosen.image.id]);
   });
 }
+
+/** The image of a hook or of a mount must be there before the old container is removed. */
+export function auxiliaryImageSteps(
+  { request }: Situation,
+  placements: readonly Placement[],
+): readonly PreparationStep[] {
+  return placements.flatMap(({ service: { definition, mounts }, targets }) => {
+    const images = [
+      ...(definition.pre_start ?? []).flatMap(({ image }) => image ?? []),
+      ...mounts.flatMap(({ type, source }) => (type === 'image' ? source : [])),
+    ].filter((image) => !placements.some(({ service }) => service.name === image));
+    const ifMissing = (request.pull ?? definition.pull_policy) === 'never' ? 'never' : 'pull';
+    return targets.flatMap(({ host }) =>
+      images.map((image) => ['provide_image', host.name, image, ifMissing] as const),
+    );
+  });
+}

@@ -13,6 +13,7 @@ interface FileReference {
 }
 
 interface Hook {
+  readonly image?: string;
   readonly command?: readonly string[];
   readonly user?: string;
   readonly working_dir?: string;

@@ -17,6 +17,7 @@ export type PreparationStep =
   | readonly ['list_built_images', host: string, ...repositories: Names]
   /** Each image has three words: its reference, the ID that a store keeps, and the ID that the reference had at first. */
   | readonly ['keep_images' | 'tag_kept_images', host: string, ...images: Names]
+  | readonly ['provide_image', host: string, image: string, ifMissing: 'pull' | 'never']
   | readonly ['copy_image', host: string, from: string, reference: string, id: string]
   /** Lets the builds use a copy of their context, if its modes are not those that Git records. */
   | readonly ['normalize_context', host: '-', service: string, context: string]
@@ -157,6 +158,7 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   check_paths: 4,
   set_port_origin: 4,
   create_mount_points: 4,
+  provide_image: 4,
   run_hook: 4,
   set_restart: 4,
 };

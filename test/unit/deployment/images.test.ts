@@ -40,7 +40,7 @@ function imageSteps(sample: Sample, options: object = {}): string[] {
   const sections = { workstation: `time ${(2 * day) / 1000}`, ...sample.sections };
   const { steps, refusals } = planPreparation(reportOf({ ...sample, sections }), { ...requestOf(sample), ...options });
   expect(refusals).toEqual([]);
-  return steps.filter(([kind]) => /pull|^build|keep_|kept_|copy_image/.test(kind)).map((step) => step.join(' '));
+  return steps.filter(([kind]) => /pull|^build|keep_|kept_|_image$/.test(kind)).map((step) => step.join(' '));
 }
 
 describe.each([false, true])('a stated policy is that of Compose (strict: %s)', (strict) => {
@@ -213,6 +213,11 @@ describe('a store', () => {
   test('is updated with a warning without --strict', () => {
     expect(plan({ ...sampleWith({}), strict: false }).warning).toContain('db has data, and restarts');
   });
+});
+
+test('the image of a hook is provided before any change, also for a built service', () => {
+  const services = { web: { ...on('a'), build, pull_policy: 'build', pre_start: [{ image: 'tool' }, {}] } };
+  expect(imageSteps({ services })).toEqual(['build a app:2 web', 'provide_image a tool pull']);
 });
 
 test('the script of 0.5.0 gets the steps of that version', () => {
