@@ -50,7 +50,7 @@ step_inspect_path() {
 # directory of Docker's data. Usage: read_data HOST AGENT_IMAGE SCRIPT [ARGUMENT...]
 read_data() {
   local root output
-  root=$(on "$1" info --format '{{.DockerRootDir}}') || return
+  root=$(docker_directory "$1") || return
   echo "$root"
   if output=$(run_file_helper "$1" "$2" "--mount=type=bind,source=$root/portolan-data,target=/portolan-data" \
     sh -ec "cd /; $3" sh "${@:4}" 2>&1 </dev/null); then

@@ -106,7 +106,7 @@ run_file_helper() {
 # Prints no section if the host cannot list the copies. Usage: step_list_copies HOST AGENT_IMAGE
 step_list_copies() {
   local root names
-  root=$(on "$1" info --format '{{.DockerRootDir}}' 2>/dev/null) || return 0
+  root=$(docker_directory "$1" 2>/dev/null) || return 0
   if names=$(run_file_helper "$1" "$2" "--mount=type=bind,source=$root/portolan-files/$project,target=/files" ls /files 2>&1); then
     section "copies $1" "$root"$'\n'"$(grep -E '^[0-9a-f]{32}(\.[[:alnum:]]+)?$' <<<"$names" || true)"
   elif [[ $names == *'does not exist'* || $names == *'no such file or directory'* ]]; then

@@ -61,13 +61,28 @@ run_helper() {
 
 # Prints the state of a host, its name, and how Docker is reached there. The exit code 255 is an error of SSH itself.
 print_state() {
-  local status=0 name version script='docker --version' transport=api
+  local status=0 name output script='docker --version'
   for name in $skipped_hosts; do [ "${name#*@}" != "${1#*@}" ] || { echo "skipped $1" && return; }; done
-  [ -z "$is_inspection" ] || script+="; timeout $inspection_timeout_s docker version >/dev/null 2>&1; [ \$? != 124 ] || exit 255"
-  version=$(ssh -nT "$1" "$(remote_command "$script")") || status=$?
+  if [ -n "$is_inspection" ]; then
+    script+="; timeout $inspection_timeout_s docker version >/dev/null 2>&1; [ \$? != 124 ] || exit 255"
+  else
+    script+="; docker info --format '{{.DockerRootDir}}' 2>/dev/null; docker exec portolan portolan health -leader >/dev/null 2>&1 || exit 1"
+  fi
+  output=$(ssh -nT "$1" "$(remote_command "$script")") || status=$?
   [ "$status" != 255 ] || { echo "unreachable $1" && return; }
-  [[ $version != 'Docker version '* ]] || transport=cli hosts_with_cli+="$1 "
-  if [ -z "$is_inspection" ] && has_leader "$1"; then echo "agent $1 $transport"; else echo "reachable $1 $transport"; fi
+  if [[ $output == 'Docker version '* ]]; then
+    printf '%s\n' "$output" | sed -n '\|^/|p' >"$scratch/$1.root"
+    if [ "$status" = 0 ]; then echo "agent $1 cli"; else echo "reachable $1 cli"; fi
+  elif [ -z "$is_inspection" ] && has_leader "$1"; then
+    echo "agent $1 api"
+  else
+    echo "reachable $1 api"
+  fi
+}
+
+# Prints the directory of Docker's data on a host.
+docker_directory() {
+  if [ -s "${scratch:-}/$1.root" ]; then cat "$scratch/$1.root"; else on "$1" info --format '{{.DockerRootDir}}'; fi
 }
 
 find_hosts() {

@@ -157,11 +157,29 @@ run_steps_by_host() {
 
 # Lane 0 has the steps whose order matters. Those that only ask a question are spread over the other lanes.
 run_steps_of_host() {
-  local lane_host=$1 lane_steps
-  lane_steps=$(printf '%s\n' "$parallel_steps" | awk -v lanes="$lane_count" \
-    'NF { print (/^(list_|read_|connect |check_ports |check_paths )/ ? 1 + count[$2]++ % lanes : 0), $0 }')
+  local lane_steps='' line kind name lane count=0
+  while read -r line; do
+    kind=${line%% *} name=${line#* } lane=0
+    printf -v name %b "${name%% *}"
+    [ "$name" = "$1" ] || continue
+    [[ ! $kind =~ ^(list_|read_|connect$|check_ports$|check_paths$) ]] || lane=$((1 + count++ % lane_count))
+    lane_steps+="$lane $line"$'\n'
+  done < <(printf '%s\n' "$parallel_steps")
   # shellcheck disable=SC2046
   in_parallel run_lane $(printf '%s\n' "$lane_steps" | awk 'NF && !seen[$1]++ { print $1 }')
 }
 
-run_lane() { run_steps "$(printf '%s\n' "$lane_steps" | sed -n "s/^$1 //p")" "$lane_host"; }
+# Each command of Compose takes about ten round trips and several sessions, so two pulls or two dry runs run together.
+run_lane() {
+  local steps=() pair='^(try_)?pull (try_)?pull$|^dry_run dry_run$' step index
+  while read -r step; do steps+=("$step"); done < <(printf '%s\n' "$lane_steps" | sed -n "s/^$1 //p")
+  for ((index = 0; index < ${#steps[@]}; index++)); do
+    step=${steps[index + 1]:-}
+    if [[ "${steps[index]%% *} ${step%% *}" =~ $pair ]]; then
+      in_parallel run_steps "${steps[index]}" "$step"
+      index=$((index + 1))
+    else
+      run_steps "${steps[index]}"
+    fi
+  done
+}
