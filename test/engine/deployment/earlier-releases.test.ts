@@ -31,6 +31,8 @@ const alteredBy: Partial<Record<ReleasedVersion, Readonly<Record<string, readonl
 function describeUpgrade(version: ReleasedVersion, selected: readonly string[]): void {
   const names = selected.filter((name) => refusedBy[version]?.test(name) !== true);
   const deployed = new Map<string, string[]>();
+  const sample = names.includes('derived-own-files') ? 'derived-own-files' : 'inline-files';
+  let beforeUpgrade: string[];
   let cluster: TwoHosts;
   let earlier: Release, next: Release;
 
@@ -46,10 +48,15 @@ function describeUpgrade(version: ReleasedVersion, selected: readonly string[]):
     await cluster.setUp(earlier);
     const limiter = new ConcurrencyLimiter(concurrencyMax);
     await Promise.all(names.map((name) => limiter.run(async () => deployed.set(name, await deploy(earlier, name)))));
+    beforeUpgrade = await deploy(next, sample);
     await cluster.upgrade(next);
   }, timeout);
 
   afterAll(() => cluster?.close(), timeout);
+
+  test('the new script has replaced nothing with the old agents', () => {
+    expect(beforeUpgrade).toEqual(deployed.get(sample));
+  });
 
   test.concurrent.each(names)('%s stays as it is', async (name) => {
     const before = deployed.get(name)!;
