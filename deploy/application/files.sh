@@ -2,7 +2,7 @@
 # The steps that copy a project's read-only files to the hosts. Each copy is named by its digest, and is in the directory
 # portolan-files/PROJECT of Docker's data. A container of the agent's image writes it, so the SSH user need not be root.
 
-# The parts of the current directory that are left out, because they are data or are covered by another mount.
+# The parts of the current directory that are omitted, because they are data or are covered by another mount.
 omitted=()
 # A copy can have the modes of another umask. The entries that the first of these may read are then readable by the second.
 # Each is "user", "group" or "all".

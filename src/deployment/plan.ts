@@ -65,7 +65,7 @@ function nextRound(examination: Examination): readonly PreparationStep[] {
     situation.workstation.hasCurrentScript && isDue('survey')
       ? [...pathSurveySteps(situation), ...imageSurveySteps(situation, placements)]
       : [];
-  if (survey.length > 0 && situation.refusals.length === 0) return [...survey, ['complete_round', '-', 'survey']];
+  if (survey.length > 0) return [...survey, ['complete_round', '-', 'survey']];
   check(examination);
   const choices = choicesOf(situation, placements);
   const acquisitions = isDue('images') ? [...describingSteps(placements), ...acquisitionSteps(situation, choices)] : [];

@@ -48,7 +48,7 @@ export function choicesOf(situation: Situation, placements: readonly Placement[]
 }
 
 /**
- * Nobody has asked for another image, so only the replicas of a service must agree, and the services of one build. A
+ * The user has not asked for another image, so only the replicas of a service must agree, and the services of one build. A
  * store keeps what its host has.
  */
 function independentPartsOf({ project }: Situation, source: Source): readonly Source[] {

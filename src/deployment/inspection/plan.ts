@@ -123,6 +123,6 @@ function inspect(text: string, request: InspectionRequest): Inspection {
 function absenceOf({ unknownHosts }: Situation): string {
   return unknownHosts
     .filter(({ cause }) => cause === 'unreachable')
-    .map(({ name }) => ` ${name} does not respond, so its containers are left out.`)
+    .map(({ name }) => ` ${name} does not respond, so its containers are omitted.`)
     .join('');
 }

@@ -52,11 +52,13 @@ function rolesOf(situation: Situation, paths: readonly InspectedPath[]): Readonl
     const content = contents[Math.max(...[path, ...others].map((each) => contents.indexOf(each.content)))]!;
     roles.set(path, roleOf(situation, { ...path, content }, others.length < inner.length));
   }
-  // A part of data is data, unless it is read-only content that only the workstation has.
+  // A part of data is data, unless Git tracks it, or it is a read-only file that only the workstation has.
   for (const path of paths) {
     const outer = paths.findLast((each) => partOf(each, path) !== undefined);
     const role = outer && roles.get(outer);
-    const isOwnContent = path.content === 'tracked' || (!path.isWritable && !isEmpty(path));
+    const isOnHost = situation.hosts.some(({ volumes }) => volumes.has(path.dataName));
+    const isLocalFile = path.isFile && !path.isWritable && !isEmpty(path) && !isOnHost;
+    const isOwnContent = path.content === 'tracked' || isLocalFile;
     if (outer === undefined || isOwnContent || (roles.get(path)!.kind === 'existing' && role?.kind !== 'data'))
       continue;
     if (isMountedAsCopy(situation, path) && !isConfirmed(situation, path)) {
@@ -128,7 +130,7 @@ const changeToData = (path: RelativePath): Role =>
     `${path.text} was copied for ${formatFullList(usersOf(path))}, but it is absent or empty here, and would become data on the host. Restore its files, or add --confirm-volumes=${usersOf(path).join(',')}`,
   );
 
-/** The data within a copied directory is left out of the copy, and is mounted in its place. */
+/** The data within a copied directory is omitted from the copy, and is mounted in its place. */
 function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<InspectedPath, Role>): readonly Mount[] {
   const paths = [...roles.keys()];
   const nested: Mount[] = [];

@@ -39,7 +39,7 @@ test('ps shows workers, jobs, and what is missing, unknown or misplaced', () => 
     'web c unknown the host is unreachable',
     'worker a restarting exit code 3 4 restarts',
     'worker a missing 1 of 2 replicas',
-    'c does not respond, so its containers are left out.',
+    'c does not respond, so its containers are omitted.',
   ]);
 });
 

@@ -145,7 +145,12 @@ describe('data', () => {
     expect(refusal.match(/x-hosts: .|ssh:\/\/b/g)).toEqual(['x-hosts: a']);
   });
 
-  test('within a copy is left out of it, and is mounted in its place', () => {
+  test('includes a read-only part that a local run has filled, also with --confirm-volumes', () => {
+    const sample = { ...asData, services: { ...services, web: mounting('./data/x:/x:ro') }, confirm: ['web'] };
+    expect(mountsOf(withPaths(sample, 'untracked', 'untracked'), 'web')).toEqual([`${data}/data/x:/x:ro`]);
+  });
+
+  test('within a copy is omitted from it, and is mounted in its place', () => {
     const all = { db: mounting('./public/uploads:/uploads'), web: mounting('./public:/www:ro') };
     const sample = withPaths({ services: all }, 'tracked', 'absent');
     expect(mountsOf(sample, 'web')).toEqual([`${copy}:/www:ro`, `${data}/public/uploads:/www/uploads:ro`]);

@@ -61,7 +61,7 @@ describe('a service with data', () => {
   });
 });
 
-test('the way back names each service of the image, and no image that has failed too', () => {
+test('the advice for a rollback names each service of the image, and no image that has failed too', () => {
   const services = { db: { ...on('a'), ...database }, worker: on('b') };
   expect(plan({ services, running: { a: [otherImage] } }).advice).toContain('give db and worker these lines');
   expect(update({}, [{ ...otherImage, status: 'restarting', exitCode: 1 }]).advice).not.toContain('image:');
