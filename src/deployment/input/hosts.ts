@@ -19,7 +19,8 @@ interface InspectedContainer {
   readonly name: string;
   readonly project: string;
   readonly service: string;
-  readonly oneOff: string;
+  /** Other programs give their containers only some of Compose's labels. */
+  readonly oneOff: string | null;
   readonly number?: string;
   readonly restart?: string;
   /** The value of `workerLabel`. */
@@ -252,7 +253,7 @@ function containerOf(
     name,
     project: inspected.project,
     service: inspected.service,
-    isOneOff: inspected.oneOff.toLowerCase() === 'true',
+    isOneOff: inspected.oneOff?.toLowerCase() === 'true',
     isDeployed: /(?:^|\/)-(?:,|$)|\/portolan\.\w{6}\//.test(inspected.configFiles ?? ''),
     health: state.Health?.Status,
     image: inspected.image,

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { planExec, planListing, planLogs, planTask } from '../../../src/deployment/index.ts';
+import { inspectedLine } from '../../helpers/deployment-report.ts';
 import { called, database, db, needs, on, plan, reportOf, requestOf, type Sample, web } from './sample.ts';
 
 const services = { web: { ...on('a', 'b', 'c'), ...called }, db: { ...on('b'), ...database } };
@@ -51,6 +52,13 @@ test.each([
   [{ only: ['wbe'] }, /^No service wbe was found in shop, only db and web/],
 ])('logs with %j', (options, output) => {
   expect(inspect(planLogs, { running: { a: [web], b: [db] }, sections: deadHost }, options)).toMatch(output);
+});
+
+test("another project's container may lack the labels of Compose", () => {
+  const sections = {
+    'containers c': inspectedLine({ name: 'blog-web-1', project: 'blog' }).replace('"False"', 'null'),
+  };
+  expect(inspect(planLogs, { running: { a: [web] }, sections })).toBe('a');
 });
 
 describe('exec', () => {
