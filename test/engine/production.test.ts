@@ -172,7 +172,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       docker -H ssh://${host.address} compose -f ${shop} -f ~/label.yaml run --rm migrate`);
     await deployment.untilDoctorSays(host, /shop-db on host-a and host-c have\s+separate\s/, 0);
     expect(await deployment.portolan(other, 'viewer', 'doctor', '-cluster')).toContain('SERVICE_SEPARATE_VOLUMES');
-    await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow('db has a writable volume on 10.0.0.11');
+    await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow(
+      /db has two copies[^]*The one on 10\.0\.0\.11 was probably started/,
+    );
     await host.docker('rm', '--force', 'shop-db-1');
   });
 

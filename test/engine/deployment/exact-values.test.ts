@@ -46,15 +46,15 @@ function textOf(random: SeededRandom): string {
 
 /** This does what `deploy` does before its first step. The host `derived` has additions. */
 const prelude = `set -euo pipefail
-  repository=$0 scratch=$PWD/scratch command=deployment
+  repository=$0 scratch=$PWD/scratch command=deployment program=cluster.sh is_installed=''
   say() { :; }
   die() { echo "$*" >&2; exit 1; }
-  on() { docker "\${@:2}"; }
+  through_api() { docker "\${@:2}"; }
   source "$repository/deploy/application.sh"
   parse_arguments "$@"
   resolve_input "\${operands[@]}"
   share_connections
-  step_set_additions derived '{ "services": { "web": { "dns": ["172.17.0.1"] } } }' web
+  step_set_additions derived '{"services":{"web":{"dns":["172.17.0.1"]}}}' web
 `;
 
 describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined).each(Object.entries(composeConfigDirs))(
