@@ -2,6 +2,7 @@ import type { AgentClient } from '../../api-client/index.ts';
 import type { VirtualAddressesView } from '../../model/index.ts';
 import { CliError, command } from '../command.ts';
 import { loadText } from '../input.ts';
+import { oneOf } from '../shared-flags.ts';
 import { formatApplicationTable } from '../shared/application-table.ts';
 import { formatTable } from '../text-formatting.ts';
 
@@ -9,7 +10,7 @@ export const deploymentPlan = command({
   name: 'deployment-plan',
   summary: 'Plan a deployment for deploy/cluster.sh',
   description: [
-    'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy", "rollout" or "remove". The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
+    'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy" or of another command for applications. The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
     'A plan does not need a running agent. The command changes nothing, and does not store its input.',
   ],
   flags: {
@@ -52,10 +53,11 @@ export const deploymentPlan = command({
     const report = await loadText('Error reading the report', '-', io);
     if (values.build === true && values['no-build'] === true)
       throw new CliError('--build and --no-build exclude each other');
-    const isJson = choiceOf('format', values.format, ['table', 'json']) === 'json';
+    // The user has given the script --format and --pull, so their errors name them with two dashes.
+    const isJson = oneOf('-format', values.format, ['table', 'json']) === 'json';
     const planListing: typeof planners.planLogs = (...input) =>
       planners.planListing(...input, isJson ? (rows) => JSON.stringify(rows, undefined, 2) : formatApplicationTable);
-    const subject = choiceOf('command', values.command, ['ps', 'logs', 'exec', 'run']);
+    const subject = oneOf('command', values.command, ['ps', 'logs', 'exec', 'run']);
     const { prepare, plan } = {
       deployment: { prepare: planners.planPreparation, plan: planners.planDeployment },
       verification: { prepare: planners.planVerificationPreparation, plan: planners.planVerification },
@@ -74,7 +76,7 @@ export const deploymentPlan = command({
         hosts: values.host ?? [],
         confirmedVolumes: (values['confirm-volumes'] ?? []).flatMap((names) => names.split(',')),
         forcesRecreation: values['force-recreate'] === true,
-        pull: choiceOf('pull', values.pull, ['always', 'missing', 'never']),
+        pull: oneOf('-pull', values.pull, ['always', 'missing', 'never']),
         builds: values['no-build'] === true ? false : values.build,
         isStrict: values.strict === true,
         removal: values.remove === true ? 'application' : values['remove-orphans'] === true ? 'orphans' : undefined,
@@ -92,17 +94,6 @@ export const deploymentPlan = command({
     }
   },
 });
-
-/** The message names the script's option, which is what the user has typed. */
-function choiceOf<const T extends string>(
-  flag: string,
-  value: string | undefined,
-  choices: readonly T[],
-): T | undefined {
-  const choice = choices.find((each) => each === value);
-  if (choice !== value) throw new CliError(`--${flag} is "${value}", but must be one of these: ${choices.join(', ')}`);
-  return choice;
-}
 
 /** Earlier scripts pass no token. They get the feature of this version, and their connections show whether it works. */
 function hasPrivatePorts(agent: AgentClient): Promise<boolean> {

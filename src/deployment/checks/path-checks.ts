@@ -1,6 +1,6 @@
 /** Checks the mounts whose sources Compose has resolved on the workstation. */
 import { posix } from 'node:path';
-import { formatFullList } from '../../views/index.ts';
+import { formatFullList, shellQuote } from '../../views/index.ts';
 import { overlap, pathWithin } from '../input/data-names.ts';
 import { agentImageOf, type ContainerMount } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
@@ -73,16 +73,13 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
     const [from, to] = [source, posix.join(host.dataRoot ?? '', dataName)].map((path) =>
       isFile ? posix.dirname(path) : path,
     );
-    const unpack = `run --rm -i -u 0 -v ${quoted(`${to}:/data`)} --entrypoint tar ${agentImageOf(host)} -xpf - -C /data --numeric-owner`;
-    return `tar -cf - -C ${quoted(from!)} ${isFile ? quoted(`./${posix.basename(source)}`) : '.'} | docker -H ssh://${host.name} ${unpack}`;
+    const unpack = `run --rm -i -u 0 -v ${shellQuote(`${to}:/data`)} --entrypoint tar ${agentImageOf(host)} -xpf - -C /data --numeric-owner`;
+    return `tar -cf - -C ${shellQuote(from!)} ${isFile ? shellQuote(`./${posix.basename(source)}`) : '.'} | docker -H ssh://${host.name} ${unpack}`;
   });
   refusals.push(
     `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.${inUse.join('')}\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}${[...new Set(moves)].join('')}`,
   );
 }
-
-const quoted = (word: string): string =>
-  /^[\w./:@-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
 /** Docker would create the workstation's path on the host, as an empty directory. */
 function checkHostPath(situation: Situation, { service, targets }: Placement, mount: Mount): void {

@@ -18,7 +18,7 @@ export interface Holding {
 /** The units of a policy such as `every_12h`, in ms. */
 const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
-/** Returns what the reference meant before any pull or build. The hosts that run it come first, and then the newest image. */
+/** Returns the image that had this name before any pull or build. It prefers a host that runs the service, and then the newest image. */
 export function presentImageOf({ service, sites }: Source): Holding | undefined {
   const platform = service.definition.platform?.replace('x86_64', 'amd64').replace('aarch64', 'arm64');
   const runs = ({ host }: Holding): number =>

@@ -12,7 +12,7 @@ export interface Source {
   readonly service: Service;
   /** The hosts that need the image. */
   readonly hosts: readonly Host[];
-  /** The sites that use the reference, now or after the deployment. The first one builds it. */
+  /** Where this image name is in use, now or after the deployment. The first site's host builds the image. */
   readonly sites: readonly Site[];
 }
 

@@ -1,8 +1,7 @@
 /** Reads the output of `docker image inspect`, in the templates of deploy/application/images.sh. */
+import { shortId } from '../../registrator/index.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
 
-/** The length of an image ID as Docker prints it. */
-const shortIdLength = 12;
 /** BuildKit can change these settings without a new layer or a new time of creation. */
 const comparedSettings = [
   'Cmd',
@@ -56,7 +55,7 @@ export interface Image {
 /** The keys are references or IDs. */
 export type Images = ReadonlyMap<string, Image>;
 
-export const shortIdOf = (id: string): string => id.replace('sha256:', '').slice(0, shortIdLength);
+export const shortIdOf = (id: string): string => shortId(id.replace('sha256:', ''));
 export const isImageId = (reference: string): boolean =>
   /^(?:sha256:[0-9a-f]+|[0-9a-f]{12}|[0-9a-f]{64})$/.test(reference);
 export const repositoryOf = (reference: string): string => reference.replace(/@.*|:[^/]*$/, '');

@@ -15,7 +15,7 @@ export type PreparationStep =
   | readonly [ImageStepKind, host: string, images: string, ...services: Names]
   | readonly ['find_images', host: string, moment: 'initial' | 'obtained', ...images: Names]
   | readonly ['list_built_images', host: string, ...repositories: Names]
-  /** Each image has three words: its reference, the ID that a store keeps, and the ID that the reference had at first. */
+  /** Each image takes three arguments: its name, the ID that a store keeps, and the ID that had this name before the pulls. */
   | readonly ['keep_images' | 'tag_kept_images', host: string, ...images: Names]
   | readonly ['provide_image', host: string, image: string, ifMissing: 'pull' | 'never']
   | readonly ['copy_image', host: string, from: string, reference: string, id: string]
