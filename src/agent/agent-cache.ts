@@ -9,13 +9,13 @@
  * blocking read resolves it again after waiting. A prepared query can store its own token, which only the servers know,
  * so its result is fetched again after the token TTL.
  */
-import type { Config } from '../config/index.ts';
-import type { Clock, Metrics, Timer } from '../interfaces/index.ts';
-import { waitAtMost } from '../lib/index.ts';
-import { CallError, failedWith, queryNotFound } from '../model/index.ts';
-import type { CacheControl, CachedCall, CachedCaller, CachedReply } from '../model/index.ts';
-import type { CallName, CallReply, CallRequest, NamedCaller, QueryOptions } from '../model/index.ts';
-import { type Authorizer, callPermissions } from '../server/index.ts';
+import type { Config } from '../base/config/index.ts';
+import type { Clock, Metrics, Timer } from '../base/interfaces/index.ts';
+import { waitAtMost } from '../base/lib/index.ts';
+import { CallError, failedWith, queryNotFound } from '../base/model/index.ts';
+import type { CacheControl, CachedCall, CachedCaller, CachedReply } from '../base/model/index.ts';
+import type { CallName, CallReply, CallRequest, NamedCaller, QueryOptions } from '../base/model/index.ts';
+import { type Authorizer, callPermissions } from '../cluster/server/index.ts';
 import { ReadHistory } from './read-store/read-history.ts';
 import type { ReadStore } from './read-store/read-store.ts';
 import { evicted, ReadTable } from './read-store/read-table.ts';

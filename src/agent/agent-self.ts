@@ -1,8 +1,8 @@
 /** Builds the response of `/v1/agent/self` from the agent's own state, without a server. */
 import os from 'node:os';
-import type { Config } from '../config/index.ts';
+import type { Config } from '../base/config/index.ts';
 import type { AgentSelf } from '../http/index.ts';
-import { compatibleVersion, portolanRevision } from '../lib/index.ts';
+import { compatibleVersion, portolanRevision } from '../base/lib/index.ts';
 import type { Membership } from './cluster/membership.ts';
 import type { LocalState } from './local/local-state.ts';
 

@@ -1,15 +1,15 @@
 /** Maps the agent's configuration to the options of each component. */
-import type { Config } from '../config/index.ts';
+import type { Config } from '../base/config/index.ts';
 import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import { type HttpListener, httpOptionDefaults, type HttpOptions } from '../http/index.ts';
-import type { LogLevel } from '../interfaces/index.ts';
-import { isUnspecified, portolanVersion } from '../lib/index.ts';
+import type { LogLevel } from '../base/interfaces/index.ts';
+import { isUnspecified, portolanVersion } from '../base/lib/index.ts';
 import {
   type HostAddress,
   optionsOfSettings,
   type RegistratorOptions,
   registratorOptions,
-} from '../registrator/index.ts';
+} from '../host/registrator/index.ts';
 import type { LocalStateOptions } from './local/local-state.ts';
 import { readTlsFiles } from './security/tls-files.ts';
 

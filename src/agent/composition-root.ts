@@ -2,10 +2,10 @@
  * The agent's composition root. It loads the configuration, assembles the components (see assembly/) and passes them to
  * the lifecycle.
  */
-import { agentFlags, ConfigError, type EcsTaskNode, type LoadedConfig, parseFlags } from '../config/index.ts';
-import { sourceWarnings } from '../environment/index.ts';
-import type { Clock, Logger } from '../interfaces/index.ts';
-import { compatibleVersion, messageOf, portolanVersion } from '../lib/index.ts';
+import { agentFlags, ConfigError, type EcsTaskNode, type LoadedConfig, parseFlags } from '../base/config/index.ts';
+import { sourceWarnings } from '../host/environment/index.ts';
+import type { Clock, Logger } from '../base/interfaces/index.ts';
+import { compatibleVersion, messageOf, portolanVersion } from '../base/lib/index.ts';
 import { containedClock } from '../platform/error-catching-clock.ts';
 import { createProbeDeps } from '../platform/probe-dependencies.ts';
 import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';

@@ -3,7 +3,7 @@
  * its state is unknown after an unexpected error and start-up performs the recovery.
  */
 import type { EventEmitter } from 'node:events';
-import type { Logger } from '../interfaces/index.ts';
+import type { Logger } from '../base/interfaces/index.ts';
 
 /** Logs fatal errors without handling them. @returns a function that removes the listener. */
 export function logCrashes(source: Pick<EventEmitter, 'on' | 'off'>, logger: Logger): () => void {

@@ -6,9 +6,9 @@ import {
   type LoadedConfig,
   logLevelProblem,
   withLocation,
-} from '../config/index.ts';
-import type { Clock } from '../interfaces/index.ts';
-import { runSliced } from '../lib/index.ts';
+} from '../base/config/index.ts';
+import type { Clock } from '../base/interfaces/index.ts';
+import { runSliced } from '../base/lib/index.ts';
 import { readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
 /** A configuration that a reload has read but not yet applied. */

@@ -3,7 +3,7 @@
  * rejoin, can check for this file first (docker/entrypoint.sh).
  */
 import { writeFile } from 'node:fs/promises';
-import type { Logger } from '../interfaces/index.ts';
+import type { Logger } from '../base/interfaces/index.ts';
 
 /** Creates the file that `PORTOLAN_LEAVE_FILE` names, if any. A failure does not prevent the leave. */
 export async function createLeaveFile(env: NodeJS.ProcessEnv, logger: Logger): Promise<void> {

@@ -4,14 +4,14 @@
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { ClusterPorts } from '../cluster-ports/index.ts';
-import { type Config, effectiveConfig } from '../config/index.ts';
+import type { ClusterPorts } from '../host/cluster-ports/index.ts';
+import { type Config, effectiveConfig } from '../base/config/index.ts';
 import type { ContainerDns, createDnsServer } from '../dns/index.ts';
 import type { HttpOptions, HttpServer } from '../http/index.ts';
-import type { Clock, Logger, LogLevel } from '../interfaces/index.ts';
-import { hostPort, multiErrorText, type CacheGeneration } from '../lib/index.ts';
-import type { Registrator } from '../registrator/index.ts';
-import type { VirtualAddresses } from '../virtual-addresses/index.ts';
+import type { Clock, Logger, LogLevel } from '../base/interfaces/index.ts';
+import { hostPort, multiErrorText, type CacheGeneration } from '../base/lib/index.ts';
+import type { Registrator } from '../host/registrator/index.ts';
+import type { VirtualAddresses } from '../host/virtual-addresses/index.ts';
 import type { AgentCache } from './agent-cache.ts';
 import type { CoordinateReports } from './cluster/coordinate-reports.ts';
 import type { Membership } from './cluster/membership.ts';

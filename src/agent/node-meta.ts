@@ -5,8 +5,8 @@
  * Consul 1.8 agents do.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { parseConsulServer } from '../gossip/index.ts';
-import type { Member } from '../model/index.ts';
+import { parseConsulServer } from '../cluster/gossip/index.ts';
+import type { Member } from '../base/model/index.ts';
 
 export class NodeMeta {
   readonly #configured: () => Readonly<Record<string, string>>;

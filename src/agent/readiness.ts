@@ -2,8 +2,8 @@
  * Decides when the supervisor is told that the agent is ready. Programs that start after the agent need its servers, so
  * readiness follows the first LAN join. The wait is limited, so that a missing cluster cannot block a system's boot.
  */
-import type { Config } from '../config/index.ts';
-import type { Clock, Timer } from '../interfaces/index.ts';
+import type { Config } from '../base/config/index.ts';
+import type { Clock, Timer } from '../base/interfaces/index.ts';
 
 /** The maximum wait for the first join, in ms. It must end before systemd's default start timeout of 90 s. */
 export const joinWaitMsMax = 30_000;

@@ -1,7 +1,7 @@
 /** Chooses the source address of RPC connections, so that a firewall can admit only the members' addresses. */
-import type { Config } from '../config/index.ts';
-import { ipFamily, isLoopback, isUnspecified } from '../lib/index.ts';
-import type { RpcServerAddress } from '../rpc/index.ts';
+import type { Config } from '../base/config/index.ts';
+import { ipFamily, isLoopback, isUnspecified } from '../base/lib/index.ts';
+import type { RpcServerAddress } from '../cluster/rpc/index.ts';
 
 /** Returns the bind address, or undefined if the agent binds all addresses or that address cannot reach the server. */
 export function rpcSourceAddress(

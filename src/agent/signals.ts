@@ -5,8 +5,8 @@
  *   shutdown, either one exits the process at once.
  * - SIGPIPE, SIGUSR1 and SIGUSR2 are ignored. Unlike in Consul, they never abort a leave.
  */
-import type { Config } from '../config/index.ts';
-import type { Clock, Logger } from '../interfaces/index.ts';
+import type { Config } from '../base/config/index.ts';
+import type { Clock, Logger } from '../base/interfaces/index.ts';
 
 /** The timeout of a leave that a signal started, in ms. */
 const leaveLimitMs = 15_000;

@@ -5,10 +5,10 @@
 import { unescape } from 'node:querystring';
 import { isDeepStrictEqual } from 'node:util';
 import { AgentClient, type ClientOptions, runWatch, type WatchPlan, watchPlan } from '../api-client/index.ts';
-import type { WatchDefinition, WatchHandler } from '../config/index.ts';
+import type { WatchDefinition, WatchHandler } from '../base/config/index.ts';
 import type { HttpListener } from '../http/index.ts';
-import type { Clock, Logger, ProcessRunner } from '../interfaces/index.ts';
-import { hostPort, redactUrlAndQuery } from '../lib/index.ts';
+import type { Clock, Logger, ProcessRunner } from '../base/interfaces/index.ts';
+import { hostPort, redactUrlAndQuery } from '../base/lib/index.ts';
 
 /** The amount of handler output that is logged, in bytes, as in Consul. */
 const outputBytesMax = 4096;

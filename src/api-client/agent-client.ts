@@ -6,9 +6,9 @@
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import { parseGoJson } from '../codec/index.ts';
-import type { Clock } from '../interfaces/index.ts';
-import { sufficientTokenHeader } from '../model/index.ts';
+import { parseGoJson } from '../base/codec/index.ts';
+import type { Clock } from '../base/interfaces/index.ts';
+import { sufficientTokenHeader } from '../base/model/index.ts';
 import type { ClientOptions } from './client-options.ts';
 import { goNetError } from './go-net-error.ts';
 import { type SimpleResponse, simpleGet } from './simple-get.ts';

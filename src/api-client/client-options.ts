@@ -5,7 +5,7 @@
  * precedence.
  */
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../codec/index.ts';
+import { decodeText } from '../base/codec/index.ts';
 import { listCaFiles } from './ca-directory.ts';
 
 const addressDefault = '127.0.0.1:8500';

@@ -3,7 +3,7 @@
  * the form that Consul prints (`dial tcp 127.0.0.1:8500: connect: connection refused`), so the Node.js messages cannot
  * be used.
  */
-import { hostPort } from '../lib/index.ts';
+import { hostPort } from '../base/lib/index.ts';
 import { errnoTexts } from './client-options.ts';
 
 /** The properties that Node.js sets on socket, resolver and TLS errors. */

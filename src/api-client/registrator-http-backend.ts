@@ -3,14 +3,14 @@
  * idempotent, so a request whose connection is reset is retried once immediately. This covers keep-alive connections
  * that the agent has closed. The reconciler handles all other retries.
  */
-import { encodeGoJson } from '../codec/index.ts';
+import { encodeGoJson } from '../base/codec/index.ts';
 import {
   type HealthCheck,
   type NodeService,
   type ServiceDefinition,
   serviceMaintenanceCheckPrefix,
-} from '../model/index.ts';
-import { catalogInstanceOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
+} from '../base/model/index.ts';
+import { catalogInstanceOf, type RegisteredService, type RegistrationBackend } from '../host/registrator/index.ts';
 import { type AgentClient, AgentConnectionError, type ClientRequest, UnexpectedResponseError } from './agent-client.ts';
 import { serviceRegistrationBody } from './service-registration-body.ts';
 

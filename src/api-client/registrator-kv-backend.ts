@@ -7,8 +7,13 @@
  * host wrote.
  */
 import { createHash } from 'node:crypto';
-import type { ServiceDefinition } from '../model/index.ts';
-import { isStateCheckId, ownershipOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
+import type { ServiceDefinition } from '../base/model/index.ts';
+import {
+  isStateCheckId,
+  ownershipOf,
+  type RegisteredService,
+  type RegistrationBackend,
+} from '../host/registrator/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 import { asBackendError, RegistrationRejectedError } from './registrator-http-backend.ts';
 

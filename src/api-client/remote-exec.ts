@@ -3,9 +3,9 @@
  * belongs to the session, and fires an event to notify the agents. The agents write acknowledgements, output,
  * heartbeats and exit codes into the folder. The keys are deleted with the session, even if this process crashes.
  */
-import { parseGoJson } from '../codec/index.ts';
-import { type Clock, sleep } from '../interfaces/index.ts';
-import { nsPerMs } from '../lib/index.ts';
+import { parseGoJson } from '../base/codec/index.ts';
+import { type Clock, sleep } from '../base/interfaces/index.ts';
+import { nsPerMs } from '../base/lib/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 import { normalizeKey } from './kv-key-normalization.ts';
 

@@ -2,8 +2,13 @@
  * Builds the body of `PUT /v1/agent/service/register` from a service definition, with wire field names and Go duration
  * strings. Unset fields are omitted, so that the agent's defaults apply.
  */
-import { encodeGoJson, formatGoDurationMs } from '../codec/index.ts';
-import { type CheckDefinition, checkFields, type ServiceDefinition, type SidecarDefinition } from '../model/index.ts';
+import { encodeGoJson, formatGoDurationMs } from '../base/codec/index.ts';
+import {
+  type CheckDefinition,
+  checkFields,
+  type ServiceDefinition,
+  type SidecarDefinition,
+} from '../base/model/index.ts';
 
 /** Returns the registration as JSON text. */
 export function serviceRegistrationBody(definition: ServiceDefinition): string {

@@ -3,9 +3,9 @@
  * `watches` configuration key share the queries, change detection and retries in this file. The caller decides how to
  * handle a change.
  */
-import { encodeGoJson, parseGoJson } from '../codec/index.ts';
-import { type Clock, sleep } from '../interfaces/index.ts';
-import { apiEmptyCheckDefinition } from '../model/index.ts';
+import { encodeGoJson, parseGoJson } from '../base/codec/index.ts';
+import { type Clock, sleep } from '../base/interfaces/index.ts';
+import { apiEmptyCheckDefinition } from '../base/model/index.ts';
 import type { AgentClient, ClientQuery } from './agent-client.ts';
 import { normalizeKey } from './kv-key-normalization.ts';
 

@@ -4,8 +4,8 @@
  * fix, so tests can run them in-process.
  */
 import { AgentClient, resolveClientOptions } from '../api-client/index.ts';
-import { FlagError, type FlagKind, type FlagTable, type FlagValues, parseFlags } from '../config/index.ts';
-import type { Clock, Terminal } from '../interfaces/index.ts';
+import { FlagError, type FlagKind, type FlagTable, type FlagValues, parseFlags } from '../base/config/index.ts';
+import type { Clock, Terminal } from '../base/interfaces/index.ts';
 import { examples } from './help-examples.ts';
 import { suggestion } from './typo-suggestion.ts';
 import { escapeControls, wrap } from './text-formatting.ts';

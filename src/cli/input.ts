@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { goFileError } from '../api-client/index.ts';
-import { decodeText, GoJsonError, parseJsonFile } from '../codec/index.ts';
+import { decodeText, GoJsonError, parseJsonFile } from '../base/codec/index.ts';
 import { CliError, type CliIo } from './command.ts';
 
 /** Returns the raw bytes without decoding, as needed for KV values. */

@@ -1,4 +1,4 @@
-import { encodeGoJson } from '../codec/index.ts';
+import { encodeGoJson } from '../base/codec/index.ts';
 import type { CliIo } from './command.ts';
 import { escapeControls } from './text-formatting.ts';
 

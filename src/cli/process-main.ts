@@ -1,7 +1,7 @@
 // Connects the CLI to the process: its arguments, streams, signals and exit code.
 import { writeSync } from 'node:fs';
 import { goFileError } from '../api-client/index.ts';
-import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
+import { compatibleVersion, portolanRevision, portolanVersion } from '../base/lib/index.ts';
 import { type BufferedStdio, openLogOutput } from '../platform/log/buffered-stdio.ts';
 import { findInvalidArgument } from '../platform/runtime/argument-utf8-validation.ts';
 import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';

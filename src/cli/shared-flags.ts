@@ -1,5 +1,5 @@
 /** Flags that many commands share, and parsers for enum and uint64 flag values. */
-import { FlagError } from '../config/index.ts';
+import { FlagError } from '../base/config/index.ts';
 import { CliError, type FlagSpecs } from './command.ts';
 
 /** The connection flags of every command that calls an agent. */

@@ -1,5 +1,5 @@
 /** Suggests a correction for a mistyped word. */
-import { editDistance } from '../lib/index.ts';
+import { editDistance } from '../base/lib/index.ts';
 
 /**
  * The maximum edit distance between a mistyped word and its suggestion. The distance must also be less than the word's

@@ -1,5 +1,5 @@
 /** Decides on which hosts each service runs after the deployment. */
-import { isTrue, variablesOf } from '../registrator/index.ts';
+import { isTrue, variablesOf } from '../host/registrator/index.ts';
 import { formatList } from '../views/index.ts';
 import { blockKey, namesIn } from './input/block.ts';
 import { isSharedSource } from './input/data-names.ts';

@@ -3,8 +3,8 @@
  * because forwarding to the host's resolvers would make the agent's ordinary DNS addresses open resolvers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type ProblemReport, type ProblemReporter, sleep } from '../interfaces/index.ts';
-import { messageOf, waitAtMost } from '../lib/index.ts';
+import { type ProblemReport, type ProblemReporter, sleep } from '../base/interfaces/index.ts';
+import { messageOf, waitAtMost } from '../base/lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { HostResolvers, type HostResolversOptions } from './recursion/host-resolvers.ts';
 import { RestartGate } from './restart-gate.ts';

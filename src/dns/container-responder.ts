@@ -1,5 +1,5 @@
 /** Adds to the ordinary responses what only containers get: short names, a deadline, and waits for the table and a restart. */
-import { messageOf } from '../lib/index.ts';
+import { messageOf } from '../base/lib/index.ts';
 import type { Zone } from './parse-query-name.ts';
 import { type DnsResponse, emptyResponse } from './response.ts';
 import type { RestartGate } from './restart-gate.ts';

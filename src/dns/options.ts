@@ -1,5 +1,5 @@
 /** The options of the DNS server. A reload replaces them as a whole. */
-import type { Config } from '../config/index.ts';
+import type { Config } from '../base/config/index.ts';
 
 /** `config/keys/apis.ts` declares and describes the fields of `Config['dns']`. */
 export type DnsOptions = Config['dns'] & {

@@ -2,8 +2,8 @@
  * Turns a query packet into a response packet. It selects the zone, measures the latency and encodes the response. A
  * responder has fixed options, so a reload creates a new one.
  */
-import { formatGoDurationMs } from '../codec/index.ts';
-import type { Clock, Logger, Metrics } from '../interfaces/index.ts';
+import { formatGoDurationMs } from '../base/codec/index.ts';
+import type { Clock, Logger, Metrics } from '../base/interfaces/index.ts';
 import { type ContainerResponderDependencies, respondToContainer } from './container-responder.ts';
 import type { DnsOptions } from './options.ts';
 import { type Domains, domainsOf, lookupLabels, lookupOf, type Zone, zoneOf } from './parse-query-name.ts';

@@ -8,8 +8,8 @@
  * addresses again. Other records differ in size or refer to each other, so the cache holds several complete responses
  * for them and picks one at random. For a service, there is one with each instance first (zones/shuffle.ts).
  */
-import type { Clock, Logger, Random } from '../interfaces/index.ts';
-import { BoundedMap, type CacheGeneration, type Generation } from '../lib/index.ts';
+import type { Clock, Logger, Random } from '../base/interfaces/index.ts';
+import { BoundedMap, type CacheGeneration, type Generation } from '../base/lib/index.ts';
 import { type DnsOptions, staleLimitMs } from './options.ts';
 import type { Lookup } from './parse-query-name.ts';
 import { queryKeyOf, questionNameEnd, questionTailBytes } from './query-key.ts';

@@ -2,8 +2,8 @@
  * Makes lookups wait while the agent starts or stops. A stub resolver treats SERVFAIL as final, whereas it waits several
  * seconds for a response and then repeats the query. At any other time, a lookup has one deadline for all of its waits.
  */
-import { type Clock, sleep } from '../interfaces/index.ts';
-import { waitAtMost, withTimeout } from '../lib/index.ts';
+import { type Clock, sleep } from '../base/interfaces/index.ts';
+import { waitAtMost, withTimeout } from '../base/lib/index.ts';
 import { responseCode, responseCodeOf } from './wire/message.ts';
 
 /** How long queries are held during a start, in ms. A start that takes longer is probably waiting for an operator. */

@@ -1,7 +1,7 @@
 /** The DNS server, which manages the listeners and the responder for the current options. */
 import { isIPv4 } from 'node:net';
-import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
-import { messageOf, rateLimitedLogger } from '../lib/index.ts';
+import type { Clock, Logger, Metrics, Random } from '../base/interfaces/index.ts';
+import { messageOf, rateLimitedLogger } from '../base/lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor-client.ts';
 import type { DnsCacheGeneration } from './response-cache.ts';

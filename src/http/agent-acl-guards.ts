@@ -2,9 +2,9 @@
  * ACL guards for the endpoints of the agent and of its local services and checks, one table entry per endpoint. No
  * guard is installed while ACLs are disabled.
  */
-import { runSliced } from '../lib/index.ts';
-import { type HealthCheck, isAnonymousToken, permissionDeniedText } from '../model/index.ts';
-import { type Authorizer, UnresolvedAuthorizer } from '../server/index.ts';
+import { runSliced } from '../base/lib/index.ts';
+import { type HealthCheck, isAnonymousToken, permissionDeniedText } from '../base/model/index.ts';
+import { type Authorizer, UnresolvedAuthorizer } from '../cluster/server/index.ts';
 import type { EndpointContext } from './endpoint-context.ts';
 import type { Endpoint } from './endpoint.ts';
 import { filteredByAclsHeader } from './read-options.ts';

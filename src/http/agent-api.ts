@@ -2,9 +2,9 @@
  * The interface that the HTTP server needs from the agent. The agent, which is a higher layer, implements it, so the
  * HTTP server never imports the agent. Reads are local and do not wait for the network.
  */
-import type { RegistratorConfig } from '../config/index.ts';
-import type { ContainerLogs, LogLevel, ResponseMemory } from '../interfaces/index.ts';
-import type { Indexed, ListeningSockets } from '../lib/index.ts';
+import type { RegistratorConfig } from '../base/config/index.ts';
+import type { ContainerLogs, LogLevel, ResponseMemory } from '../base/interfaces/index.ts';
+import type { Indexed, ListeningSockets } from '../base/lib/index.ts';
 import type {
   AgentProblem,
   CheckDefinition,
@@ -18,9 +18,9 @@ import type {
   UserEvent,
   WriteRequest,
   VirtualAddress,
-} from '../model/index.ts';
-import type { HostAddress, Registrator } from '../registrator/index.ts';
-import type { Authorizer } from '../server/index.ts';
+} from '../base/model/index.ts';
+import type { HostAddress, Registrator } from '../host/registrator/index.ts';
+import type { Authorizer } from '../cluster/server/index.ts';
 
 /** The response of `/v1/agent/self`. */
 export interface AgentSelf {

@@ -1,6 +1,6 @@
 /** The dependencies of the endpoints. Each endpoint group is a function of this object. */
-import type { Clock, Logger, Random } from '../interfaces/index.ts';
-import type { CachedCaller, NamedCaller } from '../model/index.ts';
+import type { Clock, Logger, Random } from '../base/interfaces/index.ts';
+import type { CachedCaller, NamedCaller } from '../base/model/index.ts';
 import type { AgentApi } from './agent-api.ts';
 import type { HttpOptions } from './options.ts';
 

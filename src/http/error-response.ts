@@ -1,6 +1,6 @@
 /** Converts an error into an HTTP response and decides whether to log it. */
-import type { Logger } from '../interfaces/index.ts';
-import { byteStringToUtf8, messageOf } from '../lib/index.ts';
+import type { Logger } from '../base/interfaces/index.ts';
+import { byteStringToUtf8, messageOf } from '../base/lib/index.ts';
 import {
   CallError,
   failedWith,
@@ -10,7 +10,7 @@ import {
   leaderTooBusy,
   rpcRateLimitExceeded,
   serverTooBusy,
-} from '../model/index.ts';
+} from '../base/model/index.ts';
 import { AgentRequestError } from './agent-api.ts';
 import type { Exchange } from './exchange.ts';
 import { pathOf } from './go-routing.ts';

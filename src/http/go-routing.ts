@@ -15,7 +15,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance } from 'fastify';
-import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
+import { type ByteString, byteStringToUtf8 } from '../base/lib/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import { percentDecode, percentEncoder } from './query-string.ts';
 import type { HttpOptions } from './options.ts';

@@ -2,7 +2,7 @@
  * Parses a query string like Go's `url.ParseQuery`: `&` and `;` are separators, `+` is a space, a name can repeat, and
  * an invalid percent escape invalidates the whole query. Values are stored as bytes, because KV separators are bytes.
  */
-import { type ByteString, byteStringFromUtf8, byteStringToUtf8 } from '../lib/index.ts';
+import { type ByteString, byteStringFromUtf8, byteStringToUtf8 } from '../base/lib/index.ts';
 
 /**
  * The maximum number of parameters in a query string. It limits the CPU time for parsing, because a URL has room for

@@ -2,8 +2,8 @@
  * Parses the query parameters that all reads share, in Consul's validation order, and builds the matching response
  * headers.
  */
-import { GoDurationError, parseGoDuration, parseGoDurationMs } from '../codec/index.ts';
-import { nsPerMs } from '../lib/index.ts';
+import { GoDurationError, parseGoDuration, parseGoDurationMs } from '../base/codec/index.ts';
+import { nsPerMs } from '../base/lib/index.ts';
 import type {
   CacheControl,
   CachedCall,
@@ -15,7 +15,7 @@ import type {
   QueryOptions,
   QuerySource,
   WriteRequest,
-} from '../model/index.ts';
+} from '../base/model/index.ts';
 import type { AgentApi } from './agent-api.ts';
 import type { HttpOptions } from './options.ts';
 import type { ApiRequest } from './request.ts';

@@ -1,8 +1,8 @@
 /** The request object that handlers receive, with its decoded path and query. The body is read lazily. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock, ResponseMemory } from '../interfaces/index.ts';
-import { type ByteString, byteStringToUtf8, type SharedMemoryBudget } from '../lib/index.ts';
+import type { Clock, ResponseMemory } from '../base/interfaces/index.ts';
+import { type ByteString, byteStringToUtf8, type SharedMemoryBudget } from '../base/lib/index.ts';
 import type { QueryString } from './query-string.ts';
 import type { BodyLimit } from './transport/body-limits.ts';
 import { addressOf, type OnDisconnect } from './transport/connections.ts';

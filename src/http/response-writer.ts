@@ -5,8 +5,8 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
-import type { Clock, Logger, Metrics } from '../interfaces/index.ts';
-import { pacer } from '../lib/index.ts';
+import type { Clock, Logger, Metrics } from '../base/interfaces/index.ts';
+import { pacer } from '../base/lib/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { Exchange } from './exchange.ts';
 import type { HttpOptions } from './options.ts';

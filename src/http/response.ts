@@ -5,8 +5,8 @@
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGzip, gzip, gzipSync } from 'node:zlib';
-import { encodeGoJson } from '../codec/index.ts';
-import { unpooled } from '../lib/index.ts';
+import { encodeGoJson } from '../base/codec/index.ts';
+import { unpooled } from '../base/lib/index.ts';
 
 export type Header = readonly [name: string, value: string];
 

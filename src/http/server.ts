@@ -5,9 +5,9 @@
  */
 import type { Duplex } from 'node:stream';
 import { fastify, type FastifyInstance, type InjectOptions, type LightMyRequestResponse } from 'fastify';
-import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
-import type { CachedCaller, NamedCaller } from '../model/index.ts';
-import type { Snapshots } from '../server/index.ts';
+import type { Clock, Logger, Metrics, Random } from '../base/interfaces/index.ts';
+import type { CachedCaller, NamedCaller } from '../base/model/index.ts';
+import type { Snapshots } from '../cluster/server/index.ts';
 import type { AgentApi } from './agent-api.ts';
 import { CachingFastPath } from './cache/fast-path.ts';
 import type { HttpCacheGeneration } from './cache/response-cache.ts';

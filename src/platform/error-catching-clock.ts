@@ -1,5 +1,5 @@
 /** Wraps a clock so that an exception in a timer callback is logged instead of ending the process. */
-import type { Clock, Logger } from '../interfaces/index.ts';
+import type { Clock, Logger } from '../base/interfaces/index.ts';
 
 /**
  * Returns a clock that logs exceptions from timer callbacks. A periodic task must set its next timer before any work

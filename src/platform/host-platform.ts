@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { release } from 'node:os';
 import type { DnsSockets } from '../dns/index.ts';
-import type { DatagramNetwork, LoopbackProbe, StreamNetwork } from '../interfaces/index.ts';
+import type { DatagramNetwork, LoopbackProbe, StreamNetwork } from '../base/interfaces/index.ts';
 import { UdpLoopbackProbe } from './net/loopback-probe.ts';
 import { readNetFile } from './net/no-carrier-interfaces.ts';
 import { TcpNetwork } from './net/tcp-network.ts';

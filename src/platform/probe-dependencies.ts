@@ -4,9 +4,9 @@ import { access, readFile } from 'node:fs/promises';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { hostname } from 'node:os';
-import type { ProbeDeps } from '../environment/index.ts';
-import type { Clock, DockerEngine, HttpClient } from '../interfaces/index.ts';
-import { redactUrl } from '../lib/index.ts';
+import type { ProbeDeps } from '../host/environment/index.ts';
+import type { Clock, DockerEngine, HttpClient } from '../base/interfaces/index.ts';
+import { redactUrl } from '../base/lib/index.ts';
 import { proxyAgentFor } from './net/egress-proxy.ts';
 import { listInterfaces } from './net/interfaces.ts';
 

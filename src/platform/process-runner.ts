@@ -3,8 +3,8 @@
  * is input, and in a new process group. On timeout the whole group gets SIGKILL, so that no descendant survives.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
-import type { Clock, ProcessResult, ProcessRunner, Timer } from '../interfaces/index.ts';
-import { TailBuffer } from '../lib/index.ts';
+import type { Clock, ProcessResult, ProcessRunner, Timer } from '../base/interfaces/index.ts';
+import { TailBuffer } from '../base/lib/index.ts';
 
 /** Go's texts for why a program cannot start, by system error. */
 const startTexts: Readonly<Record<string, string>> = {

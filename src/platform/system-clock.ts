@@ -4,7 +4,7 @@
  * - A timer counts whole milliseconds from the start of the event loop tick, so it can fire early relative to
  *   `performance.now`.
  */
-import type { Clock, Timer } from '../interfaces/index.ts';
+import type { Clock, Timer } from '../base/interfaces/index.ts';
 
 /** The longest delay that `setTimeout` accepts, in ms. */
 const timerDelayMsMax = 2 ** 31 - 1;

@@ -3,7 +3,7 @@
  * message, and the unit needs `NotifyAccess=all`. Without `NOTIFY_SOCKET`, nothing is sent.
  */
 import { spawn } from 'node:child_process';
-import type { Logger } from '../interfaces/index.ts';
+import type { Logger } from '../base/interfaces/index.ts';
 
 /** The timeout of `systemd-notify`, in ms. It sends only one datagram. */
 const notifyTimeoutMs = 5000;

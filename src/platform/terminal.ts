@@ -1,5 +1,5 @@
 /** Provides the terminal's size and a full-screen mode for interactive commands. */
-import type { TerminalSession, Terminal, TerminalEvents } from '../interfaces/index.ts';
+import type { TerminalSession, Terminal, TerminalEvents } from '../base/interfaces/index.ts';
 
 /** The fallback for terminals that do not report their size. */
 const defaultSize = { columns: 80, rows: 24 } as const;

@@ -2,7 +2,7 @@
 import { Fragment, type JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
-import type { Member } from '../model/index.ts';
+import type { Member } from '../base/model/index.ts';
 import { Dialogs } from './components/app-dialogs.tsx';
 import { Loading } from './components/data-states.tsx';
 import { DraftBanner } from './components/draft-banner.tsx';

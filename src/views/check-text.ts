@@ -1,5 +1,5 @@
 /** Describes a health check in a few words. */
-import type { HealthCheck } from '../model/index.ts';
+import type { HealthCheck } from '../base/model/index.ts';
 
 /** The number of characters that {@link quoteOutput} keeps from the start, and from the end, of a long output. */
 const quotedLength = 200;

@@ -1,5 +1,5 @@
 /** Formats a host's timeline events as text. */
-import type { TimelineEvent } from '../model/index.ts';
+import type { TimelineEvent } from '../base/model/index.ts';
 
 /** The time window before a check's status change in which other events are listed as possible causes, in ms. */
 const beforeMs = 60_000;

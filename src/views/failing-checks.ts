@@ -1,5 +1,5 @@
 /** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
-import type { HealthCheck } from '../model/index.ts';
+import type { HealthCheck } from '../base/model/index.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';
 
 export interface FailingChecks {

@@ -3,8 +3,8 @@
  * container port that is registered or unintentionally skipped, and one for each service without a container. Problems
  * come first, then the newest rows. The functions are pure.
  */
-import type { HealthCheck, HostReport, NodeInfo, NodeService, TimelineEvent } from '../model/index.ts';
-import type { ContainerExplanation, ServiceExplanation, Skipped } from '../registrator/index.ts';
+import type { HealthCheck, HostReport, NodeInfo, NodeService, TimelineEvent } from '../base/model/index.ts';
+import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
 import { count, portText, formatList } from './format.ts';
 import { bySeverity, type State, stateName, worstOf } from './health-states.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';

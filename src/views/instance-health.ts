@@ -1,5 +1,5 @@
 /** Derives the displayed health of an instance from its checks. */
-import type { HealthCheck } from '../model/index.ts';
+import type { HealthCheck } from '../base/model/index.ts';
 import { summarizeOutput } from './check-text.ts';
 import { bySeverity, type State, stateName, stateOf } from './health-states.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';

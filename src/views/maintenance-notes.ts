@@ -1,6 +1,6 @@
 /** Reads the notes of maintenance checks. A drain is a maintenance mode whose notes have a fixed format. */
-import { isDrainReason } from '../lib/index.ts';
-import type { HealthCheck } from '../model/index.ts';
+import { isDrainReason } from '../base/lib/index.ts';
+import type { HealthCheck } from '../base/model/index.ts';
 
 /** The agent stores this text if no reason is given. */
 const defaultNotes = /^Maintenance mode is enabled for this \w+, but no reason was provided/;

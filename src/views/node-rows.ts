@@ -1,6 +1,6 @@
 /** Builds the rows of the node list. The state of a node is separate from the health of its services. */
-import { portolanVersionTag } from '../lib/index.ts';
-import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../model/index.ts';
+import { portolanVersionTag } from '../base/lib/index.ts';
+import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../base/model/index.ts';
 import { summarizeOutput } from './check-text.ts';
 import { type FailingChecks, type FailingInstance, groupBy } from './failing-checks.ts';
 import { count, formatList } from './format.ts';

@@ -1,6 +1,6 @@
 /** Says who may call a private port, for `ps`, `doctor` and the web UI. */
-import { readServiceMeta } from '../lib/index.ts';
-import type { NodeService } from '../model/index.ts';
+import { readServiceMeta } from '../base/lib/index.ts';
+import type { NodeService } from '../base/model/index.ts';
 import { formatFullList } from './format.ts';
 
 interface PrivatePortText {

@@ -1,5 +1,5 @@
 /** The wording of an agent's problems that the CLI and the web UI share. */
-import type { AgentProblem } from '../model/index.ts';
+import type { AgentProblem } from '../base/model/index.ts';
 
 export type DisplayedProblem = Omit<AgentProblem, 'since'>;
 

@@ -1,5 +1,5 @@
 /** Builds the rows of the service list from the catalog summary and the failing checks. */
-import type { ReceivedHostReport, ServiceSummary } from '../model/index.ts';
+import type { ReceivedHostReport, ServiceSummary } from '../base/model/index.ts';
 import {
   type Availability,
   availabilityNames,

@@ -2,7 +2,7 @@
  * Builds snippets that apply a setting. They use the syntax of a task definition for ECS containers, of a Compose file
  * for Compose containers, and `docker run` options for others.
  */
-import type { ContainerExplanation, Setting } from '../registrator/index.ts';
+import type { ContainerExplanation, Setting } from '../host/registrator/index.ts';
 
 /** Quotes a value unless YAML would parse it as a plain string. */
 function yaml(value: string): string {

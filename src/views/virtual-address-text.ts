@@ -1,5 +1,5 @@
 /** Describes a virtual address for `ps`, `doctor` and the web UI. */
-import type { VirtualAddress } from '../model/index.ts';
+import type { VirtualAddress } from '../base/model/index.ts';
 import { count, hostPort } from './format.ts';
 import type { QueryTarget } from './query-snippets.ts';
 

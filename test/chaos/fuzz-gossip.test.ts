@@ -6,12 +6,22 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from 'vitest';
-import { createSerf, Keyring, lanProfile, type Serf } from '../../src/gossip/index.ts';
-import { encrypt } from '../../src/gossip/memberlist/wire/encryption.ts';
-import { addCrc, compressMessage, makeCompound } from '../../src/gossip/memberlist/wire/framing.ts';
-import { ack, decodeBody, encodeMessage, messageType, ping } from '../../src/gossip/memberlist/wire/messages.ts';
-import { openPacket, type Security } from '../../src/gossip/memberlist/wire/packet.ts';
-import { encodeMessage as encodeSerf, messageType as serfType, userEvent } from '../../src/gossip/serf/messages.ts';
+import { createSerf, Keyring, lanProfile, type Serf } from '../../src/cluster/gossip/index.ts';
+import { encrypt } from '../../src/cluster/gossip/memberlist/wire/encryption.ts';
+import { addCrc, compressMessage, makeCompound } from '../../src/cluster/gossip/memberlist/wire/framing.ts';
+import {
+  ack,
+  decodeBody,
+  encodeMessage,
+  messageType,
+  ping,
+} from '../../src/cluster/gossip/memberlist/wire/messages.ts';
+import { openPacket, type Security } from '../../src/cluster/gossip/memberlist/wire/packet.ts';
+import {
+  encodeMessage as encodeSerf,
+  messageType as serfType,
+  userEvent,
+} from '../../src/cluster/gossip/serf/messages.ts';
 import type {
   DatagramNetwork,
   SocketAddress,
@@ -19,7 +29,7 @@ import type {
   Stream,
   StreamEvents,
   StreamNetwork,
-} from '../../src/interfaces/index.ts';
+} from '../../src/base/interfaces/index.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { silentLogger } from '../helpers/logger.ts';

@@ -6,9 +6,9 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, test } from 'vitest';
-import { decodeShape, MsgpackError, type Shape } from '../../src/codec/index.ts';
-import { parseConsulServer } from '../../src/gossip/index.ts';
-import { CallError, consulMemberProtocol, type Member } from '../../src/model/index.ts';
+import { decodeShape, MsgpackError, type Shape } from '../../src/base/codec/index.ts';
+import { parseConsulServer } from '../../src/cluster/gossip/index.ts';
+import { CallError, consulMemberProtocol, type Member } from '../../src/base/model/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { createTlsClient, createTlsServer } from '../../src/platform/net/tls-streams.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
@@ -19,8 +19,8 @@ import {
   RaftNode,
   SegmentedLog,
   suffrage,
-} from '../../src/raft/index.ts';
-import { Router } from '../../src/router/index.ts';
+} from '../../src/cluster/raft/index.ts';
+import { Router } from '../../src/cluster/router/index.ts';
 import {
   createRpcClient,
   createRpcDialer,
@@ -32,11 +32,11 @@ import {
   type RpcServerAddress,
   RpcPool,
   serveSnapshot,
-} from '../../src/rpc/index.ts';
-import { type CallServer, toCallServer, insecureMethods, serverMethods } from '../../src/rpc/server-methods.ts';
-import { createServer, MemoryLog } from '../../src/server/index.ts';
-import { LanServers } from '../../src/server/lan-servers.ts';
-import { StateStore } from '../../src/state/index.ts';
+} from '../../src/cluster/rpc/index.ts';
+import { type CallServer, toCallServer, insecureMethods, serverMethods } from '../../src/cluster/rpc/server-methods.ts';
+import { createServer, MemoryLog } from '../../src/cluster/server/index.ts';
+import { LanServers } from '../../src/cluster/server/lan-servers.ts';
+import { StateStore } from '../../src/cluster/state/index.ts';
 import { TestAuthority } from '../helpers/certificates.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { RecordingProblems } from '../helpers/problems.ts';

@@ -1,8 +1,8 @@
 // Runs a client agent whose only server gossips normally but sends arbitrary responses on the RPC port. Local endpoints
 // must keep working, other requests must fail with a message, and memory must not leak.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { consulServerTags, consulSettings, createSerf, lanProfile, type Serf } from '../../src/gossip/index.ts';
-import type { Stream, StreamListener } from '../../src/interfaces/index.ts';
+import { consulServerTags, consulSettings, createSerf, lanProfile, type Serf } from '../../src/cluster/gossip/index.ts';
+import type { Stream, StreamListener } from '../../src/base/interfaces/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../src/platform/net/udp-network.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';

@@ -2,7 +2,7 @@
 // out of disk space. PORTOLAN_HISTORIES sets the number of histories, PORTOLAN_SEED repeats a run, and PORTOLAN_PEERS
 // selects the server implementation.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { Random } from '../../src/interfaces/index.ts';
+import type { Random } from '../../src/base/interfaces/index.ts';
 import { Cluster, type Kind, type Member } from '../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, runSeed as seed, sizeOf } from '../helpers/settings.ts';

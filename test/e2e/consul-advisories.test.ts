@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from '@peculiar/x509';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { encodeShape, shapes } from '../../src/codec/index.ts';
+import { encodeShape, shapes } from '../../src/base/codec/index.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';

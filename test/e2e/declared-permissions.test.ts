@@ -4,10 +4,10 @@
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { makeCertificateRequest } from '../../src/codec/index.ts';
+import { makeCertificateRequest } from '../../src/base/codec/index.ts';
 import { routes } from '../../src/http/routes/route-table.ts';
-import { serverMethods } from '../../src/rpc/server-methods.ts';
-import { callPermissions, type Permission } from '../../src/server/index.ts';
+import { serverMethods } from '../../src/cluster/rpc/server-methods.ts';
+import { callPermissions, type Permission } from '../../src/cluster/server/index.ts';
 import { TestAgent, type TestResponse } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { createTokenWithRules, manage, managementToken, primaryAcl, waitForAcls } from '../helpers/agents/acl.ts';

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { encodeMsgpack, type MsgpackValue } from '../../src/codec/index.ts';
-import { selectors } from '../../src/rpc/index.ts';
+import { encodeMsgpack, type MsgpackValue } from '../../src/base/codec/index.ts';
+import { selectors } from '../../src/cluster/rpc/index.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 

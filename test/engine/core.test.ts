@@ -1,7 +1,7 @@
 // Tests basic container registration on every supported engine. The other files of this suite run on the default engine
 // only.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { HealthCheck } from '../../src/model/index.ts';
+import type { HealthCheck } from '../../src/base/model/index.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';

@@ -1,7 +1,7 @@
 // Breaks calls on a cluster of compose/host, and compares what `doctor` says with a real call from a container.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { ConcurrencyLimiter } from '../../src/lib/index.ts';
+import { ConcurrencyLimiter } from '../../src/base/lib/index.ts';
 import { currentRelease, preinstallImage } from './calls-by-name/releases.ts';
 import {
   agentDns,

@@ -1,8 +1,8 @@
 // Tests Docker checks on a real engine: their results, their output and especially the termination of commands that
 // hang. `docker top` verifies which processes remain in the container.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { type Checks, createChecks } from '../../src/checks/index.ts';
-import type { ExecResult } from '../../src/interfaces/index.ts';
+import { type Checks, createChecks } from '../../src/host/checks/index.ts';
+import type { ExecResult } from '../../src/base/interfaces/index.ts';
 import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';

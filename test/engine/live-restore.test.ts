@@ -1,6 +1,6 @@
 // Restarts dockerd with live restore, as an upgrade does. The containers keep serving, so DNS must not change.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { HealthCheck } from '../../src/model/index.ts';
+import type { HealthCheck } from '../../src/base/model/index.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';

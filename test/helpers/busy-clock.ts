@@ -1,6 +1,6 @@
 // A clock that advances on every read, so that time-sliced work yields in a test as it does on a busy agent. Timers
 // with a zero delay use the real event loop, and all other timers wait for virtual time.
-import type { Timer } from '../../src/interfaces/index.ts';
+import type { Timer } from '../../src/base/interfaces/index.ts';
 import { VirtualClock } from './sim/virtual-clock.ts';
 
 export class BusyClock extends VirtualClock {

@@ -1,6 +1,6 @@
 // A throwaway certificate authority for tests.
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { makeCertificate } from '../../src/codec/index.ts';
+import { makeCertificate } from '../../src/base/codec/index.ts';
 
 export interface KeyPair {
   /** The certificate in PEM format. */

@@ -1,6 +1,6 @@
 /** Returns a Consul 1.8.7 server record, as it would be parsed from Serf tags. */
-import type { ConsulServer } from '../../src/gossip/index.ts';
-import { memberStatus } from '../../src/model/index.ts';
+import type { ConsulServer } from '../../src/cluster/gossip/index.ts';
+import { memberStatus } from '../../src/base/model/index.ts';
 
 export function consulServer(overrides: Pick<ConsulServer, 'name' | 'address'> & Partial<ConsulServer>): ConsulServer {
   return {

@@ -1,6 +1,6 @@
 /** Writes the output of Docker and of the agent that deploy/application.sh reports to the planner. */
 import { randomUUID } from 'node:crypto';
-import { drainReason } from '../../src/lib/index.ts';
+import { drainReason } from '../../src/base/lib/index.ts';
 
 export interface SampleContainer {
   id?: string;

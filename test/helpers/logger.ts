@@ -1,4 +1,4 @@
-import type { Logger, LogFields } from '../../src/interfaces/index.ts';
+import type { Logger, LogFields } from '../../src/base/interfaces/index.ts';
 
 /** A logger that discards everything. */
 export const silentLogger: Logger = {

@@ -1,4 +1,4 @@
-import type { Metrics } from '../../src/interfaces/index.ts';
+import type { Metrics } from '../../src/base/interfaces/index.ts';
 
 /** Discards all metrics. */
 export const silentMetrics: Metrics = { count() {}, gauge() {}, sample() {} };

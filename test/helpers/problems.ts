@@ -1,5 +1,5 @@
 /** Problem reporters for tests of components. */
-import type { ProblemCode, ProblemReport, ProblemReporter } from '../../src/interfaces/index.ts';
+import type { ProblemCode, ProblemReport, ProblemReporter } from '../../src/base/interfaces/index.ts';
 
 /** Discards all reports. */
 export const nullProblems: ProblemReporter = { raise: () => undefined, clear: () => undefined };

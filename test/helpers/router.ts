@@ -1,11 +1,11 @@
 // Creates a client agent's RPC router on the real network, wired as in composition-root.ts.
-import type { Logger, Metrics } from '../../src/interfaces/index.ts';
+import type { Logger, Metrics } from '../../src/base/interfaces/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
-import { Router, type RouterOptions } from '../../src/router/index.ts';
-import { createRpcClient, createRpcDialer, RpcPool } from '../../src/rpc/index.ts';
-import { toCallServer, serverMethods } from '../../src/rpc/server-methods.ts';
+import { Router, type RouterOptions } from '../../src/cluster/router/index.ts';
+import { createRpcClient, createRpcDialer, RpcPool } from '../../src/cluster/rpc/index.ts';
+import { toCallServer, serverMethods } from '../../src/cluster/rpc/server-methods.ts';
 import { silentLogger } from './logger.ts';
 import { RecordingProblems } from './problems.ts';
 

@@ -1,8 +1,8 @@
 /** Decodes a server's snapshot into sorted text records, so that the states of two servers can be compared. */
 import { gunzipSync } from 'node:zlib';
-import { MsgpackStreamSplitter, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
-import { MsgpackReader } from '../../src/codec/msgpack/reader.ts';
-import { readValue } from '../../src/codec/msgpack/schemaless-value.ts';
+import { MsgpackStreamSplitter, type MsgpackValue, TarReader } from '../../src/base/codec/index.ts';
+import { MsgpackReader } from '../../src/base/codec/msgpack/reader.ts';
+import { readValue } from '../../src/base/codec/msgpack/schemaless-value.ts';
 import { ports, type Member } from './agents/cluster.ts';
 
 /** Largest record of a snapshot (bytes). */

@@ -3,7 +3,7 @@
  * chooses. A paused end accepts nothing, so the other end's queue fills. The stream closes when both directions have
  * ended.
  */
-import type { SocketAddress, Stream, StreamEvents } from '../../src/interfaces/index.ts';
+import type { SocketAddress, Stream, StreamEvents } from '../../src/base/interfaces/index.ts';
 
 const queueMax = 1024 * 1024;
 

@@ -28,12 +28,12 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     // These wait for real timeouts, or process large inputs.
     'unit/cli/compare.',
     'unit/cli/top.',
-    'unit/codec/msgpack/stream-splitter.',
-    'unit/config/no-ignored-keys.',
+    'unit/base/codec/msgpack/stream-splitter.',
+    'unit/base/config/no-ignored-keys.',
     'unit/dns/golden.',
     'unit/http/json/body-cache.',
-    'unit/rpc/hostile-peers.',
-    'unit/server/ca/',
+    'unit/cluster/rpc/hostile-peers.',
+    'unit/cluster/server/ca/',
     // These represent the suites that belong to the release tier.
     'browser/host.',
     'browser/pages.',

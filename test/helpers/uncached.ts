@@ -1,5 +1,5 @@
 // Returns a cache that stores nothing. Every read is a miss and is forwarded to `caller`.
-import type { CachedCaller, NamedCaller } from '../../src/model/index.ts';
+import type { CachedCaller, NamedCaller } from '../../src/base/model/index.ts';
 
 export function uncached(caller: NamedCaller): CachedCaller {
   return {

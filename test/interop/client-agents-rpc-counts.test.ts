@@ -1,6 +1,6 @@
 // Runs a Portolan and a Consul client against the same servers, with the same services, checks, requests and tokens.
 // Both must make about the same number of RPC calls per method. No call that is compared depends on a timer:
-// unit/server/acl/remote-resolver and unit/agent/local/anti-entropy test expiry and delayed output on the virtual clock.
+// unit/cluster/server/acl/remote-resolver and unit/agent/local/anti-entropy test expiry and delayed output on the virtual clock.
 // See test/interop/support/client-agents.ts for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterPrerequisites } from '../helpers/agents/cluster-kind.ts';

@@ -2,7 +2,7 @@
 // crashes, pauses, partitions and name conflicts. The simulations assert the detection times.
 // @schedule alone, because a member that gets no CPU time would be suspected.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { encodeUserEvent } from '../../src/codec/index.ts';
+import { encodeUserEvent } from '../../src/base/codec/index.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';

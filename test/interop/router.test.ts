@@ -3,7 +3,7 @@
 // @schedule light
 import { getEventListeners, setMaxListeners } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { NamedCaller } from '../../src/model/index.ts';
+import type { NamedCaller } from '../../src/base/model/index.ts';
 import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from '../helpers/programs/clients.ts';

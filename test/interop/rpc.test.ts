@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { MsgpackWriter, Shape } from '../../src/codec/index.ts';
-import { callShapes, serverCallShapes } from '../../src/model/wire/index.ts';
+import type { MsgpackWriter, Shape } from '../../src/base/codec/index.ts';
+import { callShapes, serverCallShapes } from '../../src/base/model/wire/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { createTlsClient, createTlsServer } from '../../src/platform/net/tls-streams.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
@@ -24,7 +24,7 @@ import {
   selectors,
   snapshotOps,
   YamuxSession,
-} from '../../src/rpc/index.ts';
+} from '../../src/cluster/rpc/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { sizeOf } from '../helpers/settings.ts';
 import { waitUntil } from '../helpers/wait.ts';

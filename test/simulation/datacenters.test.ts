@@ -1,9 +1,9 @@
 // Simulates replication between two datacenters with lost and delayed calls and leader changes on both sides. After the
 // faults end, all servers must have the same data.
 import { expect, test } from 'vitest';
-import type { Random } from '../../src/interfaces/index.ts';
-import { emptyPolicy, emptyRole, emptyToken } from '../../src/model/index.ts';
-import type { StateStore } from '../../src/state/index.ts';
+import type { Random } from '../../src/base/interfaces/index.ts';
+import { emptyPolicy, emptyRole, emptyToken } from '../../src/base/model/index.ts';
+import type { StateStore } from '../../src/cluster/state/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../helpers/sim/virtual-clock.ts';

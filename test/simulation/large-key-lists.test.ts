@@ -1,6 +1,6 @@
 // Simulates reads of a large list of keys through a follower, which serves them without a copy from the leader.
 import { expect, test } from 'vitest';
-import { byteStringFromUtf8 as key } from '../../src/lib/index.ts';
+import { byteStringFromUtf8 as key } from '../../src/base/lib/index.ts';
 import { ServerCluster } from './support/server-cluster.ts';
 
 test('a follower serves a large list from its own state, and never an outdated one', async () => {

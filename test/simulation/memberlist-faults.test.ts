@@ -1,7 +1,7 @@
 // Simulates pools whose members crash, stall, leave, restart and are partitioned, with one run per seed. A failure
 // reports its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { describe, expect, test } from 'vitest';
-import { suspicionMinMs } from '../../src/gossip/memberlist/index.ts';
+import { suspicionMinMs } from '../../src/cluster/gossip/memberlist/index.ts';
 import { reliableLink } from '../helpers/sim/network.ts';
 import { Pool, type PoolMember, stateOf } from '../helpers/sim/memberlist-pool.ts';
 import { forEachSeed, limitMs, manySeeds, seeds, InvariantChecker } from './support/memberlist-runs.ts';

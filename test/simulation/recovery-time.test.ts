@@ -1,6 +1,6 @@
 // Asserts on the virtual clock how quickly servers recover from the faults that chaos/servers causes in real processes.
 import { expect, test } from 'vitest';
-import { byteStringFromUtf8 } from '../../src/lib/index.ts';
+import { byteStringFromUtf8 } from '../../src/base/lib/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { isOutcomeUnknown, type Machine, ServerCluster } from './support/server-cluster.ts';
 

@@ -2,7 +2,7 @@
 // crashes. After a quiet period, the backend must contain exactly the running containers. A failure reports its seed,
 // and `PORTOLAN_SEED=n` replays it.
 import { describe, expect, test } from 'vitest';
-import { createRegistrator, ownershipOf, type Registrator } from '../../src/registrator/index.ts';
+import { createRegistrator, ownershipOf, type Registrator } from '../../src/host/registrator/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { FakeEngine } from '../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';

@@ -1,10 +1,10 @@
 // Simulates lookups from one datacenter into another that has three servers, of which one fails. Gossip keeps listing
 // that server, so only the calls can show the failure.
 import { describe, expect, test } from 'vitest';
-import type { CallName } from '../../src/model/index.ts';
-import { raftOptions } from '../../src/raft/index.ts';
-import { createServer, MemoryLog, type Server } from '../../src/server/index.ts';
-import { StateStore } from '../../src/state/index.ts';
+import type { CallName } from '../../src/base/model/index.ts';
+import { raftOptions } from '../../src/cluster/raft/index.ts';
+import { createServer, MemoryLog, type Server } from '../../src/cluster/server/index.ts';
+import { StateStore } from '../../src/cluster/state/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { silentMetrics as metrics } from '../helpers/metrics.ts';
 import { seedsOf } from '../helpers/settings.ts';

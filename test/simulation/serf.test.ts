@@ -2,8 +2,8 @@
 // PORTOLAN_SEED=n replays one. memberlist.test.ts and memberlist-faults.test.ts cover SWIM's guarantees with a thousand
 // seeds.
 import { describe, expect, test } from 'vitest';
-import { Keyring, type KeyResult } from '../../src/gossip/index.ts';
-import { memberStatus } from '../../src/model/index.ts';
+import { Keyring, type KeyResult } from '../../src/cluster/gossip/index.ts';
+import { memberStatus } from '../../src/base/model/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import type { LinkConditions } from '../helpers/sim/network.ts';
 import { MemoryAppendFile } from '../helpers/sim/memory-append-file.ts';

@@ -1,8 +1,8 @@
 // Simulates clusters of three and five servers on a virtual clock, from the first election to machine replacement.
 import { describe, expect, test } from 'vitest';
-import { byteStringFromUtf8 } from '../../src/lib/index.ts';
-import { autopilotDefaults, type CallReply } from '../../src/model/index.ts';
-import { suffrage } from '../../src/raft/index.ts';
+import { byteStringFromUtf8 } from '../../src/base/lib/index.ts';
+import { autopilotDefaults, type CallReply } from '../../src/base/model/index.ts';
+import { suffrage } from '../../src/cluster/raft/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { diskFaults } from '../helpers/sim/faulty-disk.ts';
 import { electionMs, isOutcomeUnknown, type Machine, ServerCluster, suspicionMs } from './support/server-cluster.ts';

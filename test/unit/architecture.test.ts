@@ -6,39 +6,40 @@ import { describe, expect, test } from 'vitest';
 
 const src = resolve(import.meta.dirname, '../../src');
 
-/** The layer number of each top-level folder of src/. `platform` has no layer and has its own import rule. */
+/** The folders of src/ that only group others. The rules apply to each folder inside them. */
+const groups = new Set(['base', 'cluster', 'host']);
+/** The layer number of each folder. `platform` has no layer and has its own import rule. */
 const layers: Readonly<Record<string, number>> = {
   'main.ts': 6,
   cli: 6,
   agent: 5,
   http: 4,
   dns: 4,
-  grpc: 4,
   ui: 4,
-  registrator: 4,
-  checks: 4,
-  environment: 4,
+  'host/registrator': 4,
+  'host/checks': 4,
+  'host/environment': 4,
   'api-client': 4,
   views: 4,
   deployment: 4,
-  'virtual-addresses': 4,
-  'cluster-ports': 4,
-  'host-model': 4,
-  server: 3,
-  router: 3,
-  gossip: 2,
-  raft: 2,
-  state: 2,
-  rpc: 2,
-  config: 1,
-  codec: 1,
-  model: 1,
-  interfaces: 0,
-  lib: 0,
+  'host/virtual-addresses': 4,
+  'host/cluster-ports': 4,
+  'host/host-model': 4,
+  'cluster/server': 3,
+  'cluster/router': 3,
+  'cluster/gossip': 2,
+  'cluster/raft': 2,
+  'cluster/state': 2,
+  'cluster/rpc': 2,
+  'base/config': 1,
+  'base/codec': 1,
+  'base/model': 1,
+  'base/interfaces': 0,
+  'base/lib': 0,
 };
 const unlayered = new Set(['platform']);
 /** The folders that must not use sockets, files, timers, the global clock or global randomness. */
-const pure = new Set(['gossip', 'raft', 'state', 'rpc', 'config', 'codec', 'model', 'interfaces', 'lib']);
+const pure = new Set(Object.keys(layers).filter((folder) => layers[folder]! <= 2));
 /** The composition root, which may import the platform implementations. */
 const compositionRoot = 'agent/composition-root.ts';
 
@@ -69,7 +70,8 @@ const imports: Import[] = files.flatMap((file) => {
     typeOnly: match[1] !== undefined,
   }));
 });
-const folderOf = (path: string): string => path.split('/')[0]!;
+const topFolderOf = (path: string): string => path.split('/')[0]!;
+const folderOf = (path: string): string => path.split('/', groups.has(topFolderOf(path)) ? 2 : 1).join('/');
 const internal = imports
   .filter((edge) => edge.target.startsWith('.'))
   .map((edge) => ({ ...edge, to: relative(src, resolve(src, dirname(edge.file), edge.target)) }));

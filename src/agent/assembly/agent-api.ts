@@ -1,9 +1,9 @@
 /** Gives the HTTP API access to the agent's components, for the endpoints that work without a server. */
-import { debugConfigSliced, effectiveConfig } from '../../config/index.ts';
-import type { AddressDetection } from '../../environment/index.ts';
+import { debugConfigSliced, effectiveConfig } from '../../base/config/index.ts';
+import type { AddressDetection } from '../../host/environment/index.ts';
 import { type AgentApi, AgentRequestError } from '../../http/index.ts';
-import { messageOf, multiErrorText, runSliced } from '../../lib/index.ts';
-import { type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
+import { messageOf, multiErrorText, runSliced } from '../../base/lib/index.ts';
+import { type NamedCaller, serfHealthCheckId } from '../../base/model/index.ts';
 import { describeAgent } from '../agent-self.ts';
 import { taggedAddresses } from '../component-options.ts';
 import { ContainerLogReader } from '../local/container-logs.ts';

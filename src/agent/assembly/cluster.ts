@@ -1,8 +1,8 @@
 /** Creates the components that connect the agent to its cluster: tokens, TLS, the server or client role, and gossip. */
 import { join } from 'node:path';
-import { resolveJoinAddresses } from '../../environment/index.ts';
-import { compatibleVersion, CacheGeneration } from '../../lib/index.ts';
-import { unmeasuredCoordinate } from '../../model/index.ts';
+import { resolveJoinAddresses } from '../../host/environment/index.ts';
+import { compatibleVersion, CacheGeneration } from '../../base/lib/index.ts';
+import { unmeasuredCoordinate } from '../../base/model/index.ts';
 import { requestOverHttp } from '../../platform/probe-dependencies.ts';
 import { openAppendFile } from '../../platform/fs/append-file.ts';
 import { nodeDisk } from '../../platform/fs/disk.ts';

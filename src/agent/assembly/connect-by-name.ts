@@ -1,7 +1,7 @@
 /** Creates the components with which containers connect to services by name: virtual addresses and container DNS. */
-import { effectiveConfig } from '../../config/index.ts';
+import { effectiveConfig } from '../../base/config/index.ts';
 import { ContainerDns, type DnsOptions, type DnsServerDependencies } from '../../dns/index.ts';
-import type { VirtualAddresses } from '../../virtual-addresses/index.ts';
+import type { VirtualAddresses } from '../../host/virtual-addresses/index.ts';
 import { dnsOptions } from '../component-options.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';

@@ -1,8 +1,16 @@
 /** Creates the objects that all agent components share: telemetry, the data directory and the node's identity. */
-import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
-import { EcsTaskEngine, type ProbeDeps } from '../../environment/index.ts';
-import { HostModel } from '../../host-model/index.ts';
-import type { Clock, DockerEngine, FileStore, Logger, Metrics, ProcessRunner, Random } from '../../interfaces/index.ts';
+import { type Config, isEcsTaskSidecar } from '../../base/config/index.ts';
+import { EcsTaskEngine, type ProbeDeps } from '../../host/environment/index.ts';
+import { HostModel } from '../../host/host-model/index.ts';
+import type {
+  Clock,
+  DockerEngine,
+  FileStore,
+  Logger,
+  Metrics,
+  ProcessRunner,
+  Random,
+} from '../../base/interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint-resolution.ts';
 import { createProbeDeps, requestOverHttp } from '../../platform/probe-dependencies.ts';

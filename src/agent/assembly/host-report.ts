@@ -1,6 +1,6 @@
 /** Creates the component that reports this host's containers and problems to the leader. */
-import type { Node } from '../../model/index.ts';
-import type { Registrator } from '../../registrator/index.ts';
+import type { Node } from '../../base/model/index.ts';
+import type { Registrator } from '../../host/registrator/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';

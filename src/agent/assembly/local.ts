@@ -1,8 +1,8 @@
 /** Creates the components for this host's services: local state, checks, anti-entropy, events and the registrators. */
-import { type CheckTls, createChecks } from '../../checks/index.ts';
-import type { ClusterPorts } from '../../cluster-ports/index.ts';
-import { EcsIntrospection } from '../../environment/index.ts';
-import type { ClusterPortTable } from '../../interfaces/index.ts';
+import { type CheckTls, createChecks } from '../../host/checks/index.ts';
+import type { ClusterPorts } from '../../host/cluster-ports/index.ts';
+import { EcsIntrospection } from '../../host/environment/index.ts';
+import type { ClusterPortTable } from '../../base/interfaces/index.ts';
 import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
 import {
@@ -13,7 +13,7 @@ import {
   type RegistrationBackend,
   type Registrator,
   validateRegistratorOptions,
-} from '../../registrator/index.ts';
+} from '../../host/registrator/index.ts';
 import { ListenerQueries } from '../cluster/listener-queries.ts';
 import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';

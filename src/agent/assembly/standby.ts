@@ -4,13 +4,13 @@
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../base/config/index.ts';
 import { ContainerDns } from '../../dns/index.ts';
-import type { ProbeDeps } from '../../environment/index.ts';
-import type { HostModel } from '../../host-model/index.ts';
+import type { ProbeDeps } from '../../host/environment/index.ts';
+import type { HostModel } from '../../host/host-model/index.ts';
 import type { ProblemsView } from '../../http/index.ts';
-import type { Clock, Logger, Metrics, Random } from '../../interfaces/index.ts';
-import { isLoopback, isUnspecified } from '../../lib/index.ts';
+import type { Clock, Logger, Metrics, Random } from '../../base/interfaces/index.ts';
+import { isLoopback, isUnspecified } from '../../base/lib/index.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { notifyReady } from '../../platform/systemd-notify.ts';
 import { dnsOptions } from '../component-options.ts';

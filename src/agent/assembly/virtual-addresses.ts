@@ -1,7 +1,7 @@
 /** Creates the virtual addresses, and connects them with the registrator's cluster ports. */
 import type { DnsOptions } from '../../dns/index.ts';
-import { parseCidr } from '../../lib/index.ts';
-import { HostPrograms, VirtualAddresses } from '../../virtual-addresses/index.ts';
+import { parseCidr } from '../../base/lib/index.ts';
+import { HostPrograms, VirtualAddresses } from '../../host/virtual-addresses/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';

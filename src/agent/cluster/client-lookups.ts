@@ -2,10 +2,10 @@
  * Assembles everything between a client agent's APIs and its connections to the servers: the router, the token
  * resolver and the read store with its policies. It opens no socket, so simulations run the same assembly.
  */
-import type { Config } from '../../config/index.ts';
-import type { ProblemReporter } from '../../interfaces/index.ts';
-import { Router, type RouterOptions } from '../../router/index.ts';
-import { type Authorizer, createRemoteResolver } from '../../server/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { ProblemReporter } from '../../base/interfaces/index.ts';
+import { Router, type RouterOptions } from '../../cluster/router/index.ts';
+import { type Authorizer, createRemoteResolver } from '../../cluster/server/index.ts';
 import { AgentCache } from '../agent-cache.ts';
 import { ReadStore } from '../read-store/read-store.ts';
 import { remoteAclSettings } from '../security/acl-settings.ts';

@@ -2,8 +2,8 @@
  * The client role of an agent. A client stores no cluster state and sends every RPC to one of the servers that it has
  * discovered through gossip.
  */
-import type { Config } from '../../config/index.ts';
-import { parseConsulServer } from '../../gossip/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import { parseConsulServer } from '../../cluster/gossip/index.ts';
 import type {
   Clock,
   Logger,
@@ -12,10 +12,10 @@ import type {
   Random,
   StreamNetwork,
   TlsClient,
-} from '../../interfaces/index.ts';
-import { type Member, memberStatus } from '../../model/index.ts';
-import { toCallServer, createRpcClient, serverMethods } from '../../rpc/index.ts';
-import type { Snapshots } from '../../server/index.ts';
+} from '../../base/interfaces/index.ts';
+import { type Member, memberStatus } from '../../base/model/index.ts';
+import { toCallServer, createRpcClient, serverMethods } from '../../cluster/rpc/index.ts';
+import type { Snapshots } from '../../cluster/server/index.ts';
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { createClientLookups } from './client-lookups.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';

@@ -3,8 +3,8 @@
  * the total rate stays below a fixed limit. A failed update is logged and not retried. An ACL denial is logged only
  * once, because it persists until an operator changes the permissions.
  */
-import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
-import { type Coordinate, isAclDenial, type NamedCaller } from '../../model/index.ts';
+import type { Clock, Logger, Random, Timer } from '../../base/interfaces/index.ts';
+import { type Coordinate, isAclDenial, type NamedCaller } from '../../base/model/index.ts';
 
 /** The minimum interval between two updates of a node, in ms. */
 const coordinateIntervalMinMs = 15_000;

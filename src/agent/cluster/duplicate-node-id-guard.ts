@@ -3,10 +3,10 @@
  * catalog treats a known ID under a new name as a rename. The LAN pool therefore rejects a new member whose ID belongs
  * to a live member. The ID of a member that has failed or left may be reused, so that a renamed agent can rejoin.
  */
-import type { MemberEvent } from '../../gossip/index.ts';
-import type { Clock, ProblemReporter, Timer } from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
-import { type Member, memberStatus } from '../../model/index.ts';
+import type { MemberEvent } from '../../cluster/gossip/index.ts';
+import type { Clock, ProblemReporter, Timer } from '../../base/interfaces/index.ts';
+import { hostPort } from '../../base/lib/index.ts';
+import { type Member, memberStatus } from '../../base/model/index.ts';
 
 /**
  * How long a duplicate node ID is reported after the last conflict, in ms. The agent with the duplicate ID retries its

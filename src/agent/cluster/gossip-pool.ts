@@ -2,7 +2,7 @@
  * Creates a Serf instance with the settings, tags and files of a Consul agent. The LAN pool contains all agents of a
  * datacenter, and the WAN pool contains the servers of all datacenters.
  */
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../base/config/index.ts';
 import {
   consulSettings,
   createSerf,
@@ -13,7 +13,7 @@ import {
   type SerfOptions,
   type Tags,
   wanProfile,
-} from '../../gossip/index.ts';
+} from '../../cluster/gossip/index.ts';
 import type {
   AppendFile,
   Clock,
@@ -23,7 +23,7 @@ import type {
   Metrics,
   Random,
   StreamNetwork,
-} from '../../interfaces/index.ts';
+} from '../../base/interfaces/index.ts';
 import { openPoolKeyring } from './pool-keyring.ts';
 
 export type PoolKind = 'lan' | 'wan';

@@ -1,7 +1,7 @@
 /** Tracks the live servers in the gossip pools, without scanning all members for each query. */
-import type { Config } from '../../config/index.ts';
-import { type MemberEvent, parseConsulServer } from '../../gossip/index.ts';
-import { memberStatus } from '../../model/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import { type MemberEvent, parseConsulServer } from '../../cluster/gossip/index.ts';
+import { memberStatus } from '../../base/model/index.ts';
 import type { PoolKind } from './gossip-pool.ts';
 
 type Identity = Pick<Config, 'nodeName' | 'datacenter' | 'primaryDatacenter'>;

@@ -3,11 +3,11 @@
  * port, so the question is a Serf query that only the service's node answers. A query has no token. It can therefore name
  * only a service that this agent has registered from a container, and it chooses neither the container nor the command.
  */
-import { decodeShape, encodeShape, record, shapes, text } from '../../codec/index.ts';
-import type { QueryEvent, Serf } from '../../gossip/index.ts';
-import type { Clock } from '../../interfaces/index.ts';
-import { type Listener, type ListeningSockets, messageOf, unreadSockets, withTimeout } from '../../lib/index.ts';
-import type { Registrator } from '../../registrator/index.ts';
+import { decodeShape, encodeShape, record, shapes, text } from '../../base/codec/index.ts';
+import type { QueryEvent, Serf } from '../../cluster/gossip/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { type Listener, type ListeningSockets, messageOf, unreadSockets, withTimeout } from '../../base/lib/index.ts';
+import type { Registrator } from '../../host/registrator/index.ts';
 
 const queryName = 'portolan:listeners';
 /** The time limit for reading the sockets, in ms. A busy engine needs seconds to start a container. */

@@ -2,8 +2,8 @@
  * Manages the agent's LAN and WAN gossip pools: its tags, joining, leaving, events and keyring operations. Membership
  * changes are passed to the hooks, which update the catalog or the RPC routing.
  */
-import type { Config } from '../../config/index.ts';
-import type { AgentPorts } from '../../environment/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { AgentPorts } from '../../host/environment/index.ts';
 import {
   aclModes,
   consulClientTags,
@@ -24,9 +24,9 @@ import {
   validateWanMerge,
   wanName,
   SerfError,
-} from '../../gossip/index.ts';
-import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { hostPort, messageOf, portolanVersion } from '../../lib/index.ts';
+} from '../../cluster/gossip/index.ts';
+import type { Clock, Logger, Timer } from '../../base/interfaces/index.ts';
+import { hostPort, messageOf, portolanVersion } from '../../base/lib/index.ts';
 import {
   type Coordinate,
   type KeyringRequest,
@@ -34,8 +34,8 @@ import {
   type Member,
   memberStatus,
   CallError,
-} from '../../model/index.ts';
-import type { KeyringOperation } from '../../server/index.ts';
+} from '../../base/model/index.ts';
+import type { KeyringOperation } from '../../cluster/server/index.ts';
 import { GossipKeys } from './gossip-keys.ts';
 import { createGossipPool, type GossipDeps, type PoolHooks, type PoolKind } from './gossip-pool.ts';
 import type { DuplicateNodeIdGuard } from './duplicate-node-id-guard.ts';

@@ -5,8 +5,8 @@
  * A conflict also occurs when an agent changes its address, because gossip still lists the old address. That agent
  * delays its catalog writes until gossip marks the old address as failed.
  */
-import type { Clock, ProblemReporter } from '../../interfaces/index.ts';
-import { isAclDenial, type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
+import type { Clock, ProblemReporter } from '../../base/interfaces/index.ts';
+import { isAclDenial, type NamedCaller, serfHealthCheckId } from '../../base/model/index.ts';
 import { duplicateNodeNameProblem } from '../problems/duplicate-node-name.ts';
 
 /** The interval between catalog lookups during a conflict, in ms. */

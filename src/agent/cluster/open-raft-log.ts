@@ -1,7 +1,7 @@
 /** Opens the Raft log of a server that has a data directory, and reports its problems. */
 import { goNetError } from '../../api-client/index.ts';
-import type { Config } from '../../config/index.ts';
-import type { Clock, Disk, Logger, Metrics, ProblemReporter, Random } from '../../interfaces/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Clock, Disk, Logger, Metrics, ProblemReporter, Random } from '../../base/interfaces/index.ts';
 import {
   openRaftDirectory,
   RaftNode,
@@ -9,9 +9,9 @@ import {
   raftOptions,
   type RaftTransport,
   recoverFromPeersFile,
-} from '../../raft/index.ts';
-import { type Consensus, type LanServers, FsmMetrics, RaftLog, RaftProblems } from '../../server/index.ts';
-import { ReplicatedState, StateStore } from '../../state/index.ts';
+} from '../../cluster/raft/index.ts';
+import { type Consensus, type LanServers, FsmMetrics, RaftLog, RaftProblems } from '../../cluster/server/index.ts';
+import { ReplicatedState, StateStore } from '../../cluster/state/index.ts';
 
 /** Raft's subdirectory in the data directory. */
 const directory = 'raft';

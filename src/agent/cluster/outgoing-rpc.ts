@@ -1,7 +1,7 @@
 /** Creates the dialer and the connection pool for RPCs to the servers (port 8300), with TLS as configured. */
-import type { Config } from '../../config/index.ts';
-import type { Clock, StreamNetwork, TlsClient } from '../../interfaces/index.ts';
-import { nodeTlsVersions, opensslCipherSuite } from '../../lib/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Clock, StreamNetwork, TlsClient } from '../../base/interfaces/index.ts';
+import { nodeTlsVersions, opensslCipherSuite } from '../../base/lib/index.ts';
 import {
   createRpcDialer,
   idleConnectionMsOfClient,
@@ -10,7 +10,7 @@ import {
   idleStreamsMaxOfServer,
   type RpcDial,
   RpcPool,
-} from '../../rpc/index.ts';
+} from '../../cluster/rpc/index.ts';
 import { rpcSourceAddress } from '../rpc-source-address.ts';
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { serverNameOf } from '../security/server-name.ts';

@@ -4,10 +4,10 @@
  * The exception is an unconfirmed key, which is a key that has never been used to reach another member in the LAN or
  * WAN pool. It may contain a typo, so a different key in the configuration replaces it.
  */
-import { decodeGoBase64 } from '../../codec/index.ts';
-import { formatKeyringFile, Keyring, KeyringError, parseKeyringFile } from '../../gossip/index.ts';
-import type { FileStore, Logger } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { decodeGoBase64 } from '../../base/codec/index.ts';
+import { formatKeyringFile, Keyring, KeyringError, parseKeyringFile } from '../../cluster/gossip/index.ts';
+import type { FileStore, Logger } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 
 export interface PoolKeyring {
   readonly keyring: Keyring;

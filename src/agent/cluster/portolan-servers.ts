@@ -1,6 +1,6 @@
 /** Tells whether the agent may call the RPC methods that only Portolan has. */
-import { portolanVersionTag } from '../../lib/index.ts';
-import { memberStatus } from '../../model/index.ts';
+import { portolanVersionTag } from '../../base/lib/index.ts';
+import { memberStatus } from '../../base/model/index.ts';
 import type { Membership } from './membership.ts';
 
 /** A Consul server logs an error for each unknown method, so none is called while the cluster has such a server. */

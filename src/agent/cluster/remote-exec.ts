@@ -7,10 +7,10 @@
  * Remote execution gives shell access to any client that may fire events, so it must be enabled with
  * `disable_remote_exec = false`.
  */
-import { parseGoJson } from '../../codec/index.ts';
-import type { Clock, Logger, ProcessRunner, Timer } from '../../interfaces/index.ts';
-import { byteStringFromUtf8, nsPerMs, trimTrailing } from '../../lib/index.ts';
-import type { NamedCaller, UserEvent } from '../../model/index.ts';
+import { parseGoJson } from '../../base/codec/index.ts';
+import type { Clock, Logger, ProcessRunner, Timer } from '../../base/interfaces/index.ts';
+import { byteStringFromUtf8, nsPerMs, trimTrailing } from '../../base/lib/index.ts';
+import type { NamedCaller, UserEvent } from '../../base/model/index.ts';
 
 export const remoteExecEvent = '_rexec';
 

@@ -5,9 +5,9 @@
  * Later, the agent joins again whenever it loses contact with all servers, because they may have been replaced or
  * moved.
  */
-import type { JoinResult } from '../../gossip/index.ts';
-import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import type { JoinResult } from '../../cluster/gossip/index.ts';
+import { type Clock, type Logger, sleep } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 
 /**
  * The minimum and maximum interval at which a joined agent checks whether it has lost its servers, in ms. The

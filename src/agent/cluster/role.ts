@@ -2,11 +2,11 @@
  * The interface that the server role and the client role share. The HTTP and DNS servers, checks and anti-entropy use
  * it without knowing whether calls are served locally or by remote servers.
  */
-import type { MemberEvent } from '../../gossip/index.ts';
+import type { MemberEvent } from '../../cluster/gossip/index.ts';
 import type { AgentSelf } from '../../http/index.ts';
-import type { Generation } from '../../lib/index.ts';
-import type { NamedCaller } from '../../model/index.ts';
-import type { Authorizer, Snapshots } from '../../server/index.ts';
+import type { Generation } from '../../base/lib/index.ts';
+import type { NamedCaller } from '../../base/model/index.ts';
+import type { Authorizer, Snapshots } from '../../cluster/server/index.ts';
 import type { AgentCache } from '../agent-cache.ts';
 import type { LocalHost, OwnInstances } from '../service-view/local-instance-overlay.ts';
 import type { ServiceView } from '../service-view/service-view.ts';

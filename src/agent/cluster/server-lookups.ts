@@ -2,10 +2,10 @@
  * Assembles what a server adds to the lookups of its own host. Without a leader it cannot sync its registrations, so DNS
  * takes them from the local state, as on a client agent. It opens no socket, so simulations run the same assembly.
  */
-import type { Config } from '../../config/index.ts';
-import type { Clock, Timer } from '../../interfaces/index.ts';
-import type { CallName, NamedCaller } from '../../model/index.ts';
-import type { Server } from '../../server/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Clock, Timer } from '../../base/interfaces/index.ts';
+import type { CallName, NamedCaller } from '../../base/model/index.ts';
+import type { Server } from '../../cluster/server/index.ts';
 import { type LocalHost, LocalInstanceOverlay, type OwnInstances } from '../service-view/local-instance-overlay.ts';
 import { withTags } from '../service-view/record-comparison.ts';
 import { TokenPermissionCache, type TokenPermissions } from '../service-view/token-permission-cache.ts';

@@ -3,7 +3,7 @@
  * disk) and the listener on port 8300 for clients and other servers.
  */
 import { goNetError } from '../../api-client/index.ts';
-import { type Config, ConfigError } from '../../config/index.ts';
+import { type Config, ConfigError } from '../../base/config/index.ts';
 import { ConfigEntryError, decodeConfigEntry } from '../../http/index.ts';
 import type {
   Clock,
@@ -18,8 +18,8 @@ import type {
   StreamNetwork,
   TlsClient,
   TlsServer,
-} from '../../interfaces/index.ts';
-import { hostPort, nsPerMs, runSliced, splitServerAddress } from '../../lib/index.ts';
+} from '../../base/interfaces/index.ts';
+import { hostPort, nsPerMs, runSliced, splitServerAddress } from '../../base/lib/index.ts';
 import {
   autopilotDefaults,
   type ConfigEntryBody,
@@ -27,8 +27,8 @@ import {
   memberStatus,
   serviceIntentionsKind,
   unmeasuredCoordinate,
-} from '../../model/index.ts';
-import { NetworkTransport } from '../../raft/index.ts';
+} from '../../base/model/index.ts';
+import { NetworkTransport } from '../../cluster/raft/index.ts';
 import {
   toCallServer,
   createRpcClient,
@@ -38,9 +38,9 @@ import {
   selectors,
   serverMethods,
   serveSnapshot,
-} from '../../rpc/index.ts';
-import { createServer, LanServers, MemoryLog } from '../../server/index.ts';
-import { StateStore } from '../../state/index.ts';
+} from '../../cluster/rpc/index.ts';
+import { createServer, LanServers, MemoryLog } from '../../cluster/server/index.ts';
+import { StateStore } from '../../cluster/state/index.ts';
 import type { MemoryMonitor } from '../problems/memory-monitor.ts';
 import { aclOptions, remoteAclSettings } from '../security/acl-settings.ts';
 import { requireServerCertificate } from '../security/raft-peer-verification.ts';

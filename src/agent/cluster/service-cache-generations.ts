@@ -2,8 +2,8 @@
  * Tracks a cache generation for each service on a server. Cached responses are valid until their generation ends, so a
  * write invalidates only the responses about the service that it changes.
  */
-import { BoundedMap, type Generation } from '../../lib/index.ts';
-import { type StateStore, watchKeys } from '../../state/index.ts';
+import { BoundedMap, type Generation } from '../../base/lib/index.ts';
+import { type StateStore, watchKeys } from '../../cluster/state/index.ts';
 
 /** The maximum number of tracked services. Above it, the oldest entry is evicted and its cached responses expire. */
 const servicesMax = 16_384;

@@ -10,11 +10,11 @@ import {
   GoRegexpBudgetError,
   GoRegexpError,
   UserEventError,
-} from '../../codec/index.ts';
-import { FilterBudget, type UserEventMessage } from '../../gossip/index.ts';
+} from '../../base/codec/index.ts';
+import { FilterBudget, type UserEventMessage } from '../../cluster/gossip/index.ts';
 import type { EventApi } from '../../http/index.ts';
-import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-import { rateLimitedLogger } from '../../lib/index.ts';
+import type { Clock, Logger, Random } from '../../base/interfaces/index.ts';
+import { rateLimitedLogger } from '../../base/lib/index.ts';
 import {
   CallError,
   type NamedCaller,
@@ -23,7 +23,7 @@ import {
   userEventPrefix,
   userEventVersion,
   type WriteRequest,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { remoteExecEvent } from './remote-exec.ts';
 
 /** The number of stored events. The oldest is dropped first. */

@@ -2,11 +2,11 @@
  * Lists the datacenters and their servers from the WAN pool, nearest first. Cross-datacenter RPCs go to one of these
  * servers, and a failover tries the datacenters in this order.
  */
-import { type ConsulServer, parseConsulServer, type Serf } from '../../gossip/index.ts';
-import { type Random, shuffled } from '../../interfaces/index.ts';
-import { coordinateDistance, memberStatus } from '../../model/index.ts';
-import type { RpcServerAddress } from '../../rpc/index.ts';
-import type { Wan, WanCoordinates } from '../../server/index.ts';
+import { type ConsulServer, parseConsulServer, type Serf } from '../../cluster/gossip/index.ts';
+import { type Random, shuffled } from '../../base/interfaces/index.ts';
+import { coordinateDistance, memberStatus } from '../../base/model/index.ts';
+import type { RpcServerAddress } from '../../cluster/rpc/index.ts';
+import type { Wan, WanCoordinates } from '../../cluster/server/index.ts';
 
 export class WanDatacenters implements Omit<Wan, 'disconnect'> {
   readonly #pool: () => Serf | undefined;

@@ -1,7 +1,7 @@
 /** Builds the report of this host from what its own HTTP API shows, within the size limit. */
-import { encodeShape } from '../../codec/index.ts';
-import { EngineError } from '../../interfaces/index.ts';
-import { redactUrl, redactUrls } from '../../lib/index.ts';
+import { encodeShape } from '../../base/codec/index.ts';
+import { EngineError } from '../../base/interfaces/index.ts';
+import { redactUrl, redactUrls } from '../../base/lib/index.ts';
 import {
   type AgentProblem,
   type ContainerExit,
@@ -11,9 +11,9 @@ import {
   type ReportedContainer,
   type ServiceChange,
   type TimelineEvent,
-} from '../../model/index.ts';
-import { hostReport, reportedContainer } from '../../model/wire/index.ts';
-import { packDecisions } from '../../registrator/index.ts';
+} from '../../base/model/index.ts';
+import { hostReport, reportedContainer } from '../../base/model/wire/index.ts';
+import { packDecisions } from '../../host/registrator/index.ts';
 import type { ContainerList } from './container-list.ts';
 
 /** The maximum number of problems. The agent lists the most fundamental ones first. */

@@ -3,10 +3,10 @@
  * of the engine's events shows the difference: `docker stop`, `docker kill` and the kernel can all end with code 137.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, EngineEvent, Timer } from '../../interfaces/index.ts';
-import { BoundedMap, ChangeIndex, type Indexed } from '../../lib/index.ts';
-import type { ContainerExit } from '../../model/index.ts';
-import { requestedNames, shortId, signalNumber } from '../../registrator/index.ts';
+import type { Clock, EngineEvent, Timer } from '../../base/interfaces/index.ts';
+import { BoundedMap, ChangeIndex, type Indexed } from '../../base/lib/index.ts';
+import type { ContainerExit } from '../../base/model/index.ts';
+import { requestedNames, shortId, signalNumber } from '../../host/registrator/index.ts';
 
 /** The maximum number of exits. The oldest is dropped first. */
 const exitsMax = 100;

@@ -2,8 +2,8 @@
  * Gives the host report an engine's containers. A list of all of them is expensive for an engine that has thousands of
  * stopped ones, so it is reused for a few seconds. The containers that the registrator tracks are always current.
  */
-import { type Clock, EngineError } from '../../interfaces/index.ts';
-import type { ContainerExplanation, Registrator } from '../../registrator/index.ts';
+import { type Clock, EngineError } from '../../base/interfaces/index.ts';
+import type { ContainerExplanation, Registrator } from '../../host/registrator/index.ts';
 
 /** How long a list is reused, in ms. A container that has never run, or was removed after its stop, is this late. */
 const reuseMs = 5000;

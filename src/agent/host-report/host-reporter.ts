@@ -1,8 +1,8 @@
 /** Sends this host's report to the leader when the report has changed, and when the servers have changed. */
 import { createHash } from 'node:crypto';
-import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
-import { Backoff, portolanVersion } from '../../lib/index.ts';
-import { failedWith, isAclDenial, methodNotFound, type NamedCaller, type Node } from '../../model/index.ts';
+import type { Clock, Logger, Random, Timer } from '../../base/interfaces/index.ts';
+import { Backoff, portolanVersion } from '../../base/lib/index.ts';
+import { failedWith, isAclDenial, methodNotFound, type NamedCaller, type Node } from '../../base/model/index.ts';
 import type { PackedReport } from './build-report.ts';
 
 /** The interval at which a small cluster's agents look for a change, in ms. Changes within it share one report. */

@@ -1,8 +1,8 @@
 /** Provides the data for alias checks, from the local state or from blocking catalog queries for another node. */
-import type { AliasedCheck, AliasResult, AliasSource, AliasView } from '../../checks/index.ts';
-import type { Clock } from '../../interfaces/index.ts';
-import { followQuery, messageOf } from '../../lib/index.ts';
-import { type HealthCheck, isAclDenial, type NamedCaller } from '../../model/index.ts';
+import type { AliasedCheck, AliasResult, AliasSource, AliasView } from '../../host/checks/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { followQuery, messageOf } from '../../base/lib/index.ts';
+import { type HealthCheck, isAclDenial, type NamedCaller } from '../../base/model/index.ts';
 import type { LocalState } from './local-state.ts';
 
 /**

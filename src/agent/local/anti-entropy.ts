@@ -5,9 +5,9 @@
  * is older than its own writes.
  */
 import { setMaxListeners } from 'node:events';
-import { MsgpackError } from '../../codec/index.ts';
-import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../interfaces/index.ts';
-import { backoffMs, forEachSliced, pacer } from '../../lib/index.ts';
+import { MsgpackError } from '../../base/codec/index.ts';
+import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../base/interfaces/index.ts';
+import { backoffMs, forEachSliced, pacer } from '../../base/lib/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -22,9 +22,9 @@ import {
   noKnownServers,
   serfHealthCheckId,
   type Unindexed,
-} from '../../model/index.ts';
-import { isServerFault } from '../../router/index.ts';
-import { originalErrorText } from '../../rpc/index.ts';
+} from '../../base/model/index.ts';
+import { isServerFault } from '../../cluster/router/index.ts';
+import { originalErrorText } from '../../cluster/rpc/index.ts';
 import { FailedSyncItems } from '../failed-sync-items.ts';
 import { BlockedRegistrations } from './blocked-registrations.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';

@@ -1,6 +1,6 @@
 /** Reports the catalog updates that the servers reject, for as long as the catalog differs from the local state. */
-import type { ProblemReporter } from '../../interfaces/index.ts';
-import { failedWith, leaderOutOfMemory } from '../../model/index.ts';
+import type { ProblemReporter } from '../../base/interfaces/index.ts';
+import { failedWith, leaderOutOfMemory } from '../../base/model/index.ts';
 import { duplicateNodeNameProblem } from '../problems/duplicate-node-name.ts';
 
 export class BlockedRegistrations {

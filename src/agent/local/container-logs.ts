@@ -1,8 +1,8 @@
 /** Reads the logs of local containers for the HTTP API. It refuses the containers that the registrator ignores. */
 import { AgentRequestError, type ContainerLogsApi } from '../../http/index.ts';
-import { type Clock, type ContainerLogs, type DockerEngine, EngineError } from '../../interfaces/index.ts';
-import { withTimeout } from '../../lib/index.ts';
-import type { Registrator } from '../../registrator/index.ts';
+import { type Clock, type ContainerLogs, type DockerEngine, EngineError } from '../../base/interfaces/index.ts';
+import { withTimeout } from '../../base/lib/index.ts';
+import type { Registrator } from '../../host/registrator/index.ts';
 
 /** The timeout for reading a container's logs, in ms. A logging driver can be slow, and Docker sets no timeout. */
 const timeoutMs = 10_000;

@@ -11,7 +11,7 @@ import {
   type NodeService,
   type ServiceAddress,
   type ServiceDefinition,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 

@@ -2,8 +2,8 @@
  * Validates the services and checks of configuration files before any of them is registered. The validation considers
  * the state that would result from them. Start-up, reload and the `validate` command all use it.
  */
-import type { Config } from '../../config/index.ts';
-import { ShardedSet } from '../../lib/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import { ShardedSet } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -11,7 +11,7 @@ import {
   type ServiceDefinition,
   serviceDefinitionProblem,
   taggedAddressesProblem,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { LocalService } from './local-state.ts';
 import { sidecarIdOf, sidecarOf } from './sidecar.ts';
 

@@ -3,9 +3,9 @@
  * this host, and anti-entropy.ts syncs it to the catalog. All methods are synchronous and work without servers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, Random, Timer } from '../../interfaces/index.ts';
-import type { CheckDefinition, HealthCheck, NodeService } from '../../model/index.ts';
-import { OrderedMap } from '../../state/index.ts';
+import type { Clock, Random, Timer } from '../../base/interfaces/index.ts';
+import type { CheckDefinition, HealthCheck, NodeService } from '../../base/model/index.ts';
+import { OrderedMap } from '../../cluster/state/index.ts';
 import { CaseInsensitiveIds } from './case-insensitive-ids.ts';
 import { OutputSyncBudget } from './output-sync-budget.ts';
 

@@ -2,8 +2,8 @@
  * Detects that the data directory hangs or fails. While it hangs, writes fail at once, as they do on a full disk, so
  * that containers and check results still reach the catalog.
  */
-import type { Clock, FileStore, ProblemReporter, Timer } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import type { Clock, FileStore, ProblemReporter, Timer } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 
 /** The disk counts as hung if no pending write has completed for this long, in ms. The Raft log has the same limit. */
 const hangMs = 10_000;

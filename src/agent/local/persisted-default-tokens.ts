@@ -3,7 +3,7 @@
  * earlier Portolan versions saved it with the default token of that time. In the file, that token looks like an
  * explicit one. Without this class, such a registration could never be synced again after a rotation.
  */
-import { aclNotFound, failedWith, type NamedCaller } from '../../model/index.ts';
+import { aclNotFound, failedWith, type NamedCaller } from '../../base/model/index.ts';
 
 export class PersistedDefaultTokens {
   readonly #defaultToken: () => string;

@@ -3,10 +3,10 @@
  * Consul's, so that either program can use the other's data directory.
  */
 import { createHash } from 'node:crypto';
-import { encodeGoJson, parseGoJson } from '../../codec/index.ts';
+import { encodeGoJson, parseGoJson } from '../../base/codec/index.ts';
 import { withFloats } from '../../http/index.ts';
-import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import type { Clock, FileStore, Logger } from '../../base/interfaces/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionFrom,
@@ -20,7 +20,7 @@ import {
   type NodeService,
   type ServicePort,
   type Locality,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 
 interface PersistedToken {
   readonly token: string;

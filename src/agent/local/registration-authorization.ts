@@ -9,13 +9,13 @@ import {
   consulServiceId,
   consulServiceName,
   type NodeService,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import {
   type Authorizer,
   missingPermission,
   type RegistrationChange,
   type RegistrationView,
-} from '../../server/index.ts';
+} from '../../cluster/server/index.ts';
 import type { CheckRegistration } from './definition-conversion.ts';
 import { scriptCheckProblem } from './file-definition-validation.ts';
 import type { LocalState, Origin } from './local-state.ts';

@@ -3,9 +3,9 @@
  * reach. A warning is logged when the problem is new, not on every registration.
  */
 import { isIPv6 } from 'node:net';
-import type { LogFields } from '../../interfaces/index.ts';
-import { portMax } from '../../lib/index.ts';
-import { type NodeService, serviceNameDnsProblem, serviceTagDnsProblem } from '../../model/index.ts';
+import type { LogFields } from '../../base/interfaces/index.ts';
+import { portMax } from '../../base/lib/index.ts';
+import { type NodeService, serviceNameDnsProblem, serviceTagDnsProblem } from '../../base/model/index.ts';
 
 export interface RegistrationWarning {
   readonly message: string;

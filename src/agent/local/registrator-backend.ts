@@ -6,8 +6,8 @@ import {
   type NamedCaller,
   type ServiceDefinition,
   serviceMaintenanceCheckPrefix,
-} from '../../model/index.ts';
-import { catalogInstanceOf, type RegisteredService, type RegistrationBackend } from '../../registrator/index.ts';
+} from '../../base/model/index.ts';
+import { catalogInstanceOf, type RegisteredService, type RegistrationBackend } from '../../host/registrator/index.ts';
 import type { LocalState } from './local-state.ts';
 import type { Registry } from './registry.ts';
 

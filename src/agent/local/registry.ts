@@ -4,10 +4,10 @@
  * The first two steps are synchronous, so a reader never sees a partial registration.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { CheckTypeError, type Checks } from '../../checks/index.ts';
+import { CheckTypeError, type Checks } from '../../host/checks/index.ts';
 import { AgentRequestError } from '../../http/index.ts';
-import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { forEachSliced, isDrainReason, pacer, runSliced, ShardedSet } from '../../lib/index.ts';
+import type { Clock, Logger, Timer } from '../../base/interfaces/index.ts';
+import { forEachSliced, isDrainReason, pacer, runSliced, ShardedSet } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -23,9 +23,9 @@ import {
   serviceDefinitionProblem,
   serviceMaintenanceCheckPrefix,
   taggedAddressesProblem,
-} from '../../model/index.ts';
-import { isContainerCheckId, ownershipOf } from '../../registrator/index.ts';
-import type { Authorizer } from '../../server/index.ts';
+} from '../../base/model/index.ts';
+import { isContainerCheckId, ownershipOf } from '../../host/registrator/index.ts';
+import type { Authorizer } from '../../cluster/server/index.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { PersistedDefaultTokens } from './persisted-default-tokens.ts';
 import {

@@ -10,9 +10,9 @@
  * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
  * makes the leader wait, and removes the tag after its first sync.
  */
-import type { HostModel } from '../../host-model/index.ts';
-import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { fieldsOf, readServiceMeta, StateFile, waitAtMost } from '../../lib/index.ts';
+import type { HostModel } from '../../host/host-model/index.ts';
+import type { Clock, FileStore, Logger } from '../../base/interfaces/index.ts';
+import { fieldsOf, readServiceMeta, StateFile, waitAtMost } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   emptyCheckDefinition,
@@ -20,8 +20,8 @@ import {
   restoredCheckPrefix,
   serfHealthCheckId,
   type ServiceDefinition,
-} from '../../model/index.ts';
-import { hasReusableHostPort, ownershipOf, type RegistratorDeps } from '../../registrator/index.ts';
+} from '../../base/model/index.ts';
+import { hasReusableHostPort, ownershipOf, type RegistratorDeps } from '../../host/registrator/index.ts';
 import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.ts';
 import type { LocalState } from './local-state.ts';
 

@@ -2,8 +2,8 @@
  * Expands a `sidecar_service` definition into a separate proxy service. By default it gets a port from the sidecar
  * range, a TCP check of its listener and an alias check of its service.
  */
-import { hostPort } from '../../lib/index.ts';
-import type { CheckDefinition, ServiceDefinition } from '../../model/index.ts';
+import { hostPort } from '../../base/lib/index.ts';
+import type { CheckDefinition, ServiceDefinition } from '../../base/model/index.ts';
 
 /** The interval of the sidecar's TCP check, in ms. */
 const listenerCheckIntervalMs = 10_000;

@@ -6,10 +6,10 @@
  * - maintenance mode
  * - check status changes, with the output before and after
  */
-import type { Clock, EngineEvent } from '../../interfaces/index.ts';
-import { BoundedMap, ChangeIndex } from '../../lib/index.ts';
-import type { NodeService, TimelineEvent } from '../../model/index.ts';
-import { ownershipOf } from '../../registrator/index.ts';
+import type { Clock, EngineEvent } from '../../base/interfaces/index.ts';
+import { BoundedMap, ChangeIndex } from '../../base/lib/index.ts';
+import type { NodeService, TimelineEvent } from '../../base/model/index.ts';
+import { ownershipOf } from '../../host/registrator/index.ts';
 import type { LocalStateEvent } from './local-state.ts';
 
 /** The maximum number of stored events. They take 8 MB with the longest check outputs, and usually under 0.5 MB. */

@@ -5,9 +5,9 @@ import {
   type HostNetwork,
   isPrivate,
   onOtherHosts,
-} from '../../environment/index.ts';
-import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
-import { type InterfaceAddress, type Member, memberStatus } from '../../model/index.ts';
+} from '../../host/environment/index.ts';
+import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../base/interfaces/index.ts';
+import { type InterfaceAddress, type Member, memberStatus } from '../../base/model/index.ts';
 
 /** The interval between checks, in ms. */
 const intervalMs = 10_000;

@@ -1,7 +1,7 @@
 /** Reports the cases in which the agent does not run as its configuration says. */
-import type { Config } from '../../config/index.ts';
-import type { ProblemReporter } from '../../interfaces/index.ts';
-import { messageOf, redactUrls } from '../../lib/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { ProblemReporter } from '../../base/interfaces/index.ts';
+import { messageOf, redactUrls } from '../../base/lib/index.ts';
 
 /** Raises a problem if the reload fails, and ends it if the reload succeeds. @throws the error of the reload. */
 export async function withReloadProblem<T>(problems: ProblemReporter, reload: Promise<T>): Promise<T> {

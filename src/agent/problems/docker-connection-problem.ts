@@ -1,5 +1,5 @@
 /** Reports the connection state of one Docker daemon to the list of problems. */
-import { ecsTaskEndpoint, type ProblemReporter } from '../../interfaces/index.ts';
+import { ecsTaskEndpoint, type ProblemReporter } from '../../base/interfaces/index.ts';
 
 /** The delay before an unreachable daemon is reported, in ms. A daemon usually restarts within this time. */
 const graceMs = 5_000;

@@ -1,5 +1,5 @@
 /** Describes the problem `duplicate_node_name`, which gossip or a rejected registration can reveal. */
-import type { ProblemReport } from '../../interfaces/index.ts';
+import type { ProblemReport } from '../../base/interfaces/index.ts';
 
 /**
  * The delay before a name conflict is reported, in ms. If the agent has only changed its address or its node ID, the

@@ -1,5 +1,5 @@
 /** Explains a missing leader or missing servers with the errors of the latest attempt to join the cluster. */
-import { problemKinds, type ProblemReporter } from '../../interfaces/index.ts';
+import { problemKinds, type ProblemReporter } from '../../base/interfaces/index.ts';
 
 /** The join errors that have a specific cause. A refused connection only means that the other agent is not running. */
 const diagnoses = [

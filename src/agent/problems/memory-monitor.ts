@@ -18,8 +18,8 @@ import type {
   ProblemReporter,
   ProcessMemory,
   ResponseMemory,
-} from '../../interfaces/index.ts';
-import { discardCaches } from '../../lib/index.ts';
+} from '../../base/interfaces/index.ts';
+import { discardCaches } from '../../base/lib/index.ts';
 
 const mebibyte = 1024 * 1024;
 /** The memory of an agent without data, in bytes. A second state does not duplicate it. */

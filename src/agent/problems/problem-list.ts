@@ -7,8 +7,8 @@ import {
   type ProblemReport,
   type ProblemReporter,
   type Timer,
-} from '../../interfaces/index.ts';
-import type { AgentProblem } from '../../model/index.ts';
+} from '../../base/interfaces/index.ts';
+import type { AgentProblem } from '../../base/model/index.ts';
 
 /**
  * The maximum number of problems with one code. The limit is per code, so that many blocked registrations cannot hide

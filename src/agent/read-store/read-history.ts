@@ -2,8 +2,8 @@
  * The newest index that this agent has received for one result. All lookups of a service share one history, whatever
  * their token, filter or consistency mode, so that none returns an older state than another has returned.
  */
-import type { Clock } from '../../interfaces/index.ts';
-import type { DiscardedIndexes } from '../../lib/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import type { DiscardedIndexes } from '../../base/lib/index.ts';
 
 /** The number of entries that are updated when another lookup has superseded them. */
 const copiesMax = 4;

@@ -3,11 +3,11 @@
  * policies of this store: each has a table (read-table.ts) and decides which entries to watch. The store fetches the
  * entries, runs their blocking queries (watch-loop.ts), knows their age and keeps their indexes from going backwards.
  */
-import type { Clock, Random } from '../../interfaces/index.ts';
-import { BoundedMap, DiscardedIndexes, flattenString, nsPerMs, waitAtMost } from '../../lib/index.ts';
-import { CallError, noClusterLeader } from '../../model/index.ts';
-import type { CallName, CallReply, CallRequest, NamedCaller, QueryMeta, QueryOptions } from '../../model/index.ts';
-import type { Router } from '../../router/index.ts';
+import type { Clock, Random } from '../../base/interfaces/index.ts';
+import { BoundedMap, DiscardedIndexes, flattenString, nsPerMs, waitAtMost } from '../../base/lib/index.ts';
+import { CallError, noClusterLeader } from '../../base/model/index.ts';
+import type { CallName, CallReply, CallRequest, NamedCaller, QueryMeta, QueryOptions } from '../../base/model/index.ts';
+import type { Router } from '../../cluster/router/index.ts';
 import { ReadHistory } from './read-history.ts';
 import type { StoredRead } from './stored-read.ts';
 

@@ -1,8 +1,8 @@
 /** The entries of one policy in the read store. The table limits their number and size, and fetches them. */
-import { sleep } from '../../interfaces/index.ts';
-import { BoundedMap } from '../../lib/index.ts';
-import { CallError, isAclDenial, type QueryMeta, type QueryOptions } from '../../model/index.ts';
-import { isServerFault } from '../../router/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
+import { BoundedMap } from '../../base/lib/index.ts';
+import { CallError, isAclDenial, type QueryMeta, type QueryOptions } from '../../base/model/index.ts';
+import { isServerFault } from '../../cluster/router/index.ts';
 import type { ReadStore } from './read-store.ts';
 import { type Reply, requestKey, type StoredRead } from './stored-read.ts';
 

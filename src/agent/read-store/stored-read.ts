@@ -1,6 +1,6 @@
 /** One entry of the read store: a request, its latest reply, and what is known about the age of that reply. */
-import { nsPerMs } from '../../lib/index.ts';
-import type { CallName, CallReply, CallRequest, QueryMeta, QueryOptions } from '../../model/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
+import type { CallName, CallReply, CallRequest, QueryMeta, QueryOptions } from '../../base/model/index.ts';
 import type { ReadHistory } from './read-history.ts';
 
 export type Reply = CallReply<CallName>;

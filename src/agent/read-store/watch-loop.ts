@@ -3,10 +3,10 @@
  * first fetched without an index. The cluster may have been rebuilt or restored with lower indexes, and a query with
  * the old index would then block although the result has changed.
  */
-import { sleep } from '../../interfaces/index.ts';
-import { Backoff, nsPerMs } from '../../lib/index.ts';
-import { isAclDenial, type QueryMeta } from '../../model/index.ts';
-import { isServerFault, type OpenQuery } from '../../router/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
+import { Backoff, nsPerMs } from '../../base/lib/index.ts';
+import { isAclDenial, type QueryMeta } from '../../base/model/index.ts';
+import { isServerFault, type OpenQuery } from '../../cluster/router/index.ts';
 import type { ReadTable } from './read-table.ts';
 import type { Reply, StoredRead, Watch } from './stored-read.ts';
 

@@ -2,16 +2,16 @@
  * Derives the agent's ACL settings and tokens from the configuration. It also defines the permissions of the tokens
  * that the agent resolves without a server.
  */
-import { type Config, ConfigError } from '../../config/index.ts';
+import { type Config, ConfigError } from '../../base/config/index.ts';
 import type { AgentAcl } from '../../http/index.ts';
-import type { InitialTokens } from '../../model/index.ts';
+import type { InitialTokens } from '../../base/model/index.ts';
 import {
   Authorizer,
   downPolicies,
   type RemoteAclSettings,
   type ServerOptions,
   TokensPendingError,
-} from '../../server/index.ts';
+} from '../../cluster/server/index.ts';
 import { type AgentTokens, type AgentTokenSet, isSameSecret } from './tokens.ts';
 
 export function aclOptions({ acl }: Config): NonNullable<ServerOptions['acl']> {

@@ -4,7 +4,7 @@
  * servers reject it, for example because they have a new CA.
  */
 import { generateKeyPairSync } from 'node:crypto';
-import { makeCertificateRequest } from '../../codec/index.ts';
+import { makeCertificateRequest } from '../../base/codec/index.ts';
 import {
   type Clock,
   type SocketAddress,
@@ -13,8 +13,8 @@ import {
   type ProblemReporter,
   type Random,
   sleep,
-} from '../../interfaces/index.ts';
-import { Backoff, hostPort, isIssuedInFuture, messageOf, parseIp, withTimeout } from '../../lib/index.ts';
+} from '../../base/interfaces/index.ts';
+import { Backoff, hostPort, isIssuedInFuture, messageOf, parseIp, withTimeout } from '../../base/lib/index.ts';
 import {
   type AutoEncryptReply,
   type CARoot,
@@ -22,7 +22,7 @@ import {
   type IssuedCert,
   type NamedCaller,
   spiffeUri,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 
 /** The backoff after all servers have failed, in ms. It doubles up to the maximum, which is that of `retry_join`. */
 const firstPauseMs = 1_000;

@@ -2,9 +2,9 @@
  * Validates `connect.ca_config`. An invalid setting is ignored with a warning instead of preventing the start, because
  * the settings only apply to a new CA and have no effect on a cluster that already has one.
  */
-import type { Config } from '../../config/index.ts';
-import { CallError } from '../../model/index.ts';
-import { requireUsableCaSettings } from '../../server/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import { CallError } from '../../base/model/index.ts';
+import { requireUsableCaSettings } from '../../cluster/server/index.ts';
 
 type CaSettings = Config['connect']['caConfig'];
 

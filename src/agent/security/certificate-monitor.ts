@@ -1,6 +1,6 @@
 /** Reports certificates that are invalid or expire soon. A reload or a renewal can replace them at any time. */
-import type { Config } from '../../config/index.ts';
-import { type Clock, type ProblemReporter, ReportedProblems, type Timer } from '../../interfaces/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import { type Clock, type ProblemReporter, ReportedProblems, type Timer } from '../../base/interfaces/index.ts';
 import type { AutoEncryptIdentity } from './auto-encrypt.ts';
 import {
   type CertificateSource,

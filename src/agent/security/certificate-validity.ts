@@ -1,6 +1,6 @@
 /** Checks the validity periods of the agent's certificate and of the CA that it depends on. */
 import { X509Certificate } from 'node:crypto';
-import type { ProblemReport } from '../../interfaces/index.ts';
+import type { ProblemReport } from '../../base/interfaces/index.ts';
 
 /** A certificate is reported when less than this time remains, in ms (30 days). */
 const expiryWarningMs = 30 * 24 * 3_600_000;

@@ -1,4 +1,4 @@
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../base/config/index.ts';
 import { parseCertificates } from './certificate-validity.ts';
 
 /** The name that a server's certificate must have with `verify_server_hostname`. */

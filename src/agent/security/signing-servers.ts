@@ -1,7 +1,7 @@
 /** Finds the servers that can sign a client agent's certificate, and sends them the request. */
-import type { Config } from '../../config/index.ts';
-import type { Clock, StreamNetwork, TlsClient } from '../../interfaces/index.ts';
-import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../rpc/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Clock, StreamNetwork, TlsClient } from '../../base/interfaces/index.ts';
+import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../cluster/rpc/index.ts';
 import { rpcSourceAddress } from '../rpc-source-address.ts';
 import type { AutoEncryptOptions } from './auto-encrypt.ts';
 import { serverNameOf } from './server-name.ts';

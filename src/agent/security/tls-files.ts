@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { listCaFiles } from '../../api-client/index.ts';
-import { decodeText, TextError } from '../../codec/index.ts';
-import { type Config, ConfigError } from '../../config/index.ts';
+import { decodeText, TextError } from '../../base/codec/index.ts';
+import { type Config, ConfigError } from '../../base/config/index.ts';
 
 export interface TlsFiles {
   /** The CA certificates as PEM, if any. */

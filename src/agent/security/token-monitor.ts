@@ -5,8 +5,8 @@ import {
   type ProblemReporter,
   ReportedProblems,
   type Timer,
-} from '../../interfaces/index.ts';
-import type { ACLToken, NamedCaller } from '../../model/index.ts';
+} from '../../base/interfaces/index.ts';
+import type { ACLToken, NamedCaller } from '../../base/model/index.ts';
 import { formatTime, warningPeriodMs } from './certificate-validity.ts';
 
 /** The interval at which the expiry times are compared with the clock, in ms. */

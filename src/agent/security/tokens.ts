@@ -5,8 +5,8 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { type AgentTokenName, agentTokenNames } from '../../http/index.ts';
-import type { FileStore, Logger } from '../../interfaces/index.ts';
-import { fieldsOf, StateFile } from '../../lib/index.ts';
+import type { FileStore, Logger } from '../../base/interfaces/index.ts';
+import { fieldsOf, StateFile } from '../../base/lib/index.ts';
 
 export type AgentTokenSet = Readonly<Record<AgentTokenName, string>>;
 

@@ -2,8 +2,8 @@
  * Keeps the last results of the DNS lookups that are not plain service lookups: nodes, reverse lookups, and Connect and
  * ingress names. No blocking query keeps these results current, so they are served only while no server responds.
  */
-import type { CallName, CallReply, CallRequest } from '../../model/index.ts';
-import type { Authorizer } from '../../server/index.ts';
+import type { CallName, CallReply, CallRequest } from '../../base/model/index.ts';
+import type { Authorizer } from '../../cluster/server/index.ts';
 import { ReadHistory } from '../read-store/read-history.ts';
 import type { ReadStore } from '../read-store/read-store.ts';
 import { type ReadPolicy, ReadTable } from '../read-store/read-table.ts';

@@ -2,9 +2,9 @@
  * Builds the last known results: the stored lookup results that a client agent serves while no server responds. They
  * are first corrected with this host's current registrations (see local-instance-overlay.ts).
  */
-import type { Clock } from '../../interfaces/index.ts';
-import type { Node, PartialResult, QueryMeta, QueryOptions } from '../../model/index.ts';
-import type { ServerHealth } from '../../router/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import type { Node, PartialResult, QueryMeta, QueryOptions } from '../../base/model/index.ts';
+import type { ServerHealth } from '../../cluster/router/index.ts';
 import { agedMeta, maxStaleMsOf } from '../read-store/stored-read.ts';
 import { type DnsEntry, type DnsReply, readableReply } from './dns-fallback-cache.ts';
 import type { LocalInstanceOverlay } from './local-instance-overlay.ts';

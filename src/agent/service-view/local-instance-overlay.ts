@@ -3,8 +3,8 @@
  * The local state is the source of truth for this node. A container that stops or fails its check therefore disappears
  * from lookups, even without a sync.
  */
-import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../model/index.ts';
-import type { Authorizer } from '../../server/index.ts';
+import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../base/model/index.ts';
+import type { Authorizer } from '../../cluster/server/index.ts';
 import { sameService } from '../local/anti-entropy.ts';
 import type { LocalService, LocalState } from '../local/local-state.ts';
 import { reuseRows, type Rows } from './record-comparison.ts';

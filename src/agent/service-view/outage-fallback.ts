@@ -1,8 +1,8 @@
 /** Decides when a read gets its last known result instead of waiting for the servers. */
-import type { Clock, Metrics, ProblemReporter } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
-import { failedWith, type QueryMeta, rpcRateLimitExceeded } from '../../model/index.ts';
-import { type ServerHealth, isServerFault } from '../../router/index.ts';
+import type { Clock, Metrics, ProblemReporter } from '../../base/interfaces/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
+import { failedWith, type QueryMeta, rpcRateLimitExceeded } from '../../base/model/index.ts';
+import { type ServerHealth, isServerFault } from '../../cluster/router/index.ts';
 
 /** How long a read waits for servers that respond but hold it, in ms. DNS clients usually time out after 5 s. */
 const readMsMax = 3000;

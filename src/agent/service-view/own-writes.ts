@@ -2,9 +2,9 @@
  * Ensures that a read through this agent reflects the agent's earlier writes. The module determines which cached lookup
  * results a write affects, so that those results are fetched again.
  */
-import type { Clock } from '../../interfaces/index.ts';
-import { isTxnRead, type TxnOp, type TxnRequest } from '../../model/index.ts';
-import type { CallName, DeregisterRequest, HealthCheck, RegisterRequest } from '../../model/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { isTxnRead, type TxnOp, type TxnRequest } from '../../base/model/index.ts';
+import type { CallName, DeregisterRequest, HealthCheck, RegisterRequest } from '../../base/model/index.ts';
 import type { ViewEntry } from './view-entry.ts';
 
 /** For this long after a write, affected entries are read from the leader, because a follower may lag behind (ms). */

@@ -1,5 +1,5 @@
 /** Compares the catalog records that the service view stores, and estimates their size. */
-import type { CheckServiceNode } from '../../model/index.ts';
+import type { CheckServiceNode } from '../../base/model/index.ts';
 
 export type Rows = readonly CheckServiceNode[];
 

@@ -10,12 +10,12 @@
  * Reads with default or strong consistency always go to a server. If an instance in such a reply is unchanged, the view
  * returns its stored object instead, so that the object's cached encoding is reused.
  */
-import type { Config } from '../../config/index.ts';
-import type { Clock, Metrics, ProblemReporter, Random } from '../../interfaces/index.ts';
-import type { Generation, ViewRead } from '../../lib/index.ts';
-import { aclNotFound, CallError, failedWith, isAclDenial } from '../../model/index.ts';
-import type { CallName, CallReply, CallRequest, DCRequest, NamedCaller } from '../../model/index.ts';
-import { type ServerHealth, withRemainingWait } from '../../router/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Clock, Metrics, ProblemReporter, Random } from '../../base/interfaces/index.ts';
+import type { Generation, ViewRead } from '../../base/lib/index.ts';
+import { aclNotFound, CallError, failedWith, isAclDenial } from '../../base/model/index.ts';
+import type { CallName, CallReply, CallRequest, DCRequest, NamedCaller } from '../../base/model/index.ts';
+import { type ServerHealth, withRemainingWait } from '../../cluster/router/index.ts';
 import { cacheUnusedMs } from '../agent-cache.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { ReadStore } from '../read-store/read-store.ts';

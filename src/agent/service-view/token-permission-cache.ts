@@ -2,10 +2,10 @@
  * Caches the permissions and the expiry time of the tokens that read from the service view. The view must check tokens
  * itself, because a blocking query does not return when ACLs change, and no server can check a token during an outage.
  */
-import type { Clock } from '../../interfaces/index.ts';
-import { BoundedMap } from '../../lib/index.ts';
-import { isAclDenial } from '../../model/index.ts';
-import type { Authorizer } from '../../server/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { BoundedMap } from '../../base/lib/index.ts';
+import { isAclDenial } from '../../base/model/index.ts';
+import type { Authorizer } from '../../cluster/server/index.ts';
 
 /** The maximum number of tokens. Reads with an evicted token go to the servers until it is resolved again. */
 const tokensMax = 4096;

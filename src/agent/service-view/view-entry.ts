@@ -1,5 +1,5 @@
 /** An entry of the service view: the instances of one service that one token may read. */
-import type { CallReply, CallRequest } from '../../model/index.ts';
+import type { CallReply, CallRequest } from '../../base/model/index.ts';
 import { StoredRead } from '../read-store/stored-read.ts';
 import { estimateRowBytes, reuseRows, type Rows, withTags } from './record-comparison.ts';
 

@@ -5,7 +5,7 @@
  * its credit. A read that needs no new data adds 1, and a change subtracts at least 1. If a service changes more often
  * than it is read, its watch ends and each read sends a plain RPC, so the view does not add load to the servers.
  */
-import type { Clock, Random } from '../../interfaces/index.ts';
+import type { Clock, Random } from '../../base/interfaces/index.ts';
 import { type QueryOutcome, startWatch, type WatchPolicy } from '../read-store/watch-loop.ts';
 import type { ViewEntry } from './view-entry.ts';
 import type { ViewTable } from './view-table.ts';

@@ -2,7 +2,7 @@
  * Determines the agent's two addresses. The node address appears in gossip, the catalog and DNS. The host address is
  * where published ports are reachable, and services are registered with it. Outside a container the two are equal.
  */
-import { type Config, isEcsTaskSidecar } from '../../config/index.ts';
+import { type Config, isEcsTaskSidecar } from '../../base/config/index.ts';
 import {
   type AdvertiseDecision,
   type AgentPorts,
@@ -23,9 +23,9 @@ import {
   NetworkFollower,
   type ProbeDeps,
   remappedPorts,
-} from '../../environment/index.ts';
-import type { FileStore, Logger } from '../../interfaces/index.ts';
-import { isUnspecified } from '../../lib/index.ts';
+} from '../../host/environment/index.ts';
+import type { FileStore, Logger } from '../../base/interfaces/index.ts';
+import { isUnspecified } from '../../base/lib/index.ts';
 import { awaitNetwork, type NetworkWaitDeps } from './await-network.ts';
 import { OtherMembers } from './other-members.ts';
 import { StoredNetwork } from './stored-network.ts';

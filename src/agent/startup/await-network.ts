@@ -1,5 +1,5 @@
 /** Delays the agent's start until the network that it has used before is there. */
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../base/config/index.ts';
 import {
   chooseNetwork,
   chooseNetworkAlone,
@@ -9,9 +9,9 @@ import {
   type NetworkChoice,
   type NetworkHistory,
   type ProbeDeps,
-} from '../../environment/index.ts';
-import { type ProblemReporter, sleep } from '../../interfaces/index.ts';
-import { ipFamily, isUnspecified, splitHostPort, waitAtMost } from '../../lib/index.ts';
+} from '../../host/environment/index.ts';
+import { type ProblemReporter, sleep } from '../../base/interfaces/index.ts';
+import { ipFamily, isUnspecified, splitHostPort, waitAtMost } from '../../base/lib/index.ts';
 import { missingAddressProblem } from '../problems/address-monitor.ts';
 
 /** The interval at which a waiting agent lists the interfaces, in ms. */

@@ -1,7 +1,7 @@
 /** Derives the node name and the node ID of an agent that runs as the sidecar of an ECS task. */
-import { type Config, ConfigError, type EcsTaskNode, isEcsTaskSidecar } from '../../config/index.ts';
-import { ecsTaskSelection, type ProbeDeps, waitForEcsTask } from '../../environment/index.ts';
-import { ecsTaskEndpoint, EngineError } from '../../interfaces/index.ts';
+import { type Config, ConfigError, type EcsTaskNode, isEcsTaskSidecar } from '../../base/config/index.ts';
+import { ecsTaskSelection, type ProbeDeps, waitForEcsTask } from '../../host/environment/index.ts';
+import { ecsTaskEndpoint, EngineError } from '../../base/interfaces/index.ts';
 import { hashedNodeId } from './node-id.ts';
 
 /** The interval of a timer that only keeps the process alive, in ms. */

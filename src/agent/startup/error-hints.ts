@@ -1,5 +1,5 @@
 /** Suggests a fix for start-up errors whose messages do not contain one. */
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../base/config/index.ts';
 
 /** Binding a port below this number requires privileges. */
 const firstUnprivilegedPort = 1024;

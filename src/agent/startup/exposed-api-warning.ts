@@ -1,9 +1,9 @@
 /** Detects whether other hosts or containers can use the HTTP API or the cluster ports without credentials. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Config } from '../../config/index.ts';
-import type { Logger } from '../../interfaces/index.ts';
-import { hostPort, isLoopback } from '../../lib/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Logger } from '../../base/interfaces/index.ts';
+import { hostPort, isLoopback } from '../../base/lib/index.ts';
 import { keyringPaths } from '../cluster/pool-keyring.ts';
 import { httpListeners } from '../component-options.ts';
 

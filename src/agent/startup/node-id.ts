@@ -3,7 +3,7 @@
  * node whose address or name has changed.
  */
 import { createHash } from 'node:crypto';
-import type { FileStore, Random } from '../../interfaces/index.ts';
+import type { FileStore, Random } from '../../base/interfaces/index.ts';
 
 const fileName = 'node-id';
 const uuidPattern = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;

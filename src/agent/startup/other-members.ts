@@ -1,8 +1,8 @@
 /** Decides whether the agent belongs to a larger cluster, whose members depend on its network. */
-import type { Config } from '../../config/index.ts';
-import { type MemberEvent, wanName } from '../../gossip/index.ts';
-import type { Clock } from '../../interfaces/index.ts';
-import { isLoopback } from '../../lib/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import { type MemberEvent, wanName } from '../../cluster/gossip/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { isLoopback } from '../../base/lib/index.ts';
 import type { PoolKind } from '../cluster/gossip-pool.ts';
 
 /** What the data directory keeps about other members, because gossip forgets the failed and left ones at a restart. */

@@ -2,11 +2,11 @@
  * Keeps the network of the agent's address in the data directory, and whether the agent has other members. What an
  * earlier release has not stored is read from the gossip snapshots.
  */
-import type { Config } from '../../config/index.ts';
-import type { HostNetwork, NetworkHistory } from '../../environment/index.ts';
-import { replaySnapshot, type SnapshotState } from '../../gossip/index.ts';
-import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
-import { fieldsOf, ipFamily, isLoopback, splitServerAddress, StateFile } from '../../lib/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { HostNetwork, NetworkHistory } from '../../host/environment/index.ts';
+import { replaySnapshot, type SnapshotState } from '../../cluster/gossip/index.ts';
+import type { Clock, FileStore, Logger } from '../../base/interfaces/index.ts';
+import { fieldsOf, ipFamily, isLoopback, splitServerAddress, StateFile } from '../../base/lib/index.ts';
 import type { MembersRecord } from './other-members.ts';
 
 interface NetworkFile {

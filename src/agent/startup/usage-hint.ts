@@ -1,7 +1,7 @@
 /**
  * Builds the last start-up line, which tells the user how to list this host's services in the web UI and with the CLI.
  */
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../base/config/index.ts';
 import { httpListeners } from '../component-options.ts';
 
 /** The CLI's default API address. */

@@ -4,8 +4,8 @@
  * held, no other client can acquire it before T plus the lock delay. The holder can therefore compute its deadline for
  * stopping even while the agent is unreachable.
  */
-import { type Clock, sleep, type Timer } from '../../interfaces/index.ts';
-import { noClusterLeader } from '../../model/index.ts';
+import { type Clock, sleep, type Timer } from '../../base/interfaces/index.ts';
+import { noClusterLeader } from '../../base/model/index.ts';
 import { type AgentClient, UnexpectedResponseError } from '../agent-client.ts';
 import { lockProtocol, type Protocol, semaphoreProtocol } from './protocols.ts';
 import { requestTimeoutMs, Session } from './session.ts';

@@ -3,8 +3,8 @@
  * share locks. A lock acquires a key with a session. A semaphore stores its holders in a key and updates the key by
  * compare-and-set. The KV flags record which protocol a key belongs to, and the other protocol refuses to use that key.
  */
-import { parseGoJson } from '../../codec/index.ts';
-import { semaphoreFlags } from '../../model/index.ts';
+import { parseGoJson } from '../../base/codec/index.ts';
+import { semaphoreFlags } from '../../base/model/index.ts';
 import { type AgentClient, type ClientQuery, UnexpectedResponseError } from '../agent-client.ts';
 import { normalizeKey } from '../kv-key-normalization.ts';
 import { requestTimeoutMs } from './session.ts';

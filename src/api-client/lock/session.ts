@@ -1,4 +1,4 @@
-import { type Clock, sleep } from '../../interfaces/index.ts';
+import { type Clock, sleep } from '../../base/interfaces/index.ts';
 import type { AgentClient } from '../agent-client.ts';
 
 /**

@@ -3,7 +3,7 @@
  * lock's lease ends and another client can acquire the lock.
  */
 import type { HeldLock } from '../../api-client/index.ts';
-import { type Clock, sleep, type Timer } from '../../interfaces/index.ts';
+import { type Clock, sleep, type Timer } from '../../base/interfaces/index.ts';
 import type { Child } from './child-process.ts';
 import { ProcessTree } from './process-tree.ts';
 import { startWatchdog } from './watchdog.ts';

@@ -1,5 +1,5 @@
 /** Renders the output of `ps` for several hosts. The functions are pure. */
-import type { ReceivedHostReport } from '../../model/index.ts';
+import type { ReceivedHostReport } from '../../base/model/index.ts';
 import {
   absenceFindings,
   count,

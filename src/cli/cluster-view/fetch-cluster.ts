@@ -1,14 +1,14 @@
 /** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
 import type { AgentClient } from '../../api-client/index.ts';
-import { parseGoJson } from '../../codec/index.ts';
-import { baseNameOf, mayBelongTo, messageOf, readServiceMeta } from '../../lib/index.ts';
+import { parseGoJson } from '../../base/codec/index.ts';
+import { baseNameOf, mayBelongTo, messageOf, readServiceMeta } from '../../base/lib/index.ts';
 import {
   type CheckServiceNode,
   type HostReportsView,
   type NodeInfo,
   type ReceivedHostReport,
   reportAbout,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { checksByService, groupBy, type Instance } from '../../views/index.ts';
 import { orMissing } from '../host-view/index.ts';
 

@@ -1,10 +1,18 @@
 /** The `acl auth-method` commands manage the identity providers that are trusted for logins. */
-import { formatGoDurationMs } from '../../codec/index.ts';
+import { formatGoDurationMs } from '../../base/codec/index.ts';
 import { attempt, CliError, type CliIo, command, type FlagSpecs } from '../command.ts';
 import { wantsJson } from '../shared-flags.ts';
 import { loadText, parseJsonText } from '../input.ts';
 import { indentedJson } from '../json-output.ts';
-import { aclFlags, type AclMeta, field, metaFields, orMissing, printAclResult, aclOutputFlags } from '../shared/acl.ts';
+import {
+  aclFlags,
+  type AclMeta,
+  field,
+  metaFields,
+  orMissing,
+  printAclResult,
+  aclOutputFlags,
+} from '../shared/security/acl.ts';
 
 interface AuthMethod extends AclMeta {
   readonly Name: string;

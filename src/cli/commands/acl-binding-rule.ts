@@ -11,7 +11,7 @@ import {
   orMissing,
   printAclResult,
   aclOutputFlags,
-} from '../shared/acl.ts';
+} from '../shared/security/acl.ts';
 
 interface BindingRule extends AclMeta {
   readonly ID: string;

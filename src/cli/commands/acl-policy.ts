@@ -1,6 +1,6 @@
 /** The `acl policy` commands manage named sets of ACL rules. */
-import { parseHclOrJson } from '../../codec/index.ts';
-import { namedResources, singleResources } from '../../model/index.ts';
+import { parseHclOrJson } from '../../base/codec/index.ts';
+import { namedResources, singleResources } from '../../base/model/index.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { wantsJson } from '../shared-flags.ts';
 import { loadText } from '../input.ts';
@@ -14,7 +14,7 @@ import {
   metaFields,
   printAclResult,
   aclOutputFlags,
-} from '../shared/acl.ts';
+} from '../shared/security/acl.ts';
 import { suggestion } from '../typo-suggestion.ts';
 
 export interface Policy extends AclMeta {

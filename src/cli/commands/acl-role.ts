@@ -20,7 +20,7 @@ import {
   aclOutputFlags,
   templatedPolicies,
   templateUpdateFlags,
-} from '../shared/acl.ts';
+} from '../shared/security/acl.ts';
 
 export interface Role extends Grants, AclMeta {
   readonly ID: string;

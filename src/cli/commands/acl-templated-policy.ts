@@ -2,7 +2,14 @@
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { aclFlags, field, printAclResult, aclOutputFlags, templateVariables, variableFlag } from '../shared/acl.ts';
+import {
+  aclFlags,
+  field,
+  printAclResult,
+  aclOutputFlags,
+  templateVariables,
+  variableFlag,
+} from '../shared/security/acl.ts';
 import { formatPolicy, type Policy, policyFields } from './acl-policy.ts';
 
 interface Template {

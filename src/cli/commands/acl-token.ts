@@ -1,5 +1,5 @@
 /** The `acl token` commands manage tokens by accessor ID. */
-import { nsPerMs } from '../../lib/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { wantsJson } from '../shared-flags.ts';
 import {
@@ -23,7 +23,7 @@ import {
   aclOutputFlags,
   templatedPolicies,
   templateUpdateFlags,
-} from '../shared/acl.ts';
+} from '../shared/security/acl.ts';
 import { formatPolicy, type Policy } from './acl-policy.ts';
 import { formatRole, type Role } from './acl-role.ts';
 

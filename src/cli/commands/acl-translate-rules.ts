@@ -1,7 +1,7 @@
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../shared-flags.ts';
 import { loadText } from '../input.ts';
-import { legacyRules, translateRules } from '../shared/acl.ts';
+import { legacyRules, translateRules } from '../shared/security/acl.ts';
 
 export const aclTranslateRules = command({
   name: 'acl translate-rules',

@@ -1,4 +1,4 @@
-import { agentFlags, isFlagError } from '../../config/index.ts';
+import { agentFlags, isFlagError } from '../../base/config/index.ts';
 import { hasHelpFlag, type Command, formatHelp, formatFlagError } from '../command.ts';
 
 const summary = 'Run an agent';

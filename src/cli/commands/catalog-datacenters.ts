@@ -1,7 +1,7 @@
 import { attempt, command, expectNoArgs } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { datacenterStates } from '../shared/datacenter-status.ts';
+import { datacenterStates } from '../shared/cluster/datacenter-status.ts';
 import { formatTable } from '../text-formatting.ts';
 
 export const catalogDatacenters = command({

@@ -1,4 +1,4 @@
-import type { Node, ServiceNode } from '../../model/index.ts';
+import type { Node, ServiceNode } from '../../base/model/index.ts';
 import { attempt, command, expectNoArgs } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';

@@ -1,4 +1,4 @@
-import type { NodeService } from '../../model/index.ts';
+import type { NodeService } from '../../base/model/index.ts';
 import { attempt, command, expectNoArgs } from '../command.ts';
 import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';

@@ -1,8 +1,8 @@
 import { join, resolve } from 'node:path';
-import { filesOfSecret, portableSettingsOf } from '../../config/index.ts';
+import { filesOfSecret, portableSettingsOf } from '../../base/config/index.ts';
 import { readClusterSecretFile } from '../../platform/fs/cluster-secret-file.ts';
 import { CliError, command, orCliError } from '../command.ts';
-import { createFiles } from '../shared/cluster-init-directory.ts';
+import { createFiles } from '../shared/security/cluster-init-directory.ts';
 
 const configFile = 'cluster.json';
 

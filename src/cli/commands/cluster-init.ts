@@ -1,9 +1,9 @@
 import { randomBytes, randomUUID } from 'node:crypto';
-import { encodeClusterSecret } from '../../config/index.ts';
-import { everydayTokenKinds, everydayTokens, type TokenIds } from '../../model/index.ts';
+import { encodeClusterSecret } from '../../base/config/index.ts';
+import { everydayTokenKinds, everydayTokens, type TokenIds } from '../../base/model/index.ts';
 import { CliError, command } from '../command.ts';
-import { createAuthority, issueCertificate } from '../shared/certificate-issuance.ts';
-import { clusterFiles, createFiles } from '../shared/cluster-init-directory.ts';
+import { createAuthority, issueCertificate } from '../shared/security/certificate-issuance.ts';
+import { clusterFiles, createFiles } from '../shared/security/cluster-init-directory.ts';
 import { gossipKeyBytes } from './keygen.ts';
 
 /** The validity of the CA, in days. It is long, because replacing a CA requires a change on every host. */

@@ -2,19 +2,19 @@
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { AgentClient } from '../../api-client/index.ts';
-import { type ClusterSecret, encodeClusterSecret } from '../../config/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { type ClusterSecret, encodeClusterSecret } from '../../base/config/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import {
   type ACLPolicy,
   type ACLToken,
   initialPolicies,
   invitedServicesPolicy,
   isInvitedServicesPolicy,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { count } from '../../views/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../shared-flags.ts';
-import { issueCertificate, readAuthority } from '../shared/certificate-issuance.ts';
+import { issueCertificate, readAuthority } from '../shared/security/certificate-issuance.ts';
 import {
   adminHeaders,
   clusterFiles,
@@ -23,8 +23,8 @@ import {
   readSecret,
   requireNewFiles,
   usesAdminToken,
-} from '../shared/cluster-init-directory.ts';
-import { RevokedNodes } from '../shared/revoked-nodes.ts';
+} from '../shared/security/cluster-init-directory.ts';
+import { RevokedNodes } from '../shared/security/revoked-nodes.ts';
 import { serverCertificateDays, startInstructions } from './cluster-init.ts';
 import type { KeyringPool } from './keyring.ts';
 

@@ -1,10 +1,16 @@
 import { join } from 'node:path';
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import { aclNotFound, type ACLPolicy, type ACLToken, everydayTokenKinds, everydayTokens } from '../../model/index.ts';
+import {
+  aclNotFound,
+  type ACLPolicy,
+  type ACLToken,
+  everydayTokenKinds,
+  everydayTokens,
+} from '../../base/model/index.ts';
 import { attempt, CliError, command, orCliError } from '../command.ts';
 import { readTextFile } from '../input.ts';
 import { clientFlags } from '../shared-flags.ts';
-import { adminHeaders, createFiles, isTaken, usesAdminToken } from '../shared/cluster-init-directory.ts';
+import { adminHeaders, createFiles, isTaken, usesAdminToken } from '../shared/security/cluster-init-directory.ts';
 
 type Headers = Readonly<Record<string, string>>;
 

@@ -1,6 +1,6 @@
 import { createHttpBackend } from '../../api-client/index.ts';
-import { sleep } from '../../interfaces/index.ts';
-import { BoundedMap } from '../../lib/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
+import { BoundedMap } from '../../base/lib/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import {
@@ -10,12 +10,16 @@ import {
   type Comparison,
   createDryRunner,
   type Difference,
-} from '../../registrator/index.ts';
+} from '../../host/registrator/index.ts';
 import { CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { causeText, othersText, summaryLine } from '../shared/compare-output.ts';
-import { mappingFlags, createRegistratorContext, withAgentScriptChecks } from '../shared/registrator-flags.ts';
+import { causeText, othersText, summaryLine } from '../shared/registrator/compare-output.ts';
+import {
+  mappingFlags,
+  createRegistratorContext,
+  withAgentScriptChecks,
+} from '../shared/registrator/registrator-flags.ts';
 
 /**
  * The exit codes: 0 if clients would see no difference, 1 if they would, and 2 if the agent or Docker is unreachable.

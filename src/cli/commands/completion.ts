@@ -11,7 +11,7 @@ import {
 import { dirname, join } from 'node:path';
 import { CliError, type CliIo, type Command, command } from '../command.ts';
 import { type CompletionNode, completionScript, shells } from '../completion.ts';
-import { writeFileDurably } from '../shared/durable-file.ts';
+import { writeFileDurably } from '../shared/data/durable-file.ts';
 
 /**
  * The command appends this comment to the line that it adds to a shell startup file. Uninstalling uses the comment to

@@ -1,6 +1,6 @@
 import { UnexpectedResponseError } from '../../api-client/index.ts';
-import { GoJsonError, HclError, type HclValue, isJsonInHcl, parseHclOrJson } from '../../codec/index.ts';
-import { isConfigEntryKind, serviceIntentionsKind, unknownKindText } from '../../model/index.ts';
+import { GoJsonError, HclError, type HclValue, isJsonInHcl, parseHclOrJson } from '../../base/codec/index.ts';
+import { isConfigEntryKind, serviceIntentionsKind, unknownKindText } from '../../base/model/index.ts';
 import { CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags, uint64Flag } from '../shared-flags.ts';
 import { fieldOf, loadText } from '../input.ts';

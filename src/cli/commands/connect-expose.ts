@@ -1,7 +1,7 @@
 import { UnexpectedResponseError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
-import { findIntention } from '../shared/intention.ts';
+import { findIntention } from '../shared/security/intention.ts';
 
 interface IngressService {
   readonly Name: string;

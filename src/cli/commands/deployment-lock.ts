@@ -1,5 +1,5 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import { CliError, command } from '../command.ts';
 import { printable } from '../host-view/index.ts';
 import { clientFlags } from '../shared-flags.ts';

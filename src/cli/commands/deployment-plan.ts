@@ -1,9 +1,9 @@
 import type { AgentClient } from '../../api-client/index.ts';
-import type { VirtualAddressesView } from '../../model/index.ts';
+import type { VirtualAddressesView } from '../../base/model/index.ts';
 import { CliError, command } from '../command.ts';
 import { loadText } from '../input.ts';
 import { oneOf } from '../shared-flags.ts';
-import { formatApplicationTable } from '../shared/application-table.ts';
+import { formatApplicationTable } from '../shared/containers/application-table.ts';
 import { formatTable } from '../text-formatting.ts';
 
 export const deploymentPlan = command({

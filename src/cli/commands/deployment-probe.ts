@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
-import { inNetwork, isLoopback, listenersIn, socketTablePaths } from '../../lib/index.ts';
+import { inNetwork, isLoopback, listenersIn, socketTablePaths } from '../../base/lib/index.ts';
 import { askAgent, callName, type Connection, connectMarked, nodeSystem } from '../diagnosis/index.ts';
 import { CliError, command } from '../command.ts';
 import { fetchHost, type Host } from '../host-view/index.ts';
-import { pollUntilClear } from '../shared/service-health.ts';
+import { pollUntilClear } from '../shared/services/service-health.ts';
 
 const failures: Readonly<Partial<Record<Connection, string>>> = {
   refused: 'the connection was refused',

@@ -1,6 +1,6 @@
-import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../environment/index.ts';
-import { type DockerEngine, problemKindOf } from '../../interfaces/index.ts';
-import { memberStatus } from '../../model/index.ts';
+import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../host/environment/index.ts';
+import { type DockerEngine, problemKindOf } from '../../base/interfaces/index.ts';
+import { memberStatus } from '../../base/model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
@@ -22,12 +22,12 @@ import { CliError, command, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
 import { formatQueryError, printable, toAnsi } from '../host-view/index.ts';
 import { writeJson } from '../json-output.ts';
-import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
-import { bootstrapWarnings } from '../shared/bootstrap-warnings.ts';
-import { createContainerEngine } from '../shared/container-engine.ts';
-import { listAgentServices } from '../shared/container-service-lookup.ts';
-import { findSharedNames } from '../shared/shared-names.ts';
-import { noMetrics } from '../shared/registrator-flags.ts';
+import { type AgentFindings, examineAgent, fixForReadError } from '../shared/cluster/agent-problems.ts';
+import { bootstrapWarnings } from '../shared/cluster/bootstrap-warnings.ts';
+import { createContainerEngine } from '../shared/containers/container-engine.ts';
+import { listAgentServices } from '../shared/containers/container-service-lookup.ts';
+import { findSharedNames } from '../shared/services/shared-names.ts';
+import { noMetrics } from '../shared/registrator/registrator-flags.ts';
 
 const metadataModes = ['auto', 'always', 'never'] as const;
 

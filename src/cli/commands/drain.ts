@@ -1,18 +1,18 @@
 import type { AgentClient } from '../../api-client/index.ts';
-import { formatGoDurationMs } from '../../codec/index.ts';
-import { sleep } from '../../interfaces/index.ts';
-import { everydayTokens } from '../../model/index.ts';
+import { formatGoDurationMs } from '../../base/codec/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
+import { everydayTokens } from '../../base/model/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../shared-flags.ts';
 import { printable } from '../host-view/index.ts';
-import { ContainerDrain, type Instances } from '../shared/container-drain.ts';
+import { ContainerDrain, type Instances } from '../shared/containers/container-drain.ts';
 import {
   type ContainerServices,
   findContainerServices,
   listAgentServices,
   networkDependentsOf,
-} from '../shared/container-service-lookup.ts';
+} from '../shared/containers/container-service-lookup.ts';
 
 /**
  * The default time for clients to notice a drain, in ms. HAProxy, and Traefik with its `watch` option, usually need

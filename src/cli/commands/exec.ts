@@ -1,6 +1,6 @@
 import { RemoteExecution, type RemoteExecEvent } from '../../api-client/index.ts';
-import { compileGoRegexp } from '../../codec/index.ts';
-import { sleep } from '../../interfaces/index.ts';
+import { compileGoRegexp } from '../../base/codec/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, type CliIo, command } from '../command.ts';
 import { serverFlags } from '../shared-flags.ts';

@@ -1,8 +1,8 @@
-import type { Intention } from '../../model/index.ts';
+import type { Intention } from '../../base/model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../shared-flags.ts';
 import { fieldOf, parseJsonText, readTextFile } from '../input.ts';
-import { describeIntention, findIntention } from '../shared/intention.ts';
+import { describeIntention, findIntention } from '../shared/security/intention.ts';
 
 export const intentionCreate = command({
   name: 'intention create',

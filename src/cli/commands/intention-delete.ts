@@ -1,6 +1,6 @@
 import { attempt, command } from '../command.ts';
 import { serverFlags } from '../shared-flags.ts';
-import { intentionId } from '../shared/intention.ts';
+import { intentionId } from '../shared/security/intention.ts';
 
 export const intentionDelete = command({
   name: 'intention delete',

@@ -1,8 +1,8 @@
-import type { Intention } from '../../model/index.ts';
+import type { Intention } from '../../base/model/index.ts';
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { intentionId } from '../shared/intention.ts';
+import { intentionId } from '../shared/security/intention.ts';
 import { formatTable } from '../text-formatting.ts';
 
 export const intentionGet = command({

@@ -1,4 +1,4 @@
-import type { Intention } from '../../model/index.ts';
+import type { Intention } from '../../base/model/index.ts';
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';

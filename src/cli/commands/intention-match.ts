@@ -1,8 +1,8 @@
-import type { Intention } from '../../model/index.ts';
+import type { Intention } from '../../base/model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { describeIntention } from '../shared/intention.ts';
+import { describeIntention } from '../shared/security/intention.ts';
 
 export const intentionMatch = command({
   name: 'intention match',

@@ -1,6 +1,6 @@
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags, uint64Flag } from '../shared-flags.ts';
-import { optionalKey, writeKv } from '../shared/kv.ts';
+import { optionalKey, writeKv } from '../shared/data/kv.ts';
 
 export const kvDelete = command({
   name: 'kv delete',

@@ -1,7 +1,7 @@
-import { encodeGoJsonString } from '../../codec/index.ts';
+import { encodeGoJsonString } from '../../base/codec/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
-import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
+import { type KvEntry, optionalKey, readKv } from '../shared/data/kv.ts';
 
 export const kvExport = command({
   name: 'kv export',

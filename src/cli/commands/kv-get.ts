@@ -1,7 +1,7 @@
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
+import { type KvEntry, optionalKey, readKv } from '../shared/data/kv.ts';
 
 /** The gap after the field names with `-detailed`, in columns. */
 const detailGap = 6;

@@ -1,8 +1,8 @@
-import { decodeGoBase64 } from '../../codec/index.ts';
+import { decodeGoBase64 } from '../../base/codec/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
 import { fieldOf, loadText, parseJsonText } from '../input.ts';
-import { writeKv } from '../shared/kv.ts';
+import { writeKv } from '../shared/data/kv.ts';
 
 interface ImportEntry {
   readonly key: string;

@@ -2,7 +2,7 @@ import { goFileError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
 import { readTextFile } from '../input.ts';
-import { writeFileDurably } from '../shared/durable-file.ts';
+import { writeFileDurably } from '../shared/data/durable-file.ts';
 
 /** Only the owner may read the token file. */
 const sinkMode = 0o600;

@@ -1,10 +1,10 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import { type HealthCheck, nodeMaintenanceCheckId, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
+import { type HealthCheck, nodeMaintenanceCheckId, serviceMaintenanceCheckPrefix } from '../../base/model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { findContainerServices, listAgentServices } from '../shared/container-service-lookup.ts';
-import { enableMaintenance, listAgentChecks, setMaintenance } from '../shared/maintenance.ts';
+import { findContainerServices, listAgentServices } from '../shared/containers/container-service-lookup.ts';
+import { enableMaintenance, listAgentChecks, setMaintenance } from '../shared/services/maintenance.ts';
 import { byBytes } from '../text-formatting.ts';
 
 export const maint = command({

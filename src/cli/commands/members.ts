@@ -1,10 +1,10 @@
 import type { AgentClient } from '../../api-client/index.ts';
-import { hostPort } from '../../lib/index.ts';
-import { type Member, memberStatus } from '../../model/index.ts';
+import { hostPort } from '../../base/lib/index.ts';
+import { type Member, memberStatus } from '../../base/model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { type DatacenterState, datacenterStates } from '../shared/datacenter-status.ts';
+import { type DatacenterState, datacenterStates } from '../shared/cluster/datacenter-status.ts';
 import { byBytes, escapeLine, formatTable, paint } from '../text-formatting.ts';
 
 /** The exit code when no member matches. Scripts repeat the command while it returns this code to wait for a member. */
@@ -99,7 +99,7 @@ export const members = command({
 });
 
 async function statusFilter(pattern: string): Promise<(status: string) => boolean> {
-  const { compileStatus } = await import('../shared/member-status-pattern.ts');
+  const { compileStatus } = await import('../shared/cluster/member-status-pattern.ts');
   try {
     return compileStatus(pattern);
   } catch (error) {

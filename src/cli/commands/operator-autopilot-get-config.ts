@@ -1,7 +1,7 @@
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { type AutopilotSettings, autopilotPath } from '../shared/autopilot.ts';
+import { type AutopilotSettings, autopilotPath } from '../shared/cluster/autopilot.ts';
 
 export const operatorAutopilotGetConfig = command({
   name: 'operator autopilot get-config',

@@ -1,7 +1,7 @@
-import { encodeGoJson, formatGoDurationMs } from '../../codec/index.ts';
+import { encodeGoJson, formatGoDurationMs } from '../../base/codec/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../shared-flags.ts';
-import { type AutopilotSettings, autopilotPath } from '../shared/autopilot.ts';
+import { type AutopilotSettings, autopilotPath } from '../shared/cluster/autopilot.ts';
 
 export const operatorAutopilotSetConfig = command({
   name: 'operator autopilot set-config',

@@ -1,7 +1,7 @@
 import { exitFindings, shellQuote } from '../../views/index.ts';
 import { findName, listCluster } from '../cluster-view/index.ts';
 import { CliError, command } from '../command.ts';
-import { findSharedNames } from '../shared/shared-names.ts';
+import { findSharedNames } from '../shared/services/shared-names.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import {
   clusterAvailability,

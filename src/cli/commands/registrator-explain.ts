@@ -4,15 +4,15 @@ import {
   createHttpBackend,
   UnexpectedResponseError,
 } from '../../api-client/index.ts';
-import { type RegistratorConfig, registratorDefaults, registratorSettings } from '../../config/index.ts';
+import { type RegistratorConfig, registratorDefaults, registratorSettings } from '../../base/config/index.ts';
 import type { RegistratorView } from '../../http/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
-import { createRegistrator, type Explanation, formatExplanation } from '../../registrator/index.ts';
+import { createRegistrator, type Explanation, formatExplanation } from '../../host/registrator/index.ts';
 import { attempt, CliError, type CliIo, command, type ValuesOf } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { mappingFlags, noMetrics, createRegistratorContext } from '../shared/registrator-flags.ts';
+import { mappingFlags, noMetrics, createRegistratorContext } from '../shared/registrator/registrator-flags.ts';
 import { escapeControls } from '../text-formatting.ts';
 
 /** The timeout for querying the agent, in ms. It is long because listing thousands of containers takes time. */

@@ -5,7 +5,7 @@ import {
   type KvBackend,
   resolveClientOptions,
 } from '../../api-client/index.ts';
-import { type Logger, logLevels, sleep } from '../../interfaces/index.ts';
+import { type Logger, logLevels, sleep } from '../../base/interfaces/index.ts';
 import { isJournal } from '../../platform/log/journal.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
@@ -15,7 +15,7 @@ import {
   parseDefaultId,
   type Registrator,
   type RegistratorOptions,
-} from '../../registrator/index.ts';
+} from '../../host/registrator/index.ts';
 import { CliError, type CliIo, command, orCliError } from '../command.ts';
 import { oneOf } from '../shared-flags.ts';
 import {
@@ -24,9 +24,9 @@ import {
   createRegistratorContext,
   hasStaleSocketMount,
   withAgentScriptChecks,
-} from '../shared/registrator-flags.ts';
-import { maintainStatusFile } from '../shared/registrator-status-file.ts';
-import { parseRegistryUri, type Registry } from '../shared/registry-uri.ts';
+} from '../shared/registrator/registrator-flags.ts';
+import { maintainStatusFile } from '../shared/registrator/registrator-status-file.ts';
+import { parseRegistryUri, type Registry } from '../shared/registrator/registry-uri.ts';
 import { writeVersion } from './version.ts';
 
 /** The exit code for an invalid command line, as in gliderlabs/registrator. */

@@ -1,4 +1,4 @@
-import { coordinateDistance, type Coordinate } from '../../model/index.ts';
+import { coordinateDistance, type Coordinate } from '../../base/model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';

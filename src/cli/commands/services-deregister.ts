@@ -1,6 +1,6 @@
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
-import { servicesFromFiles } from '../shared/service-files.ts';
+import { servicesFromFiles } from '../shared/services/service-files.ts';
 
 export const servicesDeregister = command({
   name: 'services deregister',

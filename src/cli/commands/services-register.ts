@@ -1,10 +1,10 @@
 import { isIPv6 } from 'node:net';
 import { serviceRegistrationBody } from '../../api-client/index.ts';
-import { portMax } from '../../lib/index.ts';
-import type { ServiceAddress, ServiceDefinition } from '../../model/index.ts';
+import { portMax } from '../../base/lib/index.ts';
+import type { ServiceAddress, ServiceDefinition } from '../../base/model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../shared-flags.ts';
-import { servicesFromFiles } from '../shared/service-files.ts';
+import { servicesFromFiles } from '../shared/services/service-files.ts';
 
 export const servicesRegister = command({
   name: 'services register',

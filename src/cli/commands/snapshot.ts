@@ -2,14 +2,19 @@
 import { createWriteStream, rmSync, statSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { goFileError } from '../../api-client/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import { attempt, CliError, type CliIo, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../shared-flags.ts';
 import { writeJson } from '../json-output.ts';
-import { copyToOutput, requireRedirectedOutput, standardStream } from '../shared/binary-output.ts';
-import { renameDurably } from '../shared/durable-file.ts';
-import { checkReadable, openSnapshot, type SnapshotSource, verifySnapshot } from '../shared/snapshot-verification.ts';
-import { describeWriteError } from '../shared/write-error.ts';
+import { copyToOutput, requireRedirectedOutput, standardStream } from '../shared/data/binary-output.ts';
+import { renameDurably } from '../shared/data/durable-file.ts';
+import {
+  checkReadable,
+  openSnapshot,
+  type SnapshotSource,
+  verifySnapshot,
+} from '../shared/data/snapshot-verification.ts';
+import { describeWriteError } from '../shared/data/write-error.ts';
 import { formatTable } from '../text-formatting.ts';
 
 const path = '/v1/snapshot';

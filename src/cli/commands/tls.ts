@@ -1,15 +1,15 @@
 /** The `tls` commands create a private certificate authority and agent certificates. They do not need an agent. */
 import { existsSync } from 'node:fs';
 import { CliError, command } from '../command.ts';
-import { parseIp } from '../../lib/index.ts';
+import { parseIp } from '../../base/lib/index.ts';
 import {
   createAuthority,
   issueCertificate,
   type KeyedCertificate,
   readAuthority,
-} from '../shared/certificate-issuance.ts';
-import { createFileDurably } from '../shared/durable-file.ts';
-import { describeWriteError } from '../shared/write-error.ts';
+} from '../shared/security/certificate-issuance.ts';
+import { createFileDurably } from '../shared/data/durable-file.ts';
+import { describeWriteError } from '../shared/data/write-error.ts';
 
 const caDaysDefault = 1825;
 const certificateDaysDefault = 365;

@@ -5,7 +5,7 @@ import {
   configFormats,
   type LoadedConfig,
   withLocation,
-} from '../../config/index.ts';
+} from '../../base/config/index.ts';
 import { clusterSecretReader } from '../../platform/fs/cluster-secret-file.ts';
 import { readConfig } from '../../platform/fs/config-loader.ts';
 import { CliError, command } from '../command.ts';

@@ -1,6 +1,6 @@
 import { SystemProcessRunner } from '../../platform/process-runner.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
-import { HostPrograms, removeRules } from '../../virtual-addresses/index.ts';
+import { HostPrograms, removeRules } from '../../host/virtual-addresses/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 
 export const virtualAddressesRemove = command({

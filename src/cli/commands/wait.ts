@@ -1,13 +1,17 @@
 import type { AgentClient } from '../../api-client/index.ts';
-import { formatGoDurationMs } from '../../codec/index.ts';
+import { formatGoDurationMs } from '../../base/codec/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
-import { isStateCheckId } from '../../registrator/index.ts';
+import { isStateCheckId } from '../../host/registrator/index.ts';
 import { count, summarizeOutput } from '../../views/index.ts';
 import { CliError, command } from '../command.ts';
 import { printable } from '../host-view/index.ts';
 import { clientFlags } from '../shared-flags.ts';
-import { containerOf, findContainerServices, listAgentServices } from '../shared/container-service-lookup.ts';
-import { countInstances, type HealthEntry, pollUntilClear, readInstances } from '../shared/service-health.ts';
+import {
+  containerOf,
+  findContainerServices,
+  listAgentServices,
+} from '../shared/containers/container-service-lookup.ts';
+import { countInstances, type HealthEntry, pollUntilClear, readInstances } from '../shared/services/service-health.ts';
 
 /** The default timeout, in ms. It covers the start of a database, and Docker's default HEALTHCHECK interval. */
 const timeoutMsDefault = 120_000;

@@ -8,7 +8,7 @@
  * 5. Success claims only the connection.
  */
 import type { AgentClient } from '../../api-client/index.ts';
-import { ipFamily } from '../../lib/index.ts';
+import { ipFamily } from '../../base/lib/index.ts';
 import { count, criticalFirst, type Finding, formatList } from '../../views/index.ts';
 import { callDetails } from './call-details.ts';
 import type { Diagnosis } from './diagnosis.ts';

@@ -1,8 +1,8 @@
 /** Examines all hosts of the datacenter, for `doctor -cluster`. */
 import type { AgentClient } from '../../api-client/index.ts';
-import { problemKindOf } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
-import { memberStatus, type ReceivedHostReport } from '../../model/index.ts';
+import { problemKindOf } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
+import { memberStatus, type ReceivedHostReport } from '../../base/model/index.ts';
 import {
   count,
   criticalFirst,
@@ -18,7 +18,7 @@ import {
   problemFinding,
   revokedHostFinding,
 } from '../../views/index.ts';
-import { type AgentFindings, examineAgent, fixForReadError } from '../shared/agent-problems.ts';
+import { type AgentFindings, examineAgent, fixForReadError } from '../shared/cluster/agent-problems.ts';
 import { type Cluster, type ClusterNode, fetchCluster } from '../cluster-view/index.ts';
 import { fetchHost, ownReport } from '../host-view/index.ts';
 import type { Diagnosis } from './diagnosis.ts';

@@ -1,8 +1,8 @@
 /** Finds the containers whose resolver was meant to be the agent, at a bridge address where no DNS server responds. */
-import { parseRoutes } from '../../environment/index.ts';
-import { defaultBridges } from '../../host-model/index.ts';
-import type { DockerEngine, NetworkInspect } from '../../interfaces/index.ts';
-import { cidrContains, inNetwork, ipFamily, parseIp } from '../../lib/index.ts';
+import { parseRoutes } from '../../host/environment/index.ts';
+import { defaultBridges } from '../../host/host-model/index.ts';
+import type { DockerEngine, NetworkInspect } from '../../base/interfaces/index.ts';
+import { cidrContains, inNetwork, ipFamily, parseIp } from '../../base/lib/index.ts';
 import { type Finding, formatList } from '../../views/index.ts';
 import { dnsPort } from './probe/call-probe.ts';
 import type { ProbeSystem } from './probe/system.ts';

@@ -1,5 +1,5 @@
 /** Tells a stopped agent from a dead host: only a running host refuses a connection to the gossip port. */
-import type { Member } from '../../model/index.ts';
+import type { Member } from '../../base/model/index.ts';
 import { downNodeFinding, type Finding, type HostProbe } from '../../views/index.ts';
 import type { ClusterNode } from '../cluster-view/index.ts';
 import { connectionsMax, type ProbeSystem } from './probe/system.ts';

@@ -1,6 +1,6 @@
 /** Tells how a container's services are doing in the whole datacenter, for the details of `ps`. */
 import type { AgentClient } from '../../api-client/index.ts';
-import type { CheckServiceNode } from '../../model/index.ts';
+import type { CheckServiceNode } from '../../base/model/index.ts';
 import { availabilityOfInstances, type HostRow } from '../../views/index.ts';
 import { nameOf, styleOf } from './row-field-formatting.ts';
 import { type Line, styled } from './styled-text.ts';

@@ -1,6 +1,6 @@
 /** Fetches an agent's containers, services, checks and events, and combines them for `portolan ps` and `top`. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import { ecsTaskEndpoint } from '../../interfaces/index.ts';
+import { ecsTaskEndpoint } from '../../base/interfaces/index.ts';
 import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
 import type {
   AgentProblem,
@@ -11,7 +11,7 @@ import type {
   ReportedContainer,
   TimelineEvent,
   VirtualAddressesView,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
 
 /** The unprocessed API responses. */

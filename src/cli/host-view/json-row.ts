@@ -1,5 +1,5 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import { readServiceMeta } from '../../lib/index.ts';
+import { readServiceMeta } from '../../base/lib/index.ts';
 import { type HostRow, stateName } from '../../views/index.ts';
 import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
 

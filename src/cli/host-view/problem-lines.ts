@@ -1,5 +1,5 @@
 /** Renders the agent's problems above the containers in `ps` and `top`. */
-import type { AgentProblem } from '../../model/index.ts';
+import type { AgentProblem } from '../../base/model/index.ts';
 import { count, type Finding, problemHeading } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, printable, styled, wrapText } from './styled-text.ts';

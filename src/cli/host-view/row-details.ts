@@ -3,9 +3,9 @@
  * the details also show its source and the setting that changes it. The functions are pure. They return separate
  * sections, so that a caller with little space can omit the blank lines between them.
  */
-import { readServiceMeta } from '../../lib/index.ts';
-import type { HealthCheck, TimelineEvent, VirtualAddress } from '../../model/index.ts';
-import type { Setting } from '../../registrator/index.ts';
+import { readServiceMeta } from '../../base/lib/index.ts';
+import type { HealthCheck, TimelineEvent, VirtualAddress } from '../../base/model/index.ts';
+import type { Setting } from '../../host/registrator/index.ts';
 import {
   composeUpCommand,
   isTaskDefinitionSetting,

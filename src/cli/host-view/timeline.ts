@@ -1,5 +1,5 @@
 /** Renders the host's events, newest first, with one line for each event. The function is pure. */
-import type { TimelineEvent } from '../../model/index.ts';
+import type { TimelineEvent } from '../../base/model/index.ts';
 import { formatTime, describeEvent } from '../../views/index.ts';
 import { styleOf } from './row-field-formatting.ts';
 import { type Line, styled, widthOf } from './styled-text.ts';

@@ -2,7 +2,7 @@
  * Builds the three lists that `top` shows: this host's rows, the cluster's services and the cluster's nodes. All three
  * have the same interface. The functions are pure.
  */
-import type { HealthCheck, Member, NodeSummary, ReceivedHostReport, ServiceSummary } from '../../model/index.ts';
+import type { HealthCheck, Member, NodeSummary, ReceivedHostReport, ServiceSummary } from '../../base/model/index.ts';
 import {
   type QueryTarget,
   count,

@@ -4,8 +4,8 @@
  */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { ProblemsView, SummaryView } from '../../http/index.ts';
-import { type Clock, sleep } from '../../interfaces/index.ts';
-import type { HealthCheck, HostReportsView, Member, ReceivedHostReport } from '../../model/index.ts';
+import { type Clock, sleep } from '../../base/interfaces/index.ts';
+import type { HealthCheck, HostReportsView, Member, ReceivedHostReport } from '../../base/model/index.ts';
 import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
 import type { Cluster } from './listings.ts';
 

@@ -1,5 +1,5 @@
 /** Lists the calls between hosts that a Compose file says its services need. */
-import { inRange } from '../../lib/index.ts';
+import { inRange } from '../../base/lib/index.ts';
 import { derivesResolver } from '../derivation/additions.ts';
 import { declaredPortsOf } from '../derivation/declared-ports.ts';
 import type { Service } from '../input/project.ts';

@@ -1,5 +1,5 @@
 /** Lists the ports at which other hosts reach a service, whether the user has written its label or it is derived. */
-import { parseClusterPortEntries } from '../../registrator/index.ts';
+import { parseClusterPortEntries } from '../../host/registrator/index.ts';
 import { publishedPortsOf } from '../derivation/declared-ports.ts';
 import { type ClusterPort, derivedPortsOf, derivesPorts } from '../derivation/port-labels.ts';
 import type { Service } from '../input/project.ts';

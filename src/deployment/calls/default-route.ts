@@ -1,5 +1,5 @@
 /** Finds the services whose default route leads to a LAN, past the agent's resolver and the virtual addresses. */
-import { byGatewayOrder } from '../../registrator/index.ts';
+import { byGatewayOrder } from '../../host/registrator/index.ts';
 import type { Site } from '../placement.ts';
 
 /** Returns the key of the macvlan or ipvlan network that gets the container's default route, if there is one. */

@@ -1,6 +1,6 @@
 /** Finds misspelled settings, which Compose accepts because it allows any extension and any label. */
-import { editDistance } from '../../lib/index.ts';
-import { describeMisspelling } from '../../registrator/index.ts';
+import { editDistance } from '../../base/lib/index.ts';
+import { describeMisspelling } from '../../host/registrator/index.ts';
 import { type Placement, type Situation, variablesAt } from '../placement.ts';
 
 const hostsKey = 'x-hosts';

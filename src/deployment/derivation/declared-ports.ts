@@ -1,5 +1,5 @@
 /** Lists the ports that a service's image and its entry in the Compose file declare. */
-import { parsePortList } from '../../registrator/index.ts';
+import { parsePortList } from '../../host/registrator/index.ts';
 import { isFixedPort } from '../input/hosts.ts';
 import { hasOnlyInternalNetworks, type Service } from '../input/project.ts';
 import type { Site } from '../placement.ts';

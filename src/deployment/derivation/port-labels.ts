@@ -1,5 +1,11 @@
 /** Derives the labels that give a service its cluster ports. They depend only on that service and its image. */
-import { clusterPortsMax, isTrue, type PortOrigin, shortValueLengthMax, workerLabel } from '../../registrator/index.ts';
+import {
+  clusterPortsMax,
+  isTrue,
+  type PortOrigin,
+  shortValueLengthMax,
+  workerLabel,
+} from '../../host/registrator/index.ts';
 import { allVariablesAt, settingsOf, type Site, variablesAt } from '../placement.ts';
 import { declaredPortsOf, filePortsOf, publishedPortsOf } from './declared-ports.ts';
 

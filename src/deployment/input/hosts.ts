@@ -1,6 +1,6 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
-import { type EngineMount, isDataMount, isDrainReason } from '../../lib/index.ts';
-import { portOriginOf } from '../../registrator/index.ts';
+import { type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
+import { portOriginOf } from '../../host/registrator/index.ts';
 import { withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';

@@ -1,5 +1,5 @@
 /** Reads the output of `docker image inspect`, in the templates of deploy/application/images.sh. */
-import { shortId } from '../../registrator/index.ts';
+import { shortId } from '../../host/registrator/index.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
 
 /** BuildKit can change these settings without a new layer or a new time of creation. */

@@ -3,9 +3,9 @@
  * point to. A forwarded query moves on to the next resolver until one returns NOERROR or NXDOMAIN. A host name lookup
  * accepts the first response of any kind.
  */
-import { formatGoDurationMs } from '../../codec/index.ts';
-import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import { formatGoDurationMs } from '../../base/codec/index.ts';
+import type { Clock, Logger, Random, Timer } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { headerBytes, type Query, type ResourceRecord, responseCode, responseCodeOf } from '../wire/message.ts';
 import type { Name } from '../wire/name.ts';

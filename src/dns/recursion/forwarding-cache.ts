@@ -2,8 +2,8 @@
  * Lets identical queries share one upstream query, and keeps the response for a few seconds. That absorbs the repeated
  * lookups of programs that have no cache of their own. The upstream resolver does all longer caching.
  */
-import type { Clock, Random } from '../../interfaces/index.ts';
-import { BoundedMap } from '../../lib/index.ts';
+import type { Clock, Random } from '../../base/interfaces/index.ts';
+import { BoundedMap } from '../../base/lib/index.ts';
 import { queryKeyOf, questionNameEnd, withoutCookie } from '../query-key.ts';
 import {
   answerCountOffset,

@@ -1,7 +1,7 @@
 /** Finds the host's own resolvers, and leaves out those that would forward a query back to this agent. */
 import { Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import type { Random } from '../../interfaces/index.ts';
+import type { Random } from '../../base/interfaces/index.ts';
 
 /**
  * The files that list resolvers, in order of preference. A containerized agent finds the host's files under `/host`. Its

@@ -6,8 +6,8 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { connect, isIP, isIPv6 } from 'node:net';
-import type { Clock, Logger } from '../../interfaces/index.ts';
-import { splitHostPort } from '../../lib/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
+import { splitHostPort } from '../../base/lib/index.ts';
 import { messageBytesMax } from '../wire/message-writer.ts';
 import { headerBytes } from '../wire/message.ts';
 import type { Transport } from '../wire/truncate.ts';

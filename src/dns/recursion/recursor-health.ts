@@ -3,7 +3,7 @@
  * recovery. A recursor that is slow only for some names keeps its position, because the next recursor may not serve the
  * same private zones.
  */
-import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
+import type { Clock, Logger, Timer } from '../../base/interfaces/index.ts';
 
 /** A recursor is unresponsive after this many failures without any response. Fewer may be packet loss. */
 const failuresMax = 3;

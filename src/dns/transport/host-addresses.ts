@@ -1,7 +1,7 @@
 /** Discovers the host's addresses that DNS clients can send queries to. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
-import { isLoopback } from '../../lib/index.ts';
+import { isLoopback } from '../../base/lib/index.ts';
 
 /**
  * Link-local addresses, which exist on every interface, get no socket of their own. The wildcard socket already

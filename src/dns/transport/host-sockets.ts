@@ -7,8 +7,8 @@
  */
 import type { RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
-import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { isLoopback } from '../../lib/index.ts';
+import type { Clock, Logger, Timer } from '../../base/interfaces/index.ts';
+import { isLoopback } from '../../base/lib/index.ts';
 import { connectedLoopback, interfaceAddresses, isLinkLocal } from './host-addresses.ts';
 import { type OnPacket, openUdpSocket, type UdpSocket } from './udp-socket.ts';
 

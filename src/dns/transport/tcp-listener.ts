@@ -3,7 +3,7 @@
  * handled in order. The socket is not read while a query is handled, which applies backpressure to the sender.
  */
 import { createServer, type Socket } from 'node:net';
-import { ConnectionLimit, pacer } from '../../lib/index.ts';
+import { ConnectionLimit, pacer } from '../../base/lib/index.ts';
 import type { Listener, ListenerDependencies } from './udp-listener.ts';
 
 /** The idle timeout before the first query of a connection. */

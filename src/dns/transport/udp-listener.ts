@@ -1,7 +1,7 @@
 /** Serves DNS over UDP. Each query gets at most one response, sent from the address that was queried. */
 import type { RemoteInfo } from 'node:dgram';
-import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
-import { isUnspecified } from '../../lib/index.ts';
+import type { Clock, Logger, Metrics } from '../../base/interfaces/index.ts';
+import { isUnspecified } from '../../base/lib/index.ts';
 import type { Transport } from '../wire/truncate.ts';
 import { FairQueue } from './fair-queue.ts';
 import { openHostSockets } from './host-sockets.ts';

@@ -1,7 +1,7 @@
 /** Opens one UDP socket, with a large receive buffer for bursts and no address lookup on send. */
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
-import type { Logger } from '../../interfaces/index.ts';
+import type { Logger } from '../../base/interfaces/index.ts';
 
 /**
  * The size of the kernel's receive buffer, which holds bursts of queries while the event loop is busy. Linux caps it at

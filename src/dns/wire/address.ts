@@ -1,6 +1,6 @@
 /** Converts between IP addresses and the DNS names that contain them. */
 import { isIPv4 } from 'node:net';
-import { parseIpBytes } from '../../lib/index.ts';
+import { parseIpBytes } from '../../base/lib/index.ts';
 
 /** Lower-case hex of the bytes, as in `<hex>.addr.<dc>.<domain>`. */
 export function addressToHex(bytes: Uint8Array): string {

@@ -2,7 +2,7 @@
  * Selects the address of a node or service for a DNS response. The choices are its main address, its WAN address, and
  * its tagged IPv4 or IPv6 address. A query that accepts both IP families prefers IPv6.
  */
-import type { Node, NodeService } from '../../model/index.ts';
+import type { Node, NodeService } from '../../base/model/index.ts';
 import { recordType } from '../wire/message.ts';
 
 type Tagged = Readonly<Record<string, string | undefined>>;

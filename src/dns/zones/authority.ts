@@ -1,7 +1,7 @@
 /** Builds the zone's SOA and NS records and its negative responses. */
-import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-import { messageOf, parseIpBytes } from '../../lib/index.ts';
-import type { CheckServiceNode } from '../../model/index.ts';
+import type { Clock, Logger, Random } from '../../base/interfaces/index.ts';
+import { messageOf, parseIpBytes } from '../../base/lib/index.ts';
+import type { CheckServiceNode } from '../../base/model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import type { Domains } from '../parse-query-name.ts';
 import { type DnsResponse, emptyResponse } from '../response.ts';

@@ -2,8 +2,8 @@
  * Wraps the RPCs that DNS needs. It applies the agent's token and the stale read limit, and identifies the errors that
  * mean NXDOMAIN.
  */
-import type { Logger, Metrics } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import type { Logger, Metrics } from '../../base/interfaces/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
 import {
   type CallName,
   type CallReply,
@@ -15,7 +15,7 @@ import {
   type QueryMeta,
   type QueryOptions,
   queryNotFound,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { type DnsOptions, staleLimitMs } from '../options.ts';
 
 /** Results that are staler than this are counted in the `dns.stale_queries` metric. */

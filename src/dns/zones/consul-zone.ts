@@ -1,8 +1,8 @@
 /** Resolves names in the Consul domain: nodes, services, prepared queries, addresses and their CNAME targets. */
-import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
-import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-import { formatIpBytes, messageOf, parseIpBytes, unmappedAddress } from '../../lib/index.ts';
-import type { CheckServiceNode, Node } from '../../model/index.ts';
+import { GoDurationError, parseGoDurationMs } from '../../base/codec/index.ts';
+import type { Clock, Logger, Random } from '../../base/interfaces/index.ts';
+import { formatIpBytes, messageOf, parseIpBytes, unmappedAddress } from '../../base/lib/index.ts';
+import type { CheckServiceNode, Node } from '../../base/model/index.ts';
 import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
 import { type Domains, isApex, type Lookup, lookupLabels, lookupOf, zoneOf } from '../parse-query-name.ts';
 import type { Forwarder } from '../recursion/forwarder.ts';

@@ -3,7 +3,7 @@
  * prepared queries may contain dots. They must not get NXDOMAIN, because resolvers with QNAME minimization (RFC 9156)
  * would then never query their subdomains.
  */
-import type { Clock } from '../../interfaces/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
 import type { Lookup } from '../parse-query-name.ts';
 import { nameBytesMax } from '../wire/name.ts';
 import type { Catalog } from './catalog.ts';

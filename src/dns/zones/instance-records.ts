@@ -3,9 +3,9 @@
  * records of an instance vary only by query type and TTL. The cache key is the immutable instance list from the RPC,
  * which returns the same list object until the service changes.
  */
-import type { Random } from '../../interfaces/index.ts';
-import { CacheBudget, parseIpBytes } from '../../lib/index.ts';
-import type { CheckServiceNode } from '../../model/index.ts';
+import type { Random } from '../../base/interfaces/index.ts';
+import { CacheBudget, parseIpBytes } from '../../base/lib/index.ts';
+import type { CheckServiceNode } from '../../base/model/index.ts';
 import { addressToHex } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';

@@ -1,5 +1,5 @@
 /** Selects a named port of multi-port services, for names such as `web.service.admin.port.consul`. */
-import type { CheckServiceNode, NodeService, ServicePort } from '../../model/index.ts';
+import type { CheckServiceNode, NodeService, ServicePort } from '../../base/model/index.ts';
 
 type Instances = readonly CheckServiceNode[];
 

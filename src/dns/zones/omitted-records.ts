@@ -1,5 +1,5 @@
 /** Omits records that DNS cannot represent, and logs a warning for them. */
-import type { Logger } from '../../interfaces/index.ts';
+import type { Logger } from '../../base/interfaces/index.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
 
 /** Called for each record that is omitted because it cannot be encoded. */

@@ -1,7 +1,7 @@
 /** Resolves reverse (PTR) lookups from an address to a node or service name. */
-import type { Logger } from '../../interfaces/index.ts';
-import { formatIpBytes, messageOf, parseIpBytes } from '../../lib/index.ts';
-import type { Node } from '../../model/index.ts';
+import type { Logger } from '../../base/interfaces/index.ts';
+import { formatIpBytes, messageOf, parseIpBytes } from '../../base/lib/index.ts';
+import type { Node } from '../../base/model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { addressOfReverseName, addressToHex } from '../wire/address.ts';
 import type { ResourceRecord } from '../wire/message.ts';

@@ -2,8 +2,8 @@
  * Resolves short names, with which a Compose project calls its services on other hosts. A response depends on the
  * caller's project, so it is never cached or shared.
  */
-import type { Logger } from '../../interfaces/index.ts';
-import { messageOf, parseIpBytes } from '../../lib/index.ts';
+import type { Logger } from '../../base/interfaces/index.ts';
+import { messageOf, parseIpBytes } from '../../base/lib/index.ts';
 import { type DnsResponse, emptyResponse } from '../response.ts';
 import { recordType, responseCode } from '../wire/message.ts';
 import { addressRecord } from '../wire/records.ts';

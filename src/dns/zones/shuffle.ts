@@ -1,5 +1,5 @@
 /** A lazy Fisher-Yates shuffle, which draws only as many items as the caller reads. */
-import type { Random } from '../../interfaces/index.ts';
+import type { Random } from '../../base/interfaces/index.ts';
 
 /**
  * The longest list that is copied for shuffling. For a longer list only the swapped positions are stored, because

@@ -12,7 +12,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock, Metrics } from '../../interfaces/index.ts';
+import type { Clock, Metrics } from '../../base/interfaces/index.ts';
 import type { Exchange, ResponseObserver, WrittenResponse } from '../exchange.ts';
 import type { ApiRequest } from '../request.ts';
 import { singleWriteBytesMax } from '../response.ts';

@@ -11,8 +11,8 @@
  *   replaced, so the data of every waiter is invalid.
  */
 import type { ServerResponse } from 'node:http';
-import type { Clock } from '../../interfaces/index.ts';
-import type { Generation } from '../../lib/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import type { Generation } from '../../base/lib/index.ts';
 import type { RawRequest } from './raw-request.ts';
 import type { RawResponse } from './raw-response.ts';
 import type { CacheableRequest } from './response-cache.ts';

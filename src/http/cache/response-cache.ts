@@ -4,8 +4,8 @@
  * the request uses only the query parameters listed below. The client's address is not part of the key.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import type { Clock, Logger } from '../../interfaces/index.ts';
-import { BoundedMap, type CacheGeneration, type Generation, unpooledCopy } from '../../lib/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
+import { BoundedMap, type CacheGeneration, type Generation, unpooledCopy } from '../../base/lib/index.ts';
 import type { Endpoint } from '../endpoint.ts';
 import type { HttpOptions } from '../options.ts';
 import { isBrowser } from '../origin-policy.ts';

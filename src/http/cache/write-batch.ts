@@ -1,5 +1,5 @@
 /** Batches the cached responses of one event loop iteration and writes them at its end, as response-writer.ts does. */
-import type { Clock, Metrics } from '../../interfaces/index.ts';
+import type { Clock, Metrics } from '../../base/interfaces/index.ts';
 import type { CacheEntry, ResponseCache } from './response-cache.ts';
 
 /** The metric with which the server counts incoming queries. */

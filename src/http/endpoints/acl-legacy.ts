@@ -1,5 +1,5 @@
 /** The legacy ACL API, which predates policies: `/v1/acl/create` and related endpoints. */
-import { type LegacyACL, permissionDeniedText } from '../../model/index.ts';
+import { type LegacyACL, permissionDeniedText } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { legacyBody } from '../json/acl-body.ts';

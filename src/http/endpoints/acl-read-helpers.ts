@@ -1,5 +1,5 @@
 /** Handles the query parameters and response headers that all ACL reads share. */
-import type { CallName, CallReply, CallRequest, QueryMeta } from '../../model/index.ts';
+import type { CallName, CallReply, CallRequest, QueryMeta } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';

@@ -1,6 +1,6 @@
 /** Lists templated policies and previews their rules, as newer Consul versions do. */
-import { CallError } from '../../model/index.ts';
-import { policyFromTemplate, policyTemplates } from '../../server/index.ts';
+import { CallError } from '../../base/model/index.ts';
+import { policyFromTemplate, policyTemplates } from '../../cluster/server/index.ts';
 import { authorize, permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

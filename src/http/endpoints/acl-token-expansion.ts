@@ -1,5 +1,5 @@
 /** Implements `?expanded` on token reads, which adds the token's policies and roles as newer Consul versions do. */
-import type { ACLPolicy, ACLRole, ACLToken } from '../../model/index.ts';
+import type { ACLPolicy, ACLRole, ACLToken } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import { policyView, roleView } from '../json/acl-view.ts';
 import { parseTarget } from '../read-options.ts';

@@ -1,6 +1,6 @@
 /** `/v1/acl/`: tokens, policies, roles, auth methods and binding rules. */
-import { GoJsonError, parseGoJson } from '../../codec/index.ts';
-import { filterSliced, runSliced } from '../../lib/index.ts';
+import { GoJsonError, parseGoJson } from '../../base/codec/index.ts';
+import { filterSliced, runSliced } from '../../base/lib/index.ts';
 import {
   type ACLAuthorizationRequest,
   aclDisabled,
@@ -15,8 +15,8 @@ import {
   emptyPolicy,
   emptyRole,
   emptyToken,
-} from '../../model/index.ts';
-import { translateRulesSliced } from '../../server/index.ts';
+} from '../../base/model/index.ts';
+import { translateRulesSliced } from '../../cluster/server/index.ts';
 import { authorize, permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';

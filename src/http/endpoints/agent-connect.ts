@@ -1,6 +1,6 @@
 /** `/v1/agent/connect/`: the endpoints that proxies and Connect-native applications call on their local agent. */
-import { nsPerMs } from '../../lib/index.ts';
-import { defaultNamespace, intentionCoversSource, intentionText, parseSpiffeId } from '../../model/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
+import { defaultNamespace, intentionCoversSource, intentionText, parseSpiffeId } from '../../base/model/index.ts';
 import { authorize as authorizeCaller, permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

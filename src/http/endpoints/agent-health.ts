@@ -7,7 +7,7 @@ import {
   nodeMaintenanceCheckId,
   type NodeService,
   serviceMaintenanceCheckPrefix,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { agentHealthCheckView, agentServiceView } from '../json/record-view.ts';

@@ -3,8 +3,8 @@
  * `/v1/agent/connectivity` lists only those that explain a missing leader. An agent with such a problem may be unable to
  * check any token, so programs on its own host need none.
  */
-import { isLoopback } from '../../lib/index.ts';
-import type { AgentProblem } from '../../model/index.ts';
+import { isLoopback } from '../../base/lib/index.ts';
+import type { AgentProblem } from '../../base/model/index.ts';
 import { authorize, permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

@@ -3,16 +3,16 @@
  * container is registered, why, and how to change that. Requires `agent:read`, because labels and addresses can be
  * sensitive.
  */
-import { EngineError } from '../../interfaces/index.ts';
-import { redactUrl } from '../../lib/index.ts';
-import type { ContainerExit } from '../../model/index.ts';
+import { EngineError } from '../../base/interfaces/index.ts';
+import { redactUrl } from '../../base/lib/index.ts';
+import type { ContainerExit } from '../../base/model/index.ts';
 import type {
   ContainerExplanation,
   HostAddress,
   OpenConnections,
   Registrator,
   RegistratorStatus,
-} from '../../registrator/index.ts';
+} from '../../host/registrator/index.ts';
 import type { RegistratorApi } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

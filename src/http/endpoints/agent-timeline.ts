@@ -3,8 +3,8 @@
  * `since` (ms since the Unix epoch) filter the list. Requires `agent:read`. An event about a service or check is
  * included only if the token may read that service or check.
  */
-import type { TimelineEvent } from '../../model/index.ts';
-import type { Authorizer } from '../../server/index.ts';
+import type { TimelineEvent } from '../../base/model/index.ts';
+import type { Authorizer } from '../../cluster/server/index.ts';
 import { authorize } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

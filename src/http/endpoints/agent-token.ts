@@ -1,5 +1,5 @@
 /** `/v1/agent/token/`: replaces the tokens that the agent uses for its own RPCs. */
-import { aclDisabled } from '../../model/index.ts';
+import { aclDisabled } from '../../base/model/index.ts';
 import { authorize, permissionDenied } from '../agent-acl-guards.ts';
 import { type AgentTokenName, agentTokenNames } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';

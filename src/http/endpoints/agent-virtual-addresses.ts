@@ -1,5 +1,5 @@
 /** `/v1/agent/virtual-addresses`: lists the names that have a virtual address on this host. */
-import type { VirtualAddress, VirtualAddressesView } from '../../model/index.ts';
+import type { VirtualAddress, VirtualAddressesView } from '../../base/model/index.ts';
 import { aclFilterHeaders, authorizeList } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

@@ -1,8 +1,8 @@
 /** `/v1/agent/`: the agent's local services, checks, state and lifecycle. Reads are served from local state. */
 import { createHash } from 'node:crypto';
-import { compileFilter, encodeGoJson, FilterError } from '../../codec/index.ts';
-import { type LogLevel, sleep } from '../../interfaces/index.ts';
-import { filterSliced, runSliced } from '../../lib/index.ts';
+import { compileFilter, encodeGoJson, FilterError } from '../../base/codec/index.ts';
+import { type LogLevel, sleep } from '../../base/interfaces/index.ts';
+import { filterSliced, runSliced } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -16,8 +16,8 @@ import {
   nodeServiceFilterFields,
   type ServiceDefinition,
   serviceDefinitionProblem,
-} from '../../model/index.ts';
-import type { Authorizer } from '../../server/index.ts';
+} from '../../base/model/index.ts';
+import type { Authorizer } from '../../cluster/server/index.ts';
 import {
   aclFilterHeaders,
   authorize,

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
-import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
+import { type ByteString, byteStringToUtf8 } from '../../base/lib/index.ts';
 import type { HttpOptions, UiOptions } from '../options.ts';
 import { type HttpResponse, Body, type Header, text } from '../response.ts';
 

@@ -1,5 +1,5 @@
 /** `/v1/catalog/`: reads the catalog, and registers and deregisters entries directly. */
-import { filterSliced, mapSliced, runSliced } from '../../lib/index.ts';
+import { filterSliced, mapSliced, runSliced } from '../../base/lib/index.ts';
 import {
   type ByName,
   checkServiceNodeFilterFields,
@@ -9,8 +9,8 @@ import {
   serviceNodeFilterFields,
   type ServiceSpecificRequest,
   type WriteRequest,
-} from '../../model/index.ts';
-import { hasPairs, hasTags, listMatchingServices, metaPairs } from '../../server/index.ts';
+} from '../../base/model/index.ts';
+import { hasPairs, hasTags, listMatchingServices, metaPairs } from '../../cluster/server/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';

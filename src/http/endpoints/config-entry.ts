@@ -1,6 +1,6 @@
 /** `/v1/config`: config entries, which apply to the whole datacenter. */
-import { GoJsonError, isValidFilter, parseGoJson } from '../../codec/index.ts';
-import { filterSliced, runSliced } from '../../lib/index.ts';
+import { GoJsonError, isValidFilter, parseGoJson } from '../../base/codec/index.ts';
+import { filterSliced, runSliced } from '../../base/lib/index.ts';
 import {
   CallError,
   type ConfigEntryBody,
@@ -14,7 +14,7 @@ import {
   serviceIntentionsProblem,
   serviceIntentionsView,
   type WriteRequest,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { ConfigEntryError, configEntryView, decodeConfigEntry } from '../json/config-entry.ts';

@@ -1,5 +1,11 @@
 /** `/v1/connect/ca/`: the certificate authority of the service mesh. */
-import { type CAConfiguration, type CallReply, type CARoot, caStateIsReadOnly, failedWith } from '../../model/index.ts';
+import {
+  type CAConfiguration,
+  type CallReply,
+  type CARoot,
+  caStateIsReadOnly,
+  failedWith,
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { freeMap, bool, decodeBody, ignored, map, string, struct } from '../json/decode.ts';

@@ -1,5 +1,5 @@
 /** `/v1/coordinate/`: the network coordinates of nodes. */
-import type { Coordinate, NodeCoordinate } from '../../model/index.ts';
+import type { Coordinate, NodeCoordinate } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { type Decode, decodeBody, DecodeError, list, string, struct } from '../json/decode.ts';

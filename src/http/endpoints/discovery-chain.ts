@@ -2,13 +2,13 @@
  * `/v1/discovery-chain/`: returns a service's discovery chain, which combines its router, splitter and resolver config
  * entries.
  */
-import { formatGoDuration, GoJsonError, parseGoJson } from '../../codec/index.ts';
+import { formatGoDuration, GoJsonError, parseGoJson } from '../../base/codec/index.ts';
 import type {
   CompiledDiscoveryChain,
   DiscoveryChainRequest,
   DiscoveryGraphNode,
   DiscoveryTarget,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { type ChunkedField, fieldChunks, mapChunks, RecordEncoder, uncachedList } from '../json/chunk-encoders.ts';

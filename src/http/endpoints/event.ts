@@ -4,7 +4,7 @@
  * one.
  */
 import { createHash } from 'node:crypto';
-import { failedWith, permissionDeniedText, type UserEvent } from '../../model/index.ts';
+import { failedWith, permissionDeniedText, type UserEvent } from '../../base/model/index.ts';
 import { aclFilterHeaders, authorizeList } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

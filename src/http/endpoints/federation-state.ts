@@ -1,5 +1,5 @@
 /** `/v1/internal/federation-state`: the mesh gateways of each datacenter. */
-import type { FederationState } from '../../model/index.ts';
+import type { FederationState } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { checkServiceNodeView } from '../json/record-view.ts';

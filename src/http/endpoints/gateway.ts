@@ -2,7 +2,7 @@
  * Serves the services of a gateway (`/v1/catalog/gateway-services/`) and the service summaries for the UI
  * (`/v1/internal/ui/`).
  */
-import type { GatewayService, QueryMeta, ServiceInfo } from '../../model/index.ts';
+import type { GatewayService, QueryMeta, ServiceInfo } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { jsonList } from '../json/cached-list-encoders.ts';

@@ -1,7 +1,7 @@
 /** `/v1/health/`: checks, and instances with their checks. */
-import type { Clock } from '../../interfaces/index.ts';
-import { filterSliced, mapSliced, nsPerMs, runSliced } from '../../lib/index.ts';
-import type { CheckServiceNode } from '../../model/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { filterSliced, mapSliced, nsPerMs, runSliced } from '../../base/lib/index.ts';
+import type { CheckServiceNode } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { ListEncoder } from '../json/cached-list-encoders.ts';

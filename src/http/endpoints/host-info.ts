@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import os from 'node:os';
-import type { Clock } from '../../interfaces/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
 
 /** Collects what is available without privileges. Failures are listed in `Errors`. */
 export async function collectHostInfo(clock: Clock): Promise<unknown> {

@@ -1,5 +1,5 @@
 /** Lists the endpoints below `/v1/`. Each group has one file in this folder and one line here. */
-import type { Snapshots } from '../../server/index.ts';
+import type { Snapshots } from '../../cluster/server/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { aclEndpoints } from './acl.ts';

@@ -2,7 +2,7 @@
  * Checks the write permission for an intention request that changes nothing. The servers normally check it during the
  * write RPC, but such a request makes no write RPC.
  */
-import { aclDisabled, failedWith, type WriteRequest } from '../../model/index.ts';
+import { aclDisabled, failedWith, type WriteRequest } from '../../base/model/index.ts';
 import { permissionDenied } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 

@@ -1,5 +1,5 @@
 /** `/v1/connect/intentions`: the rules that allow or deny connections between services. */
-import { GoJsonError, parseGoJson } from '../../codec/index.ts';
+import { GoJsonError, parseGoJson } from '../../base/codec/index.ts';
 import {
   CallError,
   defaultNamespace,
@@ -7,7 +7,7 @@ import {
   type IntentionEnds,
   type IntentionMatchEntry,
   intentionEndsMatcher,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { DecodeError, decodeBody, ignored, int, map, string, struct } from '../json/decode.ts';

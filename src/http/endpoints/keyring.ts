@@ -1,6 +1,6 @@
 /** `/v1/operator/keyring`: manages the gossip encryption keys. */
-import { multiErrorText } from '../../lib/index.ts';
-import type { KeyringRequest, KeyringResponse } from '../../model/index.ts';
+import { multiErrorText } from '../../base/lib/index.ts';
+import type { KeyringRequest, KeyringResponse } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';

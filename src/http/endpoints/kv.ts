@@ -1,6 +1,6 @@
 /** `/v1/kv/`: the key/value store. Keys are the bytes of the path, and values are raw bodies. */
-import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
-import type { DirEntry, KvOp, KVSRequest } from '../../model/index.ts';
+import { type ByteString, byteStringToUtf8 } from '../../base/lib/index.ts';
+import type { DirEntry, KvOp, KVSRequest } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { ListEncoder, StringListEncoder } from '../json/cached-list-encoders.ts';

@@ -4,9 +4,9 @@
  * the root changes.
  */
 import { generateKeyPairSync } from 'node:crypto';
-import { makeCertificateRequest } from '../../codec/index.ts';
-import type { Clock } from '../../interfaces/index.ts';
-import { BoundedMap, isIssuedInFuture } from '../../lib/index.ts';
+import { makeCertificateRequest } from '../../base/codec/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { BoundedMap, isIssuedInFuture } from '../../base/lib/index.ts';
 import {
   type CachedCaller,
   defaultNamespace,
@@ -15,8 +15,8 @@ import {
   type NamedCaller,
   signingRateExceeded,
   spiffeUri,
-} from '../../model/index.ts';
-import { boundedKey } from '../../server/index.ts';
+} from '../../base/model/index.ts';
+import { boundedKey } from '../../cluster/server/index.ts';
 import type { AgentApi } from '../agent-api.ts';
 
 export interface LeafCertificate extends IssuedCert {

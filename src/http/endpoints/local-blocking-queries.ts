@@ -3,8 +3,8 @@
  * counter resets when the process restarts, so a query returns whenever the counter differs from the client's index,
  * even if it is lower.
  */
-import { sleep } from '../../interfaces/index.ts';
-import type { Indexed } from '../../lib/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
+import type { Indexed } from '../../base/lib/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import { parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';

@@ -1,6 +1,6 @@
 /** Compiles and classifies the `filter` parameter on the agent. */
-import { compileFilter, FilterError, isValidFilter } from '../../codec/index.ts';
-import { type FilterFields, filterFieldTables } from '../../model/index.ts';
+import { compileFilter, FilterError, isValidFilter } from '../../base/codec/index.ts';
+import { type FilterFields, filterFieldTables } from '../../base/model/index.ts';
 import { HttpError } from '../response.ts';
 
 const always = (): boolean => true;

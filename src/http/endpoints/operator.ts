@@ -1,6 +1,6 @@
 /** `/v1/operator/`: Raft and autopilot administration. */
-import { formatGoDuration } from '../../codec/index.ts';
-import type { AutopilotConfig } from '../../model/index.ts';
+import { formatGoDuration } from '../../base/codec/index.ts';
+import type { AutopilotConfig } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { bool, decodeBody, durationNs, ignored, string, struct, uint } from '../json/decode.ts';

@@ -1,6 +1,6 @@
 /** `/v1/query`: stores, executes and explains prepared queries. */
 import { isIP } from 'node:net';
-import { mapSliced, messageOf, runSliced } from '../../lib/index.ts';
+import { mapSliced, messageOf, runSliced } from '../../base/lib/index.ts';
 import {
   type CheckServiceNode,
   failedWith,
@@ -13,7 +13,7 @@ import {
   queryNotFound,
   type QueryTemplate,
   type ServiceQuery,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { uncachedList } from '../json/chunk-encoders.ts';

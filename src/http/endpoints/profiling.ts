@@ -3,8 +3,8 @@
  * comes from V8: CPU profiles for browser developer tools, and heap statistics as JSON.
  */
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
-import { sleep } from '../../interfaces/index.ts';
-import { aclDisabled } from '../../model/index.ts';
+import { sleep } from '../../base/interfaces/index.ts';
+import { aclDisabled } from '../../base/model/index.ts';
 import { authorize } from '../agent-acl-guards.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';

@@ -1,5 +1,5 @@
 /** Implements `service-intentions` config entries with the intention RPCs that servers of every version support. */
-import { runSliced } from '../../lib/index.ts';
+import { runSliced } from '../../base/lib/index.ts';
 import {
   intentionChanges,
   defaultNamespace,
@@ -8,7 +8,7 @@ import {
   type intentionsOf,
   intentionsTo,
   type WriteRequest,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import { metaHeaders, type ReadOptions } from '../read-options.ts';
 import type { Header } from '../response.ts';

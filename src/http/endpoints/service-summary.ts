@@ -1,7 +1,7 @@
 /** Summarizes each service for the UI's list, with its instance count and health. */
-import type { Clock } from '../../interfaces/index.ts';
-import { filterSliced, forEachSliced, runSliced, ShardedMap, sortSliced } from '../../lib/index.ts';
-import type { GatewayService, ServiceInfo } from '../../model/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { filterSliced, forEachSliced, runSliced, ShardedMap, sortSliced } from '../../base/lib/index.ts';
+import type { GatewayService, ServiceInfo } from '../../base/model/index.ts';
 
 /** The service metadata key that names the tool that registered the service. */
 const externalSourceKey = 'external-source';

@@ -5,7 +5,7 @@ import {
   type Session,
   type SessionRequest,
   type SessionServiceCheck,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { type Decode, decodeBody, durationNs, list, string, struct, uint } from '../json/decode.ts';

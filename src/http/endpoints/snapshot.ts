@@ -1,5 +1,5 @@
 /** `/v1/snapshot`: saves and restores the cluster state. Archives are streamed and never held in memory. */
-import type { Snapshots, SnapshotTarget } from '../../server/index.ts';
+import type { Snapshots, SnapshotTarget } from '../../cluster/server/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { metaHeaders, parseReadOptions, type ReadOptions } from '../read-options.ts';

@@ -2,8 +2,14 @@
  * `/v1/txn`: atomic transactions on keys and the catalog. Read-only transactions bypass the Raft log and honor the
  * consistency mode.
  */
-import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
-import { isTxnRead, type TxnOp, type TxnReadResponse, type TxnResponse, type TxnResult } from '../../model/index.ts';
+import { byteStringToUtf8, goQuote } from '../../base/lib/index.ts';
+import {
+  isTxnRead,
+  type TxnOp,
+  type TxnReadResponse,
+  type TxnResponse,
+  type TxnResult,
+} from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { uncachedList } from '../json/chunk-encoders.ts';

@@ -2,8 +2,8 @@
  * `/v1/internal/ui/datacenters`: reports each datacenter's reachability, leader and replication lag. Datacenters are
  * queried in parallel with a timeout, so an unreachable one does not block the others.
  */
-import { hostPort, messageOf, withTimeout } from '../../lib/index.ts';
-import type { CheckServiceNode, ReplicationState, WriteRequest } from '../../model/index.ts';
+import { hostPort, messageOf, withTimeout } from '../../base/lib/index.ts';
+import type { CheckServiceNode, ReplicationState, WriteRequest } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseTarget } from '../read-options.ts';

@@ -1,7 +1,7 @@
 /** Serves `ui_content_path` with the built-in UI or the files in `ui_dir`. */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, sep } from 'node:path';
-import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
+import { type ByteString, byteStringToUtf8 } from '../../base/lib/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { type HttpResponse, Body, text, textType } from '../response.ts';

@@ -1,6 +1,6 @@
 /** `/v1/internal/ui/hosts`: returns the reports in which the agents describe their containers and problems. */
-import { failedWith, type HostReportsView, methodNotFound, type ReceivedHostReport } from '../../model/index.ts';
-import { withDecisions } from '../../registrator/index.ts';
+import { failedWith, type HostReportsView, methodNotFound, type ReceivedHostReport } from '../../base/model/index.ts';
+import { withDecisions } from '../../host/registrator/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { uncachedList } from '../json/chunk-encoders.ts';

@@ -1,5 +1,5 @@
 /** `/v1/internal/ui/`: reads nodes together with their services and checks. */
-import { failedWith, noClusterLeader, type QueryMeta } from '../../model/index.ts';
+import { failedWith, noClusterLeader, type QueryMeta } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { NodeDumpEncoder, nodeInfoBody } from '../json/nested-lists.ts';

@@ -4,7 +4,7 @@
  * from the readable records. The response also lists this host's containers. That saves the UI a second blocking query,
  * which would occupy one of the few connections that a browser opens per host.
  */
-import { runSliced, ShardedMap } from '../../lib/index.ts';
+import { runSliced, ShardedMap } from '../../base/lib/index.ts';
 import {
   type CheckServiceNode,
   failedWith,
@@ -16,7 +16,7 @@ import {
   type ServiceSummary,
   summarizeNodeSliced,
   summarizeServiceSliced,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { authorize } from '../agent-acl-guards.ts';
 import type { RegistratorApi } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';

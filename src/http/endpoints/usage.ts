@@ -1,6 +1,6 @@
 /** `/v1/operator/usage`: counts the services, instances and nodes of a datacenter, as newer Consul versions do. */
-import { runSliced } from '../../lib/index.ts';
-import type { NodeInfo, QueryMeta } from '../../model/index.ts';
+import { runSliced } from '../../base/lib/index.ts';
+import type { NodeInfo, QueryMeta } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { metaHeaders, parseReadOptions, readSignal } from '../read-options.ts';

@@ -2,7 +2,7 @@
  * Implements `translate_wan_addrs`: a response about another datacenter contains the addresses tagged `wan` instead of
  * those that are reachable only within that datacenter.
  */
-import type { CheckServiceNode, Node, NodeService, ServiceNode } from '../../model/index.ts';
+import type { CheckServiceNode, Node, NodeService, ServiceNode } from '../../base/model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 
 const wan = 'wan';

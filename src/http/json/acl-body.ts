@@ -11,7 +11,7 @@ import type {
   ACLTemplateVariables,
   ACLToken,
   LegacyACL,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { bool, type Decode, DecodeError, durationNs, freeMap, ignored, list, string, struct } from './decode.ts';
 
 /** Wraps a decoder so that fields that the JSON omits get their values from `zero`. */

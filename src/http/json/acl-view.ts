@@ -1,5 +1,5 @@
 /** Formats ACL objects for responses. */
-import { formatGoDuration } from '../../codec/index.ts';
+import { formatGoDuration } from '../../base/codec/index.ts';
 import type {
   ACLAuthMethod,
   ACLBindingRule,
@@ -13,7 +13,7 @@ import type {
   ACLToken,
   ACLTokenListStub,
   LegacyACL,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 
 type View = Readonly<Record<string, unknown>>;
 

@@ -1,5 +1,5 @@
 /** Caches response bodies by the immutable value that they encode. All such caches share one size limit. */
-import { CacheBudget } from '../../lib/index.ts';
+import { CacheBudget } from '../../base/lib/index.ts';
 import { Body, type JsonBody } from '../response.ts';
 
 /** The total size of all cached bodies and their compressed forms, in bytes. It holds about 25,000 instances. */

@@ -11,7 +11,7 @@ import {
   type ServiceConnect,
   type Unindexed,
   withDefaultPort,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import {
   bool,
   type Decode,

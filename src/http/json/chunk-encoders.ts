@@ -2,8 +2,8 @@
  * Encodes large JSON arrays and objects one record at a time. The concatenated chunks equal the output of a single
  * encoding pass.
  */
-import { encodeGoJson, encodeGoJsonString } from '../../codec/index.ts';
-import { CacheBudget, flattenString, hashName, type WeakCache } from '../../lib/index.ts';
+import { encodeGoJson, encodeGoJsonString } from '../../base/codec/index.ts';
+import { CacheBudget, flattenString, hashName, type WeakCache } from '../../base/lib/index.ts';
 import type { JsonLayout } from '../response.ts';
 
 export type Chunks = Generator<string, undefined>;

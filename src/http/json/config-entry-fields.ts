@@ -3,7 +3,7 @@
  * it. Such unsupported fields include peers, partitions and security settings that a proxy would have to enforce, such
  * as `EnvoyExtensions` and the TLS settings of a listener.
  */
-import type { ConfigEntryKind } from '../../model/index.ts';
+import type { ConfigEntryKind } from '../../base/model/index.ts';
 
 export type Type =
   | 'string'

@@ -2,8 +2,8 @@
  * Decodes and encodes config entries as JSON. The decoder matches a field by its name or its snake_case form, ignores
  * case, and converts between strings and numbers.
  */
-import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/index.ts';
-import { multiErrorText } from '../../lib/index.ts';
+import { formatGoDuration, GoDurationError, parseGoDuration } from '../../base/codec/index.ts';
+import { multiErrorText } from '../../base/lib/index.ts';
 import {
   type ConfigEntry,
   type ConfigEntryBody,
@@ -11,7 +11,7 @@ import {
   type ServiceIntentions,
   serviceIntentionsKind,
   unknownKindText,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { parseBool } from '../read-options.ts';
 import { type Field, field, type Fields, fieldsOf, serviceIntentionsFields, type Type } from './config-entry-fields.ts';
 import { isZeroValue, withFloats } from './decode.ts';

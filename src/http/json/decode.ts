@@ -3,8 +3,8 @@
  * unchanged. Unknown fields are rejected unless they have a zero value, because newer clients send all of their fields,
  * mostly empty. Each struct is described by a table of its fields.
  */
-import { GoDurationError, GoJsonError, parseGoDuration, parseGoJson } from '../../codec/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import { GoDurationError, GoJsonError, parseGoDuration, parseGoJson } from '../../base/codec/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
 import { HttpError } from '../response.ts';
 
 /** Turns a parsed JSON value (never null) into a field's value. */

@@ -12,7 +12,7 @@ import {
   type ServicePort,
   type Upstream,
   type Weights,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import {
   freeMap,
   bool,

@@ -1,6 +1,6 @@
 /** Encodes records that contain long lists, such as a node with its services or the agent with its definitions. */
-import { hashName } from '../../lib/index.ts';
-import type { HealthCheck, Node, NodeInfo, NodeService } from '../../model/index.ts';
+import { hashName } from '../../base/lib/index.ts';
+import type { HealthCheck, Node, NodeInfo, NodeService } from '../../base/model/index.ts';
 import type { AgentSelf } from '../agent-api.ts';
 import type { JsonBody } from '../response.ts';
 import { type BodyContext, buildBody, buildBodyForClient } from './time-sliced-body.ts';

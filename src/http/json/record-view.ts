@@ -2,8 +2,8 @@
  * Formats records for responses. Each view function defines the field order of one record type, which empty fields are
  * omitted, and where null becomes [].
  */
-import { formatGoDuration } from '../../codec/index.ts';
-import { byteStringToUtf8, redactUrl, redactUrls } from '../../lib/index.ts';
+import { formatGoDuration } from '../../base/codec/index.ts';
+import { byteStringToUtf8, redactUrl, redactUrls } from '../../base/lib/index.ts';
 import {
   type CheckServiceNode,
   type ConnectProxyConfig,
@@ -20,7 +20,7 @@ import {
   type Upstream,
   type Weights,
   apiEmptyCheckDefinition,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 
 /** Converts a record to the object that is encoded. Undefined fields are omitted. */
 type View<T> = (record: T) => Readonly<Record<string, unknown>>;

@@ -3,8 +3,8 @@
  * once would block gossip, checks and DNS for seconds. Small bodies are built synchronously. A body for
  * which the agent lacks the memory is streamed instead.
  */
-import type { Clock, ResponseMemory } from '../../interfaces/index.ts';
-import { pacer, runSliced } from '../../lib/index.ts';
+import type { Clock, ResponseMemory } from '../../base/interfaces/index.ts';
+import { pacer, runSliced } from '../../base/lib/index.ts';
 import { ClientDisconnectedError } from '../request.ts';
 import { Body, type JsonBody, type JsonLayout, singleWriteBytesMax } from '../response.ts';
 import { type Chunks, withFinalNewline } from './chunk-encoders.ts';

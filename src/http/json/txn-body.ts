@@ -1,6 +1,6 @@
 /** Decodes the body of `/v1/txn`, a list of operations in the Go client library's format. */
-import { decodeGoBase64 } from '../../codec/index.ts';
-import { byteStringFromUtf8 } from '../../lib/index.ts';
+import { decodeGoBase64 } from '../../base/codec/index.ts';
+import { byteStringFromUtf8 } from '../../base/lib/index.ts';
 import {
   emptyService,
   type HealthCheck,
@@ -11,7 +11,7 @@ import {
   type TxnNodeOp,
   type TxnOp,
   type TxnServiceOp,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { checkFields, completeService, emptyCheck, serviceFields } from './catalog-body.ts';
 import { type Decode, DecodeError, ignored, list, map, string, struct, uint, uint64 } from './decode.ts';
 

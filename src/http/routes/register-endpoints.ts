@@ -1,6 +1,6 @@
 /** The fastify plugins of the HTTP server. Each registers one group of endpoints with its guards. */
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
-import type { Snapshots } from '../../server/index.ts';
+import type { Snapshots } from '../../cluster/server/index.ts';
 import { guardOf } from '../agent-acl-guards.ts';
 import type { Dispatcher } from '../dispatch.ts';
 import type { EndpointContext } from '../endpoint-context.ts';

@@ -9,7 +9,7 @@ import {
   type Permission,
   provenBy,
   requires,
-} from '../../server/index.ts';
+} from '../../cluster/server/index.ts';
 
 export type HttpMethod = 'GET' | 'PUT' | 'POST' | 'DELETE';
 

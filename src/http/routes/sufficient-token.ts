@@ -1,5 +1,5 @@
 /** Names the token file of `portolan cluster init` that is sufficient for a route, for the response to a denied request. */
-import { adminTokenFile, everydayTokenKinds, everydayTokens, sufficientTokenHeader } from '../../model/index.ts';
+import { adminTokenFile, everydayTokenKinds, everydayTokens, sufficientTokenHeader } from '../../base/model/index.ts';
 import type { Exchange } from '../exchange.ts';
 import type { Header } from '../response.ts';
 import { routes } from './route-table.ts';

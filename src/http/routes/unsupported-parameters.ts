@@ -3,7 +3,7 @@
  * all calls, so such a parameter is ignored. It is rejected only where ignoring it would return or change the wrong
  * data. `restrictions` lists the parameters that are checked, and `routeParameters` the routes that implement them.
  */
-import type { Logger } from '../../interfaces/index.ts';
+import type { Logger } from '../../base/interfaces/index.ts';
 import type { ApiRequest } from '../request.ts';
 import { badRequest } from '../response.ts';
 import type { HttpMethod, RoutePattern, RouteWith } from './route-table.ts';

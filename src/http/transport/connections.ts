@@ -1,8 +1,8 @@
 /** Enforces the connection limits and notifies subscribers when a client disconnects. */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock, Logger } from '../../interfaces/index.ts';
-import { ConnectionLimit, hostPort, isLoopback, unmappedAddress } from '../../lib/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
+import { ConnectionLimit, hostPort, isLoopback, unmappedAddress } from '../../base/lib/index.ts';
 
 /** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../interfaces/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
 import type { OnDisconnect } from './connections.ts';
 
 /**

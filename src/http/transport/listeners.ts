@@ -3,8 +3,8 @@ import { chmod, unlink } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import { isIP, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Clock, Logger } from '../../interfaces/index.ts';
-import { invariant } from '../../lib/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
+import { invariant } from '../../base/lib/index.ts';
 import type { FastPath } from '../cache/fast-path-interface.ts';
 import { textType } from '../response.ts';
 import {

@@ -1,7 +1,7 @@
 /** Responds to requests that the HTTP parser rejects. */
 import type { Duplex } from 'node:stream';
-import type { Clock } from '../../interfaces/index.ts';
-import type { ByteString } from '../../lib/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import type { ByteString } from '../../base/lib/index.ts';
 import { notAllowed } from '../dispatch.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { percentDecode } from '../query-string.ts';

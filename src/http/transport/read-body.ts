@@ -3,7 +3,7 @@
  * share.
  */
 import type { IncomingMessage } from 'node:http';
-import type { SharedMemoryBudget } from '../../lib/index.ts';
+import type { SharedMemoryBudget } from '../../base/lib/index.ts';
 import { HttpError } from '../response.ts';
 import { type BodyLimit, hasTooManyJsonElements, jsonElementsMax } from './body-limits.ts';
 

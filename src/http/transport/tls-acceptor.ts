@@ -4,8 +4,8 @@
  */
 import type { Socket } from 'node:net';
 import { createServer, type SecureVersion, type Server, type TLSSocket } from 'node:tls';
-import type { Clock, Logger } from '../../interfaces/index.ts';
-import { CertificateDeadlines, nodeTlsVersions, opensslCipherSuite } from '../../lib/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
+import { CertificateDeadlines, nodeTlsVersions, opensslCipherSuite } from '../../base/lib/index.ts';
 
 export interface TlsOptions {
   /** The certificate chain (PEM). With "", every handshake fails. */

@@ -4,8 +4,8 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { rateLimitedLogger, type Reservation, SharedMemoryBudget } from '../../lib/index.ts';
+import type { Clock, Logger, Timer } from '../../base/interfaces/index.ts';
+import { rateLimitedLogger, type Reservation, SharedMemoryBudget } from '../../base/lib/index.ts';
 import { addressOf } from './connections.ts';
 
 /** The maximum size of the request line and headers, which is Go's default. */

@@ -4,7 +4,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock, Logger } from '../../interfaces/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
 import { remoteEndpointOf } from './connections.ts';
 
 /** The longest time without write progress, in ms. */

@@ -1,5 +1,5 @@
 /** Chooses the version of the Engine API that the client uses. */
-import { EngineError, type EngineVersion } from '../../interfaces/index.ts';
+import { EngineError, type EngineVersion } from '../../base/interfaces/index.ts';
 
 /** The newest API version that was tested. */
 const apiVersionMax = '1.50';

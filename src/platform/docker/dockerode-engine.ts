@@ -34,8 +34,8 @@ import {
   type NetworkInspect,
   type Random,
   type ServiceInspect,
-} from '../../interfaces/index.ts';
-import { hostPort } from '../../lib/index.ts';
+} from '../../base/interfaces/index.ts';
+import { hostPort } from '../../base/lib/index.ts';
 import { negotiateApiVersion } from './api-version.ts';
 import { type EngineEndpoint, remoteAddressOf } from './endpoint-resolution.ts';
 import { EventStreamParser } from './event-stream-parser.ts';

@@ -7,8 +7,8 @@ import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { EngineError } from '../../interfaces/index.ts';
-import { isLoopback, isUnspecified, trimTrailing } from '../../lib/index.ts';
+import { EngineError } from '../../base/interfaces/index.ts';
+import { isLoopback, isUnspecified, trimTrailing } from '../../base/lib/index.ts';
 import { type SelectedContext, selectedContext, dockerConfigDir, readContext, readOptional } from './context.ts';
 
 export interface EngineTls {

@@ -2,7 +2,7 @@
  * Parses the engine's event stream, which has one JSON object per line and arbitrary chunk boundaries. `timeNano` has
  * 19 digits and would lose precision as a number, so it is read from the raw text.
  */
-import type { EngineEvent } from '../../interfaces/index.ts';
+import type { EngineEvent } from '../../base/interfaces/index.ts';
 
 /** The maximum line length, in bytes. A line contains all labels of a container, and engines do not limit those. */
 const lineBytesMax = 4 << 20;

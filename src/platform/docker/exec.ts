@@ -26,8 +26,8 @@ import {
   type Metrics,
   type Random,
   sleep,
-} from '../../interfaces/index.ts';
-import { BoundedMap, TailBuffer } from '../../lib/index.ts';
+} from '../../base/interfaces/index.ts';
+import { BoundedMap, TailBuffer } from '../../base/lib/index.ts';
 import { shellFreeCommandOf } from './shell-free-command.ts';
 
 /** The environment variable that marks a command and its children. */

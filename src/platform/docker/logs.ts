@@ -1,6 +1,6 @@
 /** Reads the last log lines of a container, within fixed limits on memory and on the data that is read. */
 import { stripVTControlCharacters } from 'node:util';
-import type { ContainerLogs, LogLine } from '../../interfaces/index.ts';
+import type { ContainerLogs, LogLine } from '../../base/interfaces/index.ts';
 
 /**
  * The maximum number of bytes that are kept of one line. Docker splits a message and repeats its timestamp only after

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { identifyContainer } from '../../environment/index.ts';
-import type { DockerEngine, HelperContainer, LogLine } from '../../interfaces/index.ts';
+import { identifyContainer } from '../../host/environment/index.ts';
+import type { DockerEngine, HelperContainer, LogLine } from '../../base/interfaces/index.ts';
 import type { EngineTransport } from './exec.ts';
 import { readLogs } from './logs.ts';
 

@@ -2,7 +2,7 @@
  * Runs `COMMAND || exit N` in a container that has no shell. Checks use this form to make every failure critical, because
  * exit code 1 is only a warning.
  */
-import { needsShell, splitWords } from '../../lib/index.ts';
+import { needsShell, splitWords } from '../../base/lib/index.ts';
 
 interface ShellFreeCommand {
   readonly argv: readonly string[];

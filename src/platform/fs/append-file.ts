@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open, readFile, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { AppendFile } from '../../interfaces/index.ts';
+import type { AppendFile } from '../../base/interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
 import { createDirectories, syncDirectory } from './disk.ts';
 

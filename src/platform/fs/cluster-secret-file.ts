@@ -1,7 +1,12 @@
 /** Reads a cluster secret from a file or from the environment. */
 import { closeSync, openSync, readSync } from 'node:fs';
-import { decodeText } from '../../codec/index.ts';
-import { type ClusterSecret, clusterSecretLengthMax, ConfigError, decodeClusterSecret } from '../../config/index.ts';
+import { decodeText } from '../../base/codec/index.ts';
+import {
+  type ClusterSecret,
+  clusterSecretLengthMax,
+  ConfigError,
+  decodeClusterSecret,
+} from '../../base/config/index.ts';
 
 /** @throws ConfigError */
 export function readClusterSecretFile(path: string): ClusterSecret {

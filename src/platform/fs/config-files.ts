@@ -4,8 +4,8 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeText, TextError } from '../../codec/index.ts';
-import { ConfigError, type ConfigFile, type ConfigFormat, configFormatOf } from '../../config/index.ts';
+import { decodeText, TextError } from '../../base/codec/index.ts';
+import { ConfigError, type ConfigFile, type ConfigFormat, configFormatOf } from '../../base/config/index.ts';
 
 /** The maximum file size, in bytes. It guards against a wrong path that points to a large file such as a database. */
 const fileBytesMax = 16 * 1024 * 1024;

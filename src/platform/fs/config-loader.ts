@@ -12,9 +12,9 @@ import {
   type EcsTaskNode,
   type LoadedConfig,
   loadConfigSliced,
-} from '../../config/index.ts';
-import { runSync } from '../../lib/index.ts';
-import type { InterfaceAddress } from '../../model/index.ts';
+} from '../../base/config/index.ts';
+import { runSync } from '../../base/lib/index.ts';
+import type { InterfaceAddress } from '../../base/model/index.ts';
 import { interfacesOnRoutes } from '../net/no-carrier-interfaces.ts';
 import { findDefaultInterface, listInterfaces } from '../net/interfaces.ts';
 import { readConfigFilesSliced } from './config-files.ts';

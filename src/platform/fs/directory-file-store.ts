@@ -1,8 +1,8 @@
 /** Implements {@link FileStore} on a directory. Writes are atomic: a temporary file is written, synced and renamed. */
 import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { decodeText } from '../../codec/index.ts';
-import type { FileStore } from '../../interfaces/index.ts';
+import { decodeText } from '../../base/codec/index.ts';
+import type { FileStore } from '../../base/interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
 import { createDirectories, syncDirectory } from './disk.ts';
 

@@ -3,7 +3,7 @@
  * resolution, compression and cryptography on one pool of four threads. Without the limit, a hung disk would occupy
  * all of them, and health checks and compressed responses would wait too.
  */
-import { ConcurrencyLimiter } from '../../lib/index.ts';
+import { ConcurrencyLimiter } from '../../base/lib/index.ts';
 
 /** The number of threads that may wait for a disk. One thread of the pool stays free. */
 const diskThreadsMax = 3;

@@ -2,7 +2,7 @@
 import { constants, fstatSync } from 'node:fs';
 import { lstat, mkdir, open, readdir, rename, rm, statfs, type FileHandle } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import type { Disk, DiskFile } from '../../interfaces/index.ts';
+import type { Disk, DiskFile } from '../../base/interfaces/index.ts';
 import { onDisk } from './disk-threads.ts';
 
 const fileMode = 0o600;

@@ -1,5 +1,5 @@
 /** Converts the message and the fields of a log line to JSON values that have a bounded size and contain no secrets. */
-import type { LogFields } from '../../interfaces/index.ts';
+import type { LogFields } from '../../base/interfaces/index.ts';
 import { hidden, isSecretField, withoutSecrets } from './redact.ts';
 
 /** The maximum length of a message or field, in characters. It is enough for a stack trace or the output of a check. */

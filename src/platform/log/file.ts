@@ -8,8 +8,8 @@ import { close, closeSync, open, openSync, statSync, write, writeSync } from 'no
 import { readdir, unlink } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Clock } from '../../interfaces/index.ts';
-import { messageOf } from '../../lib/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import { onDisk } from '../fs/disk-threads.ts';
 
 /** The owner can write and the group can read, as in Consul. */

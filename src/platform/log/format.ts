@@ -2,7 +2,7 @@
  * Converts pino's JSON lines to the text format. Users and log shippers already parse Consul's lines, so the spacing
  * and the quoting match them: only values with whitespace are quoted, without escapes.
  */
-import type { LogLevel } from '../../interfaces/index.ts';
+import type { LogLevel } from '../../base/interfaces/index.ts';
 
 /** The fixed keys of a JSON log line. */
 export const lineKeys = {

@@ -1,6 +1,6 @@
 /** Detects the systemd journal, and marks lines with the priority under which it stores them. */
 import { fstatSync } from 'node:fs';
-import type { LogLevel } from '../../interfaces/index.ts';
+import type { LogLevel } from '../../base/interfaces/index.ts';
 
 /** The syslog priorities as prefixes, which the journal removes. Lines without one have the priority `info`. */
 export const journalPrefixes: Readonly<Record<LogLevel, string>> = {

@@ -5,7 +5,7 @@
  * filters by its own level.
  */
 import { type DestinationStream, type Logger as Pino, pino } from 'pino';
-import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } from '../../interfaces/index.ts';
+import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } from '../../base/interfaces/index.ts';
 import { safeFields, safeText } from './field-sanitization.ts';
 import { LogFile, type LogFileOptions } from './file.ts';
 import { lineKeys, lineTime, textLine } from './format.ts';

@@ -2,7 +2,7 @@
  * Removes secrets from the values of a log line before the line is serialized. The agent's own secrets are known; other
  * secrets are recognized by their context in URLs, command lines, join strings, headers and bodies.
  */
-import { isSecretSetting, redactSettings, redactUrls } from '../../lib/index.ts';
+import { isSecretSetting, redactSettings, redactUrls } from '../../base/lib/index.ts';
 
 export const hidden = '<hidden>';
 

@@ -1,6 +1,6 @@
 /** Samples the delay of the event loop. Each sample wakes the process, so an idle agent samples less often. */
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
-import { nsPerMs } from '../../lib/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
 
 /** The sampling intervals, in ms. A pause is reported too short by up to one interval. */
 const intervalsMs = { busy: 100, idle: 500 } as const;

@@ -3,7 +3,7 @@
  * also go to Prometheus and statsd if configured. A timer ends each interval, so an observation needs no clock read and
  * costs one map lookup.
  */
-import type { Clock, Logger, MetricLabels, Metrics, Timer } from '../../interfaces/index.ts';
+import type { Clock, Logger, MetricLabels, Metrics, Timer } from '../../base/interfaces/index.ts';
 import { PrometheusRegistry } from './prometheus.ts';
 
 /** The interval length, in ms. It is fixed, because dashboards rely on it (Rate = Sum / 10). */

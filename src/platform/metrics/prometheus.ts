@@ -5,7 +5,7 @@
  *
  * `prom-client` is not used, because it never expires a series.
  */
-import type { Clock, MetricLabels } from '../../interfaces/index.ts';
+import type { Clock, MetricLabels } from '../../base/interfaces/index.ts';
 
 /** The time window of the quantiles, in ms. */
 const quantileWindowMs = 10_000;

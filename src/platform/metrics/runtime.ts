@@ -7,8 +7,8 @@
  */
 import { readdirSync } from 'node:fs';
 import { PerformanceObserver } from 'node:perf_hooks';
-import type { Metrics } from '../../interfaces/index.ts';
-import { nsPerMs } from '../../lib/index.ts';
+import type { Metrics } from '../../base/interfaces/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
 import { EventLoopDelay } from './event-loop-delay.ts';
 
 /** The standard process metrics of Prometheus. `read` returns undefined if the value is unavailable. */

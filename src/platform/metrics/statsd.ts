@@ -6,8 +6,8 @@
  */
 import { createSocket } from 'node:dgram';
 import { connect, type Socket } from 'node:net';
-import type { Clock, MetricLabels, Timer } from '../../interfaces/index.ts';
-import { portMax } from '../../lib/index.ts';
+import type { Clock, MetricLabels, Timer } from '../../base/interfaces/index.ts';
+import { portMax } from '../../base/lib/index.ts';
 import type { MetricExporter } from './interval-aggregation.ts';
 
 /** The maximum payload, in bytes. With headers it fits an MTU of 1500, and also the 1450 of overlay networks. */

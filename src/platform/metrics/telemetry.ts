@@ -1,7 +1,7 @@
 /** Sets up metrics collection and the configured exporters. */
 import { hostname } from 'node:os';
-import type { Config } from '../../config/index.ts';
-import type { Clock, Logger } from '../../interfaces/index.ts';
+import type { Config } from '../../base/config/index.ts';
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
 import { startRuntimeMetrics } from './runtime.ts';
 import { createMetrics } from './interval-aggregation.ts';
 import { createStatsdExporter, openStatsdSocket, openStatsiteSocket } from './statsd.ts';

@@ -5,7 +5,7 @@
  */
 import type { Agent } from 'node:http';
 import { getProxyForUrl } from 'proxy-from-env';
-import { inRange } from '../../lib/index.ts';
+import { inRange } from '../../base/lib/index.ts';
 
 /** Returns a proxy agent, or `false` for a direct connection. Plain HTTP never uses the proxy. */
 export async function proxyAgentFor(url: string): Promise<Agent | false> {

@@ -3,8 +3,8 @@
  * are also the ones that can be advertised.
  */
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
-import { defaultRouteInterface } from '../../environment/index.ts';
-import type { InterfaceAddress } from '../../model/index.ts';
+import { defaultRouteInterface } from '../../host/environment/index.ts';
+import type { InterfaceAddress } from '../../base/model/index.ts';
 import { readRouteTable } from './no-carrier-interfaces.ts';
 
 /** Reads the interfaces now, in the system's order. */

@@ -1,6 +1,6 @@
 /** Implements {@link LoopbackProbe} over UDP. Linux reports a datagram that its output hook drops with EPERM. */
 import { createSocket, type Socket } from 'node:dgram';
-import type { LoopbackProbe } from '../../interfaces/index.ts';
+import type { LoopbackProbe } from '../../base/interfaces/index.ts';
 
 export class UdpLoopbackProbe implements LoopbackProbe {
   /** The socket stays open, so that all probes of an address share one entry of the connection tracking. */

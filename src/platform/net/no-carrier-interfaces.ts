@@ -3,8 +3,8 @@
  * starts. Node.js does not list them, so they are derived from the kernel's routes and local addresses.
  */
 import { readFileSync } from 'node:fs';
-import { addressesOnRoutes, parseRoutes } from '../../environment/index.ts';
-import type { InterfaceAddress } from '../../model/index.ts';
+import { addressesOnRoutes, parseRoutes } from '../../host/environment/index.ts';
+import type { InterfaceAddress } from '../../base/model/index.ts';
 
 /** Returns the content of `/proc/net/route`, or "" on a system other than Linux. */
 export const readRouteTable = (): string => readNetFile('route');

@@ -1,8 +1,14 @@
 /** Implements {@link StreamNetwork} over TCP, with half-close and backpressure in both directions. */
 import { lookup } from 'node:dns/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import type { SocketAddress, Stream, StreamEvents, StreamListener, StreamNetwork } from '../../interfaces/index.ts';
-import { hostPort, unmappedAddress } from '../../lib/index.ts';
+import type {
+  SocketAddress,
+  Stream,
+  StreamEvents,
+  StreamListener,
+  StreamNetwork,
+} from '../../base/interfaces/index.ts';
+import { hostPort, unmappedAddress } from '../../base/lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
 /** The listen backlog. */

@@ -4,7 +4,7 @@
  */
 import { Duplex } from 'node:stream';
 import { connect, createServer, type DetailedPeerCertificate, type Server, type TLSSocket } from 'node:tls';
-import type { Stream, TlsClient, TlsServer, TlsStream } from '../../interfaces/index.ts';
+import type { Stream, TlsClient, TlsServer, TlsStream } from '../../base/interfaces/index.ts';
 import { TcpStream } from './tcp-network.ts';
 
 export interface TlsIdentity {

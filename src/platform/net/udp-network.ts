@@ -4,8 +4,8 @@
  */
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
-import type { DatagramNetwork, DatagramSocket, SocketAddress } from '../../interfaces/index.ts';
-import { hostPort, portMax, unmappedAddress } from '../../lib/index.ts';
+import type { DatagramNetwork, DatagramSocket, SocketAddress } from '../../base/interfaces/index.ts';
+import { hostPort, portMax, unmappedAddress } from '../../base/lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
 /** The requested receive buffer, in bytes. The kernel caps it at `net.core.rmem_max`. */

@@ -1,7 +1,7 @@
 /** Implements {@link ProcessMemory} for this Node.js process. */
 import { getHeapStatistics } from 'node:v8';
 import { measureMemory } from 'node:vm';
-import type { MemoryUsage, ProcessMemory } from '../../interfaces/index.ts';
+import type { MemoryUsage, ProcessMemory } from '../../base/interfaces/index.ts';
 import { anonymousBytes, availableBytes, heapBytesFor, heapLimitBytes } from './memory-limits.ts';
 
 /** The share of a heap that live data may fill. V8 needs the rest for new objects and to compact the heap. */

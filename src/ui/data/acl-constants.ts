@@ -2,7 +2,7 @@
  * Copies of the model's ACL constants. The UI cannot import the originals, because the model's code needs Node.js. Each
  * copy is declared with the type of its original, so a difference is a compile error.
  */
-import type * as model from '../../model/index.ts';
+import type * as model from '../../base/model/index.ts';
 
 export const globalManagementPolicyId: typeof model.globalManagementPolicyId = '00000000-0000-0000-0000-000000000001';
 export const anonymousTokenAccessor: typeof model.anonymousTokenAccessor = '00000000-0000-0000-0000-000000000002';

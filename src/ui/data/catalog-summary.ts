@@ -1,7 +1,7 @@
 /** Watches the summary and the failing checks of the datacenter. All pages that list services or nodes share them. */
 import { useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../http/index.ts';
-import type { HealthCheck } from '../../model/index.ts';
+import type { HealthCheck } from '../../base/model/index.ts';
 import { type FailingChecks, failingChecks } from '../../views/index.ts';
 import { datacenter, inDatacenter } from '../router.ts';
 import { type Live, useLive } from './live-query.ts';

@@ -1,7 +1,7 @@
 /** Reads which services the agent's problems are about, so that no page contradicts the banner. */
 import { useMemo } from 'preact/hooks';
 import type { ProblemsView } from '../../http/index.ts';
-import type { VirtualAddressesView } from '../../model/index.ts';
+import type { VirtualAddressesView } from '../../base/model/index.ts';
 import { isAboutCalls, servicesWithFailedCalls } from '../../views/index.ts';
 import { datacenter } from '../router.ts';
 import { useLive, usePolled } from './live-query.ts';

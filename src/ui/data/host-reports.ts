@@ -1,6 +1,6 @@
 /** Reads the reports in which the agents describe their containers. Pages work without them, from the catalog alone. */
 import { useEffect } from 'preact/hooks';
-import type { HostReportsView, ReceivedHostReport } from '../../model/index.ts';
+import type { HostReportsView, ReceivedHostReport } from '../../base/model/index.ts';
 import { inDatacenter } from '../router.ts';
 import { isLeaderless, useLive, usePolled } from './live-query.ts';
 

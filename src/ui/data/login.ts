@@ -1,5 +1,5 @@
 /** Logs in with an ACL token, and reports which token the requests of this tab use. */
-import type { ACLLink } from '../../model/index.ts';
+import type { ACLLink } from '../../base/model/index.ts';
 import { anonymousTokenAccessor, globalManagementPolicyId } from './acl-constants.ts';
 import { ApiError, apiRequest, setToken, token, tokenSelfPath, withQuery } from './api-client.ts';
 import { isLeaderless, usePolled } from './live-query.ts';

@@ -1,6 +1,6 @@
 /** Reads the gossip members, and combines them with the catalog into the rows of the node list. */
 import { useEffect, useMemo } from 'preact/hooks';
-import type { Member, NodeSummary } from '../../model/index.ts';
+import type { Member, NodeSummary } from '../../base/model/index.ts';
 import { type NodeRow, nodeRows } from '../../views/index.ts';
 import { settings } from '../embedded-settings.ts';
 import { datacenter, inDatacenter } from '../router.ts';

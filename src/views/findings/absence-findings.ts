@@ -2,8 +2,8 @@
  * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
  * service name. None of these states is a problem until a user asks about the name.
  */
-import { mayBelongTo } from '../../lib/index.ts';
-import type { ReceivedHostReport, ReportedContainer } from '../../model/index.ts';
+import { mayBelongTo } from '../../base/lib/index.ts';
+import type { ReceivedHostReport, ReportedContainer } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import { notRegisteredFinding, startErrorFinding, subjectOf } from './container-findings.ts';

@@ -1,6 +1,6 @@
 /** Finds the containers in a host's report that have failed, are not registered or are misconfigured. */
-import { suggestsNameLabel } from '../../lib/index.ts';
-import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../model/index.ts';
+import { suggestsNameLabel } from '../../base/lib/index.ts';
+import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../base/model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import { ago, type ContainerFinding, logsCommand } from './finding.ts';

@@ -1,5 +1,5 @@
 /** The kinds of findings. Scripts read the codes in the output of `doctor`, so they must not change. */
-import type { ProblemCode } from '../../interfaces/index.ts';
+import type { ProblemCode } from '../../base/interfaces/index.ts';
 
 /** Each code has a row in docs/operations/troubleshooting.md. */
 export const findingCodes = [

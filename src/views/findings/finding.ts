@@ -1,5 +1,5 @@
 /** A finding explains a failure anywhere in the datacenter, and says what to do next. */
-import type { ReceivedHostReport } from '../../model/index.ts';
+import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { formatDuration } from '../format.ts';
 import { type DisplayedProblem, problemHeading } from '../problem-text.ts';
 import { shellQuote } from '../setting-snippets.ts';

@@ -1,5 +1,5 @@
 /** Combines the catalog and the hosts' reports into the findings of one service or of the whole datacenter. */
-import type { ReceivedHostReport } from '../../model/index.ts';
+import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { groupBy } from '../failing-checks.ts';
 import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
 import { containerFindings } from './container-findings.ts';

@@ -1,5 +1,5 @@
 /** Explains why an instance in the catalog gets no calls. The host's report adds details, but is not required. */
-import { readServiceMeta, stateNotePrefixes } from '../../lib/index.ts';
+import { readServiceMeta, stateNotePrefixes } from '../../base/lib/index.ts';
 import type {
   CheckServiceNode,
   HealthCheck,
@@ -7,7 +7,7 @@ import type {
   Node,
   NodeService,
   ReportedContainer,
-} from '../../model/index.ts';
+} from '../../base/model/index.ts';
 import { quoteOutput } from '../check-text.ts';
 import { asSentence, formatList } from '../format.ts';
 import { hasNoResult, isNodeDown, sortChecks } from '../instance-health.ts';

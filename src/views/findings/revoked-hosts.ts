@@ -1,5 +1,5 @@
 /** Recognizes and describes a host whose secret was revoked. The leader shows no report of it. */
-import type { memberMetaKeys, Node } from '../../model/index.ts';
+import type { memberMetaKeys, Node } from '../../base/model/index.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import type { Finding } from './finding.ts';
 

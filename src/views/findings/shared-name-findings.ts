@@ -1,6 +1,6 @@
 /** Finds the names that several Compose projects use, so that a call reaches either project. */
-import { readServiceMeta } from '../../lib/index.ts';
-import type { NodeService } from '../../model/index.ts';
+import { readServiceMeta } from '../../base/lib/index.ts';
+import type { NodeService } from '../../base/model/index.ts';
 import { groupBy } from '../failing-checks.ts';
 import { formatList } from '../format.ts';
 import type { Finding } from './finding.ts';

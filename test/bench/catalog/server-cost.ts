@@ -1,10 +1,10 @@
 /** Measures what one reply costs the server, with many readers that each have a TLS connection of their own. */
 import { readFileSync } from 'node:fs';
-import type { CallReply, CallRequest } from '../../../src/model/index.ts';
+import type { CallReply, CallRequest } from '../../../src/base/model/index.ts';
 import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { createTlsClient } from '../../../src/platform/net/tls-streams.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
-import { createRpcClient, createRpcDialer, RpcPool, serverMethods } from '../../../src/rpc/index.ts';
+import { createRpcClient, createRpcDialer, RpcPool, serverMethods } from '../../../src/cluster/rpc/index.ts';
 import { certificateFilesOf, lookupToken } from '../../engine/calls-by-name/secure-agent.ts';
 import { exactCpuMs } from '../support/cpu-time.ts';
 import type { CatalogCluster } from './cluster.ts';

@@ -5,8 +5,8 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket as TcpSocket } from 'node:net';
-import { encodeShape } from '../../../src/codec/index.ts';
-import { consulClientTags, encodeTags } from '../../../src/gossip/index.ts';
+import { encodeShape } from '../../../src/base/codec/index.ts';
+import { consulClientTags, encodeTags } from '../../../src/cluster/gossip/index.ts';
 import {
   ack,
   decodeBody,
@@ -16,11 +16,19 @@ import {
   ping,
   type Ping,
   pushPullNode,
-} from '../../../src/gossip/memberlist/wire/messages.ts';
-import { openPacket, sealPackets, type Security } from '../../../src/gossip/memberlist/wire/packet.ts';
-import { encodePushPull, sealStream, StreamMessageReader } from '../../../src/gossip/memberlist/wire/stream-message.ts';
-import { encodeMessage as encodeSerf, messageType as serfType, pushPull } from '../../../src/gossip/serf/messages.ts';
-import { encodePing } from '../../../src/gossip/serf/ping-delegate.ts';
+} from '../../../src/cluster/gossip/memberlist/wire/messages.ts';
+import { openPacket, sealPackets, type Security } from '../../../src/cluster/gossip/memberlist/wire/packet.ts';
+import {
+  encodePushPull,
+  sealStream,
+  StreamMessageReader,
+} from '../../../src/cluster/gossip/memberlist/wire/stream-message.ts';
+import {
+  encodeMessage as encodeSerf,
+  messageType as serfType,
+  pushPull,
+} from '../../../src/cluster/gossip/serf/messages.ts';
+import { encodePing } from '../../../src/cluster/gossip/serf/ping-delegate.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 
 const port = 17_946;

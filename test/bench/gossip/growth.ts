@@ -1,5 +1,5 @@
 /** Measures how gossip traffic and convergence time change with the size of the pool. */
-import { suspicionMinMs } from '../../../src/gossip/index.ts';
+import { suspicionMinMs } from '../../../src/cluster/gossip/index.ts';
 import { progress, type Row, type Section, show } from '../support/report.ts';
 import { type Chart, lineChart } from './chart.ts';
 import { type MemberEventKind, SimulatedPool, type SimulatedMember } from './simulated-pool.ts';

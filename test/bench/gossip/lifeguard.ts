@@ -7,8 +7,8 @@
  * model without Lifeguard. The paper sets the suspicion multiplier α to 5, and the LAN profile sets it to 4. The
  * comparison uses the paper's value, and the results of the LAN profile are reported next to it.
  */
-import type { MemberlistProfile } from '../../../src/gossip/index.ts';
-import type { DatagramNetwork, Stream, StreamNetwork } from '../../../src/interfaces/index.ts';
+import type { MemberlistProfile } from '../../../src/cluster/gossip/index.ts';
+import type { DatagramNetwork, Stream, StreamNetwork } from '../../../src/base/interfaces/index.ts';
 import type { SimHost } from '../../helpers/sim/network.ts';
 import { progress, type Row, type Section } from '../support/report.ts';
 import { type Chart, lineChart } from './chart.ts';

@@ -1,6 +1,6 @@
 /** Runs the measured Serf member in its own process and prints its resource usage every second. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { consulClientTags, consulSettings, createSerf, lanProfile } from '../../../src/gossip/index.ts';
+import { consulClientTags, consulSettings, createSerf, lanProfile } from '../../../src/cluster/gossip/index.ts';
 import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../../src/platform/net/udp-network.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';

@@ -7,8 +7,8 @@ import {
   type Memberlist,
   type MemberlistMember,
   type MemberlistProfile,
-} from '../../../src/gossip/index.ts';
-import type { DatagramNetwork, Logger, StreamNetwork } from '../../../src/interfaces/index.ts';
+} from '../../../src/cluster/gossip/index.ts';
+import type { DatagramNetwork, Logger, StreamNetwork } from '../../../src/base/interfaces/index.ts';
 import { silentMetrics } from '../../helpers/metrics.ts';
 import { type SimHost, SimNetwork } from '../../helpers/sim/network.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';

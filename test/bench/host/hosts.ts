@@ -1,6 +1,6 @@
 /** Sets up three servers and a client agent of both Portolan and Consul, which check the same containers. */
 import { join } from 'node:path';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
 import { serve } from '../../engine/calls-by-name/checked-calls.ts';
 import { type ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
 import type { Release } from '../../engine/calls-by-name/releases.ts';

@@ -1,6 +1,6 @@
 /** Runs lookups and catalog changes at fixed rates. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Random } from '../../../src/interfaces/index.ts';
+import type { Random } from '../../../src/base/interfaces/index.ts';
 import type { RunningSubject } from '../support/subject.ts';
 import { type Catalog, changesPerSecond } from './catalog.ts';
 import type { Contestant } from './rows.ts';

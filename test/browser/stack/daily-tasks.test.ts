@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { AgentSelf } from '../../../src/http/index.ts';
-import type { CheckServiceNode } from '../../../src/model/index.ts';
+import type { CheckServiceNode } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { expectAccessible, tabTo } from '../access/fixture.ts';
 import { browserSkipReason, openBrowser, openPage } from '../support.ts';

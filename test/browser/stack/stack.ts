@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { BrowserContext, Page } from 'playwright-core';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
 import { MockEcsAgent } from '../../helpers/mocks/mock-ecs-agent.ts';

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { memberStatus } from '../../../src/model/index.ts';
+import { memberStatus } from '../../../src/base/model/index.ts';
 import type { Member } from '../../helpers/agents/cluster.ts';
 import { incidentTest } from './support/incident.ts';
 import { addServers, serverOptions, untilWritten, votersOf } from './support/servers.ts';

@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { decodeClusterSecret } from '../../../src/config/cluster-secret/format.ts';
+import { decodeClusterSecret } from '../../../src/base/config/cluster-secret/format.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { freePort } from '../../helpers/free-ports.mjs';

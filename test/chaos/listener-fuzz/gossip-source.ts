@@ -2,13 +2,13 @@
  * Inputs for the LAN and WAN gossip ports, over UDP and TCP, with and without the gossip key. Addresses are added after
  * the mutation, so that every message names only the servers or the fuzzer's own port.
  */
-import { encodeMsgpack, type MsgpackValue } from '../../../src/codec/msgpack/schemaless-value.ts';
-import { Keyring } from '../../../src/gossip/index.ts';
-import { messageType as type } from '../../../src/gossip/memberlist/wire/messages.ts';
-import { compressMessage, makeCompound } from '../../../src/gossip/memberlist/wire/framing.ts';
-import { sealPackets, type Security } from '../../../src/gossip/memberlist/wire/packet.ts';
-import { sealStream } from '../../../src/gossip/memberlist/wire/stream-message.ts';
-import { messageType as serfType } from '../../../src/gossip/serf/messages.ts';
+import { encodeMsgpack, type MsgpackValue } from '../../../src/base/codec/msgpack/schemaless-value.ts';
+import { Keyring } from '../../../src/cluster/gossip/index.ts';
+import { messageType as type } from '../../../src/cluster/gossip/memberlist/wire/messages.ts';
+import { compressMessage, makeCompound } from '../../../src/cluster/gossip/memberlist/wire/framing.ts';
+import { sealPackets, type Security } from '../../../src/cluster/gossip/memberlist/wire/packet.ts';
+import { sealStream } from '../../../src/cluster/gossip/memberlist/wire/stream-message.ts';
+import { messageType as serfType } from '../../../src/cluster/gossip/serf/messages.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import type { Cluster } from './cluster.ts';

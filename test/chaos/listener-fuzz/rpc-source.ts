@@ -2,11 +2,11 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
-import { encodeShape, makeCertificateRequest, MsgpackReader, type Shape } from '../../../src/codec/index.ts';
-import { decodeMsgpack, encodeMsgpack, type MsgpackValue } from '../../../src/codec/msgpack/schemaless-value.ts';
-import { spiffeUri } from '../../../src/model/index.ts';
-import { insecureMethods, selectors, serverMethods } from '../../../src/rpc/index.ts';
-import { responseHead } from '../../../src/rpc/message.ts';
+import { encodeShape, makeCertificateRequest, MsgpackReader, type Shape } from '../../../src/base/codec/index.ts';
+import { decodeMsgpack, encodeMsgpack, type MsgpackValue } from '../../../src/base/codec/msgpack/schemaless-value.ts';
+import { spiffeUri } from '../../../src/base/model/index.ts';
+import { insecureMethods, selectors, serverMethods } from '../../../src/cluster/rpc/index.ts';
+import { responseHead } from '../../../src/cluster/rpc/message.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';

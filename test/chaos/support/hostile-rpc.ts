@@ -1,6 +1,6 @@
 // Generates invalid requests and responses for the RPC port (8300).
-import { MsgpackWriter } from '../../../src/codec/msgpack/index.ts';
-import type { SocketAddress, Stream } from '../../../src/interfaces/index.ts';
+import { MsgpackWriter } from '../../../src/base/codec/msgpack/index.ts';
+import type { SocketAddress, Stream } from '../../../src/base/interfaces/index.ts';
 import { MemoryStream } from '../../helpers/stream-pair.ts';
 import type { FuzzRandom } from '../../helpers/fuzz/fuzz.ts';
 import {

@@ -4,8 +4,8 @@
  */
 import type { Duplex } from 'node:stream';
 import { type AgentApi, createHttpServer, httpOptionDefaults, type HttpServer } from '../../../src/http/index.ts';
-import type { Logger } from '../../../src/interfaces/index.ts';
-import { CacheGeneration } from '../../../src/lib/index.ts';
+import type { Logger } from '../../../src/base/interfaces/index.ts';
+import { CacheGeneration } from '../../../src/base/lib/index.ts';
 import {
   CallError,
   type CallName,
@@ -16,7 +16,7 @@ import {
   type NodeService,
   type QueryMeta,
   type QueryOptions,
-} from '../../../src/model/index.ts';
+} from '../../../src/base/model/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';

@@ -2,7 +2,7 @@
  * KV clients that concurrently use a few keys through random servers and record each request, its timing and its
  * response. An unexpected response counts as no response, because the write may or may not have been applied.
  */
-import type { Random } from '../../../src/interfaces/index.ts';
+import type { Random } from '../../../src/base/interfaces/index.ts';
 import type { Member } from '../../helpers/agents/cluster.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import type { KvInput, KvOperation, KvOutput } from './kv-model.ts';

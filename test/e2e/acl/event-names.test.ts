@@ -2,7 +2,7 @@
 // event under the name in the payload.
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
-import { encodeUserEvent } from '../../../src/codec/index.ts';
+import { encodeUserEvent } from '../../../src/base/codec/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';
 import { createTokenWithRules, manage } from '../../helpers/agents/acl.ts';

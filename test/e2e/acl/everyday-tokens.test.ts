@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { decodeClusterSecret, encodeClusterSecret } from '../../../src/config/index.ts';
-import type { ACLToken } from '../../../src/model/index.ts';
+import { decodeClusterSecret, encodeClusterSecret } from '../../../src/base/config/index.ts';
+import type { ACLToken } from '../../../src/base/model/index.ts';
 import { ContainerHost } from '../../helpers/agents/container-host.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';

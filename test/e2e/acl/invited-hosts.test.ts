@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ACLPolicy, ACLToken } from '../../../src/model/index.ts';
+import type { ACLPolicy, ACLToken } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';

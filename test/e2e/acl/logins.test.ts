@@ -6,7 +6,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { makeCertificate } from '../../../src/codec/index.ts';
+import { makeCertificate } from '../../../src/base/codec/index.ts';
 import { TestAgent, type TestResponse } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { manage, managementToken, primaryAcl, waitForStatus } from '../../helpers/agents/acl.ts';

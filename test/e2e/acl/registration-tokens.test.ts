@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { aclConfig, startAclAgent } from '../support/acl-agent.ts';

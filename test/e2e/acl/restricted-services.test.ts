@@ -1,7 +1,7 @@
 // A rule that denies a service or node must also hold when the name is spelled differently, and when a config entry or
 // an alias check refers to it.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startAclAgent } from '../support/acl-agent.ts';

@@ -3,7 +3,7 @@
  * them through a client agent over HTTP and DNS.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { emptyService } from '../../../src/model/index.ts';
+import { emptyService } from '../../../src/base/model/index.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { connectRpc } from '../support/rpc.ts';

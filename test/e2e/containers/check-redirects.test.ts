@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, connect, createServer as createTcpServer, type Server as TcpServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { type MockContainer, MockEngine } from '../../helpers/mocks/mock-engine.ts';
 import { waitUntil } from '../../helpers/wait.ts';

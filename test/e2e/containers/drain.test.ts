@@ -1,7 +1,7 @@
 // Tests draining with the built agent and a mock engine: stop signals, `portolan drain`, and names in `portolan maint`.
 import { execFile } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { NodeService } from '../../../src/model/index.ts';
+import type { NodeService } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { untilSaved } from '../../helpers/agents/saved-files.ts';

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import type { NodeService } from '../../../src/model/index.ts';
+import type { NodeService } from '../../../src/base/model/index.ts';
 import { ContainerHost, hostAddress, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { untilSaved } from '../../helpers/agents/saved-files.ts';
 import { MockEcsAgent, type MockTask } from '../../helpers/mocks/mock-ecs-agent.ts';

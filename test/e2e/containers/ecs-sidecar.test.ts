@@ -5,7 +5,7 @@ import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type HealthCheck, type Member, memberStatus, type NodeService } from '../../../src/model/index.ts';
+import { type HealthCheck, type Member, memberStatus, type NodeService } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
 import { MockTaskMetadata, taskAddress, type TaskContainer } from '../../helpers/mocks/mock-task-metadata.ts';

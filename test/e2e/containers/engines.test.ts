@@ -1,6 +1,6 @@
 // Tests the built agent with two mock engines: service IDs, Docker checks, outages and renamed containers.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { HealthCheck, NodeService } from '../../../src/model/index.ts';
+import type { HealthCheck, NodeService } from '../../../src/base/model/index.ts';
 import { hostAddress, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { untilSaved } from '../../helpers/agents/saved-files.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';

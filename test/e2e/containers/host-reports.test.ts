@@ -1,6 +1,6 @@
 // Tests the report of a client agent on its way to a server with ACLs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { HostReportsView } from '../../../src/model/index.ts';
+import type { HostReportsView } from '../../../src/base/model/index.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';

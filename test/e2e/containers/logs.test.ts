@@ -1,7 +1,7 @@
 // Tests `/v1/agent/container-logs/` on the built agent: who may read which logs, and how engine failures are reported.
 import type { ServerResponse } from 'node:http';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import type { ContainerLogs } from '../../../src/interfaces/index.ts';
+import type { ContainerLogs } from '../../../src/base/interfaces/index.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { createTokenWithRules, managementToken, waitForAcls } from '../../helpers/agents/acl.ts';

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { makeCertificate } from '../../../src/codec/index.ts';
+import { makeCertificate } from '../../../src/base/codec/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { portolan } from '../commands/command-process.ts';

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { streamDecode, streamEncode } from 'dns-packet';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
-import { callOnce, insecureMethods, selectors } from '../../../src/rpc/index.ts';
+import { callOnce, insecureMethods, selectors } from '../../../src/cluster/rpc/index.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
 import { Http2Client } from '../../helpers/http2-client.ts';

@@ -2,11 +2,11 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { Keyring } from '../../../src/gossip/memberlist/index.ts';
-import { alive, dead, encodeMessage, messageType } from '../../../src/gossip/memberlist/wire/messages.ts';
-import { sealPackets, type Security } from '../../../src/gossip/memberlist/wire/packet.ts';
-import { sealStream } from '../../../src/gossip/memberlist/wire/stream-message.ts';
-import { encodeTags, type Tags } from '../../../src/gossip/serf/tags.ts';
+import { Keyring } from '../../../src/cluster/gossip/memberlist/index.ts';
+import { alive, dead, encodeMessage, messageType } from '../../../src/cluster/gossip/memberlist/wire/messages.ts';
+import { sealPackets, type Security } from '../../../src/cluster/gossip/memberlist/wire/packet.ts';
+import { sealStream } from '../../../src/cluster/gossip/memberlist/wire/stream-message.ts';
+import { encodeTags, type Tags } from '../../../src/cluster/gossip/serf/tags.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 

@@ -1,8 +1,8 @@
 /** A client of a test agent's server port. */
 import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
-import { createRpcClient, createRpcDialer, type MethodTable, RpcPool } from '../../../src/rpc/index.ts';
-import { serverMethods } from '../../../src/rpc/server-methods.ts';
+import { createRpcClient, createRpcDialer, type MethodTable, RpcPool } from '../../../src/cluster/rpc/index.ts';
+import { serverMethods } from '../../../src/cluster/rpc/server-methods.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 
 export interface TestRpc {

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts';
+import type { AgentProblem, CheckServiceNode } from '../../../src/base/model/index.ts';
 import { runSeed, sizeOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { Machine } from '../production/machine.ts';

@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts';
+import type { AgentProblem, CheckServiceNode } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';

@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { AgentProblem, CheckServiceNode } from '../../../src/model/index.ts';
+import type { AgentProblem, CheckServiceNode } from '../../../src/base/model/index.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
 import { seedsOf } from '../../helpers/settings.ts';

@@ -3,7 +3,7 @@
 // @schedule light
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'vitest';
-import type { VirtualAddressesView } from '../../../src/model/index.ts';
+import type { VirtualAddressesView } from '../../../src/base/model/index.ts';
 import { queryDns } from '../../helpers/agents/agent-requests.ts';
 import { HeapProbe } from '../../helpers/agents/heap-probe.ts';
 import { namespacesSkipReason, Network } from '../../helpers/agents/namespaces.ts';

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { CheckServiceNode } from '../../../src/model/index.ts';
+import type { CheckServiceNode } from '../../../src/base/model/index.ts';
 import { otherClient } from '../../helpers/programs/clients.ts';
 import type { Machine } from '../production/machine.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';

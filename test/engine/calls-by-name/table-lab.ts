@@ -5,7 +5,7 @@
 import { type ChildProcess, execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import type { AgentProblem, VirtualAddress } from '../../../src/model/index.ts';
+import type { AgentProblem, VirtualAddress } from '../../../src/base/model/index.ts';
 import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { type Host, Network } from '../../helpers/agents/namespaces.ts';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { VirtualAddressesView } from '../../../src/model/index.ts';
+import type { VirtualAddressesView } from '../../../src/base/model/index.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
 import { previousVersion, type ReleasedVersion, versionsSince } from '../../helpers/releases.ts';

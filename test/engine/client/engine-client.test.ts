@@ -1,6 +1,6 @@
 // Tests the engine client against a real engine: list and inspect responses, events, event replay and a daemon crash.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { EngineError, type EngineEvent } from '../../../src/interfaces/index.ts';
+import { EngineError, type EngineEvent } from '../../../src/base/interfaces/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
 import { realEngine, type RealEngine } from '../support/real-engine.ts';

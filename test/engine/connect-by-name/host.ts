@@ -1,7 +1,7 @@
 /** A Docker host whose agent runs from the image, with the README's command. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { AgentProblem, VirtualAddress } from '../../../src/model/index.ts';
+import type { AgentProblem, VirtualAddress } from '../../../src/base/model/index.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { runIn } from '../support/router.ts';
 import { type BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AgentProblem } from '../../../src/model/index.ts';
+import type { AgentProblem } from '../../../src/base/model/index.ts';
 import { AgentLauncher } from '../../helpers/agents/agent-launcher.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';

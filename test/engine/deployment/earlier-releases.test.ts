@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { ConcurrencyLimiter } from '../../../src/lib/index.ts';
+import { ConcurrencyLimiter } from '../../../src/base/lib/index.ts';
 import { previousVersion, type ReleasedVersion, versionsSince } from '../../helpers/releases.ts';
 import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';

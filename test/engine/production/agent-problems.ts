@@ -1,5 +1,5 @@
-import { problemKindOf } from '../../../src/interfaces/index.ts';
-import type { AgentProblem } from '../../../src/model/index.ts';
+import { problemKindOf } from '../../../src/base/interfaces/index.ts';
+import type { AgentProblem } from '../../../src/base/model/index.ts';
 import type { Machine } from './machine.ts';
 
 /**

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, test } from 'vitest';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { engineSkipReason, startEngine } from '../../helpers/engine/dockerd.ts';

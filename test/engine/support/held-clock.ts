@@ -1,4 +1,4 @@
-import type { Timer } from '../../../src/interfaces/index.ts';
+import type { Timer } from '../../../src/base/interfaces/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 
 /** A system clock on which a test decides when one timeout expires. */

@@ -1,6 +1,6 @@
 /** Runs the built agent with a mock engine, and provides the queries that the container tests share. */
-import type { HealthCheck, NodeService } from '../../../src/model/index.ts';
-import type { ContainerExplanation } from '../../../src/registrator/index.ts';
+import type { HealthCheck, NodeService } from '../../../src/base/model/index.ts';
+import type { ContainerExplanation } from '../../../src/host/registrator/index.ts';
 import { type MockContainer, MockEngine } from '../mocks/mock-engine.ts';
 import { waitUntil } from '../wait.ts';
 import { TestAgent, type TestAgentOptions } from './test-agent.ts';

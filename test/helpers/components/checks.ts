@@ -1,4 +1,4 @@
-import type { Logger, LogFields, Metrics } from '../../../src/interfaces/index.ts';
+import type { Logger, LogFields, Metrics } from '../../../src/base/interfaces/index.ts';
 
 export interface LogLine {
   readonly level: string;

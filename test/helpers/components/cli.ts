@@ -2,7 +2,7 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type CliDependencies, type CliIo, runCli } from '../../../src/cli/index.ts';
-import type { Terminal } from '../../../src/interfaces/index.ts';
+import type { Terminal } from '../../../src/base/interfaces/index.ts';
 
 export interface Outcome {
   readonly exit: number;

@@ -1,5 +1,5 @@
 /** Creates a model of a host without interfaces, networks or engines, unless the options add them. */
-import { HostModel } from '../../../src/host-model/index.ts';
+import { HostModel } from '../../../src/host/host-model/index.ts';
 import { nullProblems } from '../problems.ts';
 
 type Options = ConstructorParameters<typeof HostModel>[0];

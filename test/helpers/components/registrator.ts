@@ -1,8 +1,8 @@
 // Shared helpers for the registrator tests: minimal inspect documents, settings and an in-memory backend.
-import type { Clock, ContainerInspect, Logger, PortBinding } from '../../../src/interfaces/index.ts';
-import { sleep } from '../../../src/interfaces/index.ts';
-import type { CheckStatus, ServiceDefinition } from '../../../src/model/index.ts';
-import { checkTypeOf } from '../../../src/model/index.ts';
+import type { Clock, ContainerInspect, Logger, PortBinding } from '../../../src/base/interfaces/index.ts';
+import { sleep } from '../../../src/base/interfaces/index.ts';
+import type { CheckStatus, ServiceDefinition } from '../../../src/base/model/index.ts';
+import { checkTypeOf } from '../../../src/base/model/index.ts';
 import type {
   CatalogInstance,
   ContainerFacts,
@@ -10,7 +10,7 @@ import type {
   IdOwners,
   RegistrationBackend,
   RegistratorOptions,
-} from '../../../src/registrator/index.ts';
+} from '../../../src/host/registrator/index.ts';
 import {
   isStateCheckId,
   mapContainer,
@@ -18,7 +18,7 @@ import {
   ownershipOf,
   registratorOptions,
   settingsOf,
-} from '../../../src/registrator/index.ts';
+} from '../../../src/host/registrator/index.ts';
 
 export const hostAddress = '10.99.0.10';
 

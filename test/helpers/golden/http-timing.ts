@@ -1,7 +1,7 @@
 /**
  * Removes the assumptions about the machine's speed from the recorded HTTP scenarios. Minimum response times stay,
  * because a slow machine cannot violate them. The timers themselves are tested on the virtual clock, in
- * unit/checks/check-manager, unit/server/endpoints/session, unit/server/forwarding and the tests of blocking queries.
+ * unit/host/checks/check-manager, unit/cluster/server/endpoints/session, unit/cluster/server/forwarding and the tests of blocking queries.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ContainerInspect, PortBinding } from '../../../src/interfaces/index.ts';
+import type { ContainerInspect, PortBinding } from '../../../src/base/interfaces/index.ts';
 
 export interface MockContainer {
   readonly name: string;

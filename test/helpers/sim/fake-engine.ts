@@ -4,7 +4,7 @@
  * events lost in a live-restore restart. The events and their order were recorded from real engines. Tests change its
  * state with methods such as `run`, `stop` and `remove`.
  */
-import { EngineError, sleep } from '../../../src/interfaces/index.ts';
+import { EngineError, sleep } from '../../../src/base/interfaces/index.ts';
 import type {
   Clock,
   ContainerHealth,
@@ -22,8 +22,8 @@ import type {
   PortBinding,
   Random,
   ServiceInspect,
-} from '../../../src/interfaces/index.ts';
-import { invariant } from '../../../src/lib/index.ts';
+} from '../../../src/base/interfaces/index.ts';
+import { invariant } from '../../../src/base/lib/index.ts';
 
 /** The number of recent events, of all types together, that the engine keeps for subscribers that pass `since`. */
 export const replayBufferEvents = 256;

@@ -1,5 +1,5 @@
 /** Stands in for `ip`, and routes an address through the policy rules. test/engine/calls-by-name/routing.test.ts uses the real kernel. */
-import { cidrContains, parseCidr, parseIp } from '../../../src/lib/index.ts';
+import { cidrContains, parseCidr, parseIp } from '../../../src/base/lib/index.ts';
 
 /** Pairs of a device and a network. */
 type Table = readonly (readonly [string, string])[];

@@ -2,7 +2,7 @@
  * Stands in for nft, iptables and bridge. It keeps the elements of the table as strictly as the kernel does, and follows a
  * connection through them. test/engine/calls-by-name/table.test.ts compares such predictions with the real kernel.
  */
-import type { LoopbackProbe, ProcessResult, ProcessRunner } from '../../../src/interfaces/index.ts';
+import type { LoopbackProbe, ProcessResult, ProcessRunner } from '../../../src/base/interfaces/index.ts';
 import { FakeIp } from './fake-ip.ts';
 
 type Sets = Map<string, Map<string, string>>;

@@ -3,8 +3,8 @@
  * survive, and unsynced directory changes may be lost. Writes and syncs take virtual time, so a crash can happen
  * between any two steps. The disk can also be full, hung, failing or missing for a while.
  */
-import type { Clock, Disk, DiskFile } from '../../../src/interfaces/index.ts';
-import { sleep } from '../../../src/interfaces/index.ts';
+import type { Clock, Disk, DiskFile } from '../../../src/base/interfaces/index.ts';
+import { sleep } from '../../../src/base/interfaces/index.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
 /** The unit that a disk writes atomically. */

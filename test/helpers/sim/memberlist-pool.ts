@@ -6,7 +6,7 @@ import {
   type MemberlistMember,
   type MemberlistOptions,
   type MemberlistProfile,
-} from '../../../src/gossip/memberlist/index.ts';
+} from '../../../src/cluster/gossip/memberlist/index.ts';
 import { recordingLogger } from '../logger.ts';
 import { silentMetrics } from '../metrics.ts';
 import { type LinkConditions, type SimHost, SimNetwork } from './network.ts';

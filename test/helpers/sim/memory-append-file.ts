@@ -1,5 +1,5 @@
 /** An in-memory {@link AppendFile} that can lose unsynced data, as in a machine crash. */
-import type { AppendFile } from '../../../src/interfaces/index.ts';
+import type { AppendFile } from '../../../src/base/interfaces/index.ts';
 
 export class MemoryAppendFile implements AppendFile {
   /** The current content, including unsynced data. */

@@ -1,5 +1,5 @@
 /** An in-memory {@link FileStore} for tests. It can be full, and a power cut loses whatever was not synced. */
-import type { FileStore } from '../../../src/interfaces/index.ts';
+import type { FileStore } from '../../../src/base/interfaces/index.ts';
 
 export class MemoryFiles implements FileStore {
   readonly files = new Map<string, string>();

@@ -14,8 +14,8 @@ import type {
   StreamListener,
   StreamNetwork,
   Timer,
-} from '../../../src/interfaces/index.ts';
-import { invariant } from '../../../src/lib/index.ts';
+} from '../../../src/base/interfaces/index.ts';
+import { invariant } from '../../../src/base/lib/index.ts';
 
 /** The quality of the link between two hosts. */
 export interface LinkConditions {

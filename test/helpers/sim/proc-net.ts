@@ -1,5 +1,5 @@
 /** Writes the files of `/proc/net` for a simulated host. */
-import { parseCidr } from '../../../src/lib/index.ts';
+import { parseCidr } from '../../../src/base/lib/index.ts';
 
 const hex = (value: number): string =>
   Buffer.from(Uint32Array.of(value).buffer).reverse().readUInt32LE().toString(16).padStart(8, '0').toUpperCase();

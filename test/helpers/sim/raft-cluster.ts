@@ -13,7 +13,7 @@
  * - A healthy majority elects a leader and commits, whatever the state of the other servers.
  * - After the faults end, all states converge.
  */
-import { type Clock, type Logger, sleep, type Timer } from '../../../src/interfaces/index.ts';
+import { type Clock, type Logger, sleep, type Timer } from '../../../src/base/interfaces/index.ts';
 import {
   protocolViolationMessage,
   type Configuration,
@@ -31,7 +31,7 @@ import {
   type StateMachine,
   suffrage,
   votersOf,
-} from '../../../src/raft/index.ts';
+} from '../../../src/cluster/raft/index.ts';
 import { type DiskFault, diskFaults, FaultyDisk } from './faulty-disk.ts';
 import { RaftNetwork } from './raft-network.ts';
 import { SeededRandom } from './seeded-random.ts';

@@ -2,8 +2,14 @@
  * Carries requests between simulated Raft servers, with seeded delays, loss, duplication, reordering and partitions.
  * Messages are passed as objects, because their encoding is tested elsewhere.
  */
-import type { Clock } from '../../../src/interfaces/index.ts';
-import type { RaftReply, RaftRequest, RaftResponse, RaftTransport, SnapshotBody } from '../../../src/raft/index.ts';
+import type { Clock } from '../../../src/base/interfaces/index.ts';
+import type {
+  RaftReply,
+  RaftRequest,
+  RaftResponse,
+  RaftTransport,
+  SnapshotBody,
+} from '../../../src/cluster/raft/index.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
 type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>;

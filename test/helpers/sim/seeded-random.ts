@@ -2,7 +2,7 @@
  * A seeded random number generator (sfc32, with four 32-bit words of state). The same seed always gives the same
  * values, so a failing simulation can be replayed from its seed.
  */
-import type { Random } from '../../../src/interfaces/index.ts';
+import type { Random } from '../../../src/base/interfaces/index.ts';
 
 /** The first outputs are discarded, so that similar seeds do not start with similar values. */
 const warmUpRounds = 15;

@@ -7,8 +7,8 @@ import {
   type Serf,
   type SerfEvent,
   type SerfOptions,
-} from '../../../src/gossip/index.ts';
-import { type MemberStatus, memberStatus } from '../../../src/model/index.ts';
+} from '../../../src/cluster/gossip/index.ts';
+import { type MemberStatus, memberStatus } from '../../../src/base/model/index.ts';
 import { recordingLogger } from '../logger.ts';
 import { silentMetrics } from '../metrics.ts';
 import { MemoryAppendFile } from './memory-append-file.ts';

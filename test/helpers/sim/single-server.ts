@@ -1,8 +1,8 @@
 // Creates a standalone in-memory server with a virtual clock. `call` makes RPC calls in its datacenter.
-import type { Logger } from '../../../src/interfaces/index.ts';
-import type { CallName, CallReply, CallRequest } from '../../../src/model/index.ts';
-import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
-import { StateStore } from '../../../src/state/index.ts';
+import type { Logger } from '../../../src/base/interfaces/index.ts';
+import type { CallName, CallReply, CallRequest } from '../../../src/base/model/index.ts';
+import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/cluster/server/index.ts';
+import { StateStore } from '../../../src/cluster/state/index.ts';
 import { silentMetrics as metrics } from '../metrics.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { VirtualClock } from './virtual-clock.ts';

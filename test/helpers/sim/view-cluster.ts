@@ -9,12 +9,12 @@ import { LocalState } from '../../../src/agent/local/local-state.ts';
 import type { OwnInstances } from '../../../src/agent/service-view/local-instance-overlay.ts';
 import type { ServiceView } from '../../../src/agent/service-view/service-view.ts';
 import type { TokenPermissions } from '../../../src/agent/service-view/token-permission-cache.ts';
-import { type Config, loadConfig } from '../../../src/config/index.ts';
+import { type Config, loadConfig } from '../../../src/base/config/index.ts';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
 import { RecursorClient } from '../../../src/dns/recursion/recursor-client.ts';
 import { Responder, type ResponderDependencies } from '../../../src/dns/responder.ts';
-import { type Logger, sleep } from '../../../src/interfaces/index.ts';
-import { CacheGeneration } from '../../../src/lib/index.ts';
+import { type Logger, sleep } from '../../../src/base/interfaces/index.ts';
+import { CacheGeneration } from '../../../src/base/lib/index.ts';
 import {
   type CallName,
   type CallReply,
@@ -22,11 +22,11 @@ import {
   emptyPolicy,
   emptyToken,
   type QueryOptions,
-} from '../../../src/model/index.ts';
-import type { Router } from '../../../src/router/index.ts';
-import { type CallServer, type CallServerOptions, RpcError } from '../../../src/rpc/index.ts';
-import { createServer, MemoryLog, type Server } from '../../../src/server/index.ts';
-import { StateStore } from '../../../src/state/index.ts';
+} from '../../../src/base/model/index.ts';
+import type { Router } from '../../../src/cluster/router/index.ts';
+import { type CallServer, type CallServerOptions, RpcError } from '../../../src/cluster/rpc/index.ts';
+import { createServer, MemoryLog, type Server } from '../../../src/cluster/server/index.ts';
+import { StateStore } from '../../../src/cluster/state/index.ts';
 import { consulServer } from '../consul-server.ts';
 import { silentLogger } from '../logger.ts';
 import { silentMetrics } from '../metrics.ts';

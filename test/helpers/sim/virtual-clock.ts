@@ -3,8 +3,8 @@
  * so runs are deterministic. `advance` drains promises between timers, as a real event loop does. `advanceSync` does
  * not, and is for code that uses only callbacks.
  */
-import type { Clock, Timer } from '../../../src/interfaces/index.ts';
-import { Heap, invariant } from '../../../src/lib/index.ts';
+import type { Clock, Timer } from '../../../src/base/interfaces/index.ts';
+import { Heap, invariant } from '../../../src/base/lib/index.ts';
 
 /**
  * The number of microtask rounds that run after each timer. It exceeds the longest chain of awaits in the code and is

@@ -1,7 +1,7 @@
 // Tests replication among three datacenters with ACLs and Connect, with Consul 1.8.7 as the primary, as a secondary, or
 // absent. The secondaries must converge on the primary's data, even after a partition with writes on all sides.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { decodeMsgpack, MsgpackStreamSplitter } from '../../../src/codec/index.ts';
+import { decodeMsgpack, MsgpackStreamSplitter } from '../../../src/base/codec/index.ts';
 import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { build } from 'esbuild';
-import { memberStatus } from '../../../src/model/index.ts';
+import { memberStatus } from '../../../src/base/model/index.ts';
 import type { PeerMember } from './gossip-peers.ts';
 
 const root = join(import.meta.dirname, '../../..');

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ConsulServer } from '../../../src/gossip/index.ts';
+import type { ConsulServer } from '../../../src/cluster/gossip/index.ts';
 import { consulServer } from '../../helpers/consul-server.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { Program } from '../../helpers/programs/program.ts';

@@ -11,7 +11,7 @@ import {
   lanProfile,
   type SerfEvent,
   serfSettings,
-} from '../../../src/gossip/index.ts';
+} from '../../../src/cluster/gossip/index.ts';
 import { openAppendFile } from '../../../src/platform/fs/append-file.ts';
 import { createLogger } from '../../../src/platform/log/logger.ts';
 import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';

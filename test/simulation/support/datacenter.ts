@@ -1,10 +1,10 @@
 // Simulates datacenters of several servers on one virtual clock, to test the traffic between them. Consensus within a
 // datacenter is faked: all servers apply one shared log with a delay, and the test decides when the leader changes.
 // Calls between datacenters are lost, delayed and reordered.
-import { type Random, sleep } from '../../../src/interfaces/index.ts';
-import { CallError } from '../../../src/model/index.ts';
-import { RpcError, type RpcServerAddress } from '../../../src/rpc/index.ts';
-import { type CallServer } from '../../../src/rpc/server-methods.ts';
+import { type Random, sleep } from '../../../src/base/interfaces/index.ts';
+import { CallError } from '../../../src/base/model/index.ts';
+import { RpcError, type RpcServerAddress } from '../../../src/cluster/rpc/index.ts';
+import { type CallServer } from '../../../src/cluster/rpc/server-methods.ts';
 import {
   type CommandLog,
   type Consensus,
@@ -12,14 +12,14 @@ import {
   MemoryLog,
   type Server,
   type ServerOptions,
-} from '../../../src/server/index.ts';
+} from '../../../src/cluster/server/index.ts';
 import {
   type Command,
   type CommandName,
   type CommandOf,
   type CommandResult,
   StateStore,
-} from '../../../src/state/index.ts';
+} from '../../../src/cluster/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';

@@ -2,8 +2,8 @@
 // nodes, policies and the clients' tokens change while faults are injected. After each repair, the copies are compared with
 // what `Catalog.ListServices` and `Catalog.ListNodes` return for the same token.
 import { defaultDnsOptions } from '../../../src/dns/index.ts';
-import { parseConsulServer } from '../../../src/gossip/index.ts';
-import { sleep } from '../../../src/interfaces/index.ts';
+import { parseConsulServer } from '../../../src/cluster/gossip/index.ts';
+import { sleep } from '../../../src/base/interfaces/index.ts';
 import {
   type CallName,
   type CallRequest,
@@ -13,12 +13,12 @@ import {
   type ListChanges,
   type Member,
   memberStatus,
-} from '../../../src/model/index.ts';
-import { raftOptions } from '../../../src/raft/index.ts';
-import { Router } from '../../../src/router/index.ts';
-import { type CallServer, rpcHoldTimeoutMs } from '../../../src/rpc/index.ts';
-import { CatalogList } from '../../../src/virtual-addresses/catalog-list.ts';
-import { CatalogReader } from '../../../src/virtual-addresses/catalog-reader.ts';
+} from '../../../src/base/model/index.ts';
+import { raftOptions } from '../../../src/cluster/raft/index.ts';
+import { Router } from '../../../src/cluster/router/index.ts';
+import { type CallServer, rpcHoldTimeoutMs } from '../../../src/cluster/rpc/index.ts';
+import { CatalogList } from '../../../src/host/virtual-addresses/catalog-list.ts';
+import { CatalogReader } from '../../../src/host/virtual-addresses/catalog-reader.ts';
 import { silentLogger as logger } from '../../helpers/logger.ts';
 import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import { RecordingProblems } from '../../helpers/problems.ts';

@@ -1,7 +1,7 @@
 /** Shared code of the memberlist simulations: the seeds to run and the invariants of every pool. */
 import { relative } from 'node:path';
 import { expect } from 'vitest';
-import type { MemberlistMember } from '../../../src/gossip/memberlist/index.ts';
+import type { MemberlistMember } from '../../../src/cluster/gossip/memberlist/index.ts';
 import { runSeed, seedsOf } from '../../helpers/settings.ts';
 import type { Pool, PoolMember } from '../../helpers/sim/memberlist-pool.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../src/interfaces/index.ts';
+import type { Clock, Timer } from '../../../src/base/interfaces/index.ts';
 
 /** The clock of one simulated process. Its timers wait while the process is frozen and end when it is killed. */
 export class ProcessClock implements Clock {

@@ -1,10 +1,10 @@
 // Carries RPC calls between simulated processes. They behave as on a TCP connection: a dead server refuses or closes it,
 // and a frozen server or a cut link delays the data without an error.
-import { decodeShape, encodeShape, type Shape } from '../../../src/codec/index.ts';
-import type { Clock, Random } from '../../../src/interfaces/index.ts';
-import { callTimeoutMs } from '../../../src/rpc/client.ts';
-import { type CallServer, type CallServerOptions, RpcError, serverMethods } from '../../../src/rpc/index.ts';
-import type { Server } from '../../../src/server/index.ts';
+import { decodeShape, encodeShape, type Shape } from '../../../src/base/codec/index.ts';
+import type { Clock, Random } from '../../../src/base/interfaces/index.ts';
+import { callTimeoutMs } from '../../../src/cluster/rpc/client.ts';
+import { type CallServer, type CallServerOptions, RpcError, serverMethods } from '../../../src/cluster/rpc/index.ts';
+import type { Server } from '../../../src/cluster/server/index.ts';
 import type { ProcessClock } from './process-clock.ts';
 
 /** The maximum one-way delay, in ms. */

@@ -1,8 +1,8 @@
 // Runs the servers of one datacenter in one process on a virtual clock, without real sockets. By default, calls are
 // encoded as on the wire, disks lose unsynced data in a crash, and gossip is replaced by a member list that reports
 // failures after a delay.
-import { consulServerTags } from '../../../src/gossip/index.ts';
-import { sleep, type Stream } from '../../../src/interfaces/index.ts';
+import { consulServerTags } from '../../../src/cluster/gossip/index.ts';
+import { sleep, type Stream } from '../../../src/base/interfaces/index.ts';
 import {
   autopilotDefaults,
   CallError,
@@ -13,17 +13,23 @@ import {
   type Member,
   memberStatus,
   type MemberStatus,
-} from '../../../src/model/index.ts';
+} from '../../../src/base/model/index.ts';
 import {
   DiskErrorRetry,
   openRaftDirectory,
   RaftNode,
   type RaftOptions,
   type RaftTransport,
-} from '../../../src/raft/index.ts';
-import { type RpcServerAddress, serveSnapshot } from '../../../src/rpc/index.ts';
-import { createServer, LanServers, RaftLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
-import { ReplicatedState, StateStore, writeSnapshot } from '../../../src/state/index.ts';
+} from '../../../src/cluster/raft/index.ts';
+import { type RpcServerAddress, serveSnapshot } from '../../../src/cluster/rpc/index.ts';
+import {
+  createServer,
+  LanServers,
+  RaftLog,
+  type Server,
+  type ServerOptions,
+} from '../../../src/cluster/server/index.ts';
+import { ReplicatedState, StateStore, writeSnapshot } from '../../../src/cluster/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { silentMetrics as metrics } from '../../helpers/metrics.ts';
 import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';

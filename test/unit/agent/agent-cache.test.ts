@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { AgentCache, cacheEntriesMax, cacheUnusedMs } from '../../../src/agent/agent-cache.ts';
 import { localSource, ReadStore } from '../../../src/agent/read-store/read-store.ts';
-import { CallError, type CallName, type CallRequest, type NamedCaller } from '../../../src/model/index.ts';
-import { Authorizer } from '../../../src/server/index.ts';
+import { CallError, type CallName, type CallRequest, type NamedCaller } from '../../../src/base/model/index.ts';
+import { Authorizer } from '../../../src/cluster/server/index.ts';
 import { silentMetrics } from '../../helpers/metrics.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';

@@ -7,8 +7,8 @@ import {
   effectiveConfig,
   loadConfig,
   type LoadedConfig,
-} from '../../../src/config/index.ts';
-import { runSync } from '../../../src/lib/index.ts';
+} from '../../../src/base/config/index.ts';
+import { runSync } from '../../../src/base/lib/index.ts';
 
 const known = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '10.0.0.5', tagged: {} };
 

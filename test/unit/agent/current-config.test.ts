@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { CurrentConfig } from '../../../src/agent/current-config.ts';
-import { type LoadedConfig, loadConfig } from '../../../src/config/index.ts';
+import { type LoadedConfig, loadConfig } from '../../../src/base/config/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 import { TestAuthority } from '../../helpers/certificates.ts';
 

@@ -3,8 +3,8 @@ import { expect, test, vi } from 'vitest';
 import { httpOptions } from '../../../src/agent/component-options.ts';
 import { CurrentConfig } from '../../../src/agent/current-config.ts';
 import { AgentLifecycle, type Components } from '../../../src/agent/lifecycle.ts';
-import { loadConfigSliced } from '../../../src/config/index.ts';
-import { runSync } from '../../../src/lib/index.ts';
+import { loadConfigSliced } from '../../../src/base/config/index.ts';
+import { runSync } from '../../../src/base/lib/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 

@@ -7,7 +7,7 @@ import { openPoolKeyring } from '../../../src/agent/cluster/pool-keyring.ts';
 import { AgentTokens } from '../../../src/agent/security/tokens.ts';
 import { resolveNodeId } from '../../../src/agent/startup/node-id.ts';
 import { openDataDirectory } from '../../../src/platform/fs/directory-file-store.ts';
-import { parsePeers } from '../../../src/raft/index.ts';
+import { parsePeers } from '../../../src/cluster/raft/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 

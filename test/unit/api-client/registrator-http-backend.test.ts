@@ -4,10 +4,10 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { AgentClient, createHttpBackend, resolveClientOptions } from '../../../src/api-client/index.ts';
-import { compileFilter } from '../../../src/codec/index.ts';
-import { healthCheckFilterFields, nodeServiceFilterFields } from '../../../src/model/index.ts';
+import { compileFilter } from '../../../src/base/codec/index.ts';
+import { healthCheckFilterFields, nodeServiceFilterFields } from '../../../src/base/model/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
-import type { RegistrationBackend } from '../../../src/registrator/index.ts';
+import type { RegistrationBackend } from '../../../src/host/registrator/index.ts';
 
 let server: Server;
 let client: AgentClient;

@@ -4,9 +4,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { AgentClient, createKvBackend, resolveClientOptions } from '../../../src/api-client/index.ts';
-import type { ServiceDefinition } from '../../../src/model/index.ts';
+import type { ServiceDefinition } from '../../../src/base/model/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
-import { ownershipMeta } from '../../../src/registrator/reconcile/ownership-metadata.ts';
+import { ownershipMeta } from '../../../src/host/registrator/reconcile/ownership-metadata.ts';
 
 const pairs = new Map<string, { Flags: number; ModifyIndex: number }>();
 let index = 0;

@@ -1,7 +1,7 @@
 // Tests the request body that registers a service with an external agent.
 import { describe, expect, test } from 'vitest';
 import { serviceRegistrationBody } from '../../../src/api-client/index.ts';
-import type { ServiceDefinition } from '../../../src/model/index.ts';
+import type { ServiceDefinition } from '../../../src/base/model/index.ts';
 
 describe('a registration body', () => {
   test('a registration body uses wire field names and duration strings, and omits unset fields', () => {

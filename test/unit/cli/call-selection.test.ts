@@ -2,11 +2,11 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callMetaKeys } from '../../../src/lib/index.ts';
+import { callMetaKeys } from '../../../src/base/lib/index.ts';
 import { fakeAgent } from '../../helpers/components/cli.ts';
 import { seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { containerMeta, SimulatedHost } from '../virtual-addresses/simulated-host.ts';
+import { containerMeta, SimulatedHost } from '../host/virtual-addresses/simulated-host.ts';
 
 const ports = [80, 81, 5432];
 const callsPerCatalog = 6;

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { drainReason } from '../../../src/lib/index.ts';
-import { callMetaKeys, memberStatus } from '../../../src/model/index.ts';
+import { drainReason } from '../../../src/base/lib/index.ts';
+import { callMetaKeys, memberStatus } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome } from '../../helpers/components/cli.ts';
 
 const listener = createServer((socket) => socket.on('error', () => undefined).end('hello'));

@@ -1,7 +1,7 @@
 // Tests the verdict and the exit code of `doctor` against a fake agent.
 import { expect, test } from 'vitest';
-import { consulServerTags } from '../../../src/gossip/index.ts';
-import { memberStatus } from '../../../src/model/index.ts';
+import { consulServerTags } from '../../../src/cluster/gossip/index.ts';
+import { memberStatus } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome, run } from '../../helpers/components/cli.ts';
 import { sampleResponses } from './host-sample.ts';
 

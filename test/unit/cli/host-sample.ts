@@ -1,7 +1,7 @@
 /** Sample agent responses for a host that has every kind of row that `ps` and `top` can show. */
 import type { HostResponses } from '../../../src/cli/host-view/index.ts';
-import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/model/index.ts';
-import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/registrator/index.ts';
+import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/base/model/index.ts';
+import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/host/registrator/index.ts';
 import type { FakeResponse } from '../../helpers/components/cli.ts';
 
 /** The current time of the sample. It is built from local time, so that it prints as 14:45:40 in every time zone. */

@@ -9,9 +9,9 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { readConfigEntry } from '../../../src/cli/commands/config-write.ts';
 import { withService } from '../../../src/cli/commands/connect-expose.ts';
 import { formatPool } from '../../../src/cli/commands/keyring.ts';
-import { copyToOutput } from '../../../src/cli/shared/binary-output.ts';
-import { verifySnapshot } from '../../../src/cli/shared/snapshot-verification.ts';
-import { type TarFile, writeTar } from '../../../src/codec/index.ts';
+import { copyToOutput } from '../../../src/cli/shared/data/binary-output.ts';
+import { verifySnapshot } from '../../../src/cli/shared/data/snapshot-verification.ts';
+import { type TarFile, writeTar } from '../../../src/base/codec/index.ts';
 import { type FakeAgent, fakeAgent, run } from '../../helpers/components/cli.ts';
 
 let dir: string;

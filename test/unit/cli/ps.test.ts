@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { drainReason } from '../../../src/lib/index.ts';
+import { drainReason } from '../../../src/base/lib/index.ts';
 import { sampleRoutes, now, type SampleContainer, sampleContainers, sampleEvents } from './host-sample.ts';
 import {
   type FakeResponse,

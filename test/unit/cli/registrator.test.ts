@@ -1,7 +1,7 @@
 // Tests the standalone registrator, `registrator explain` and `doctor` against a fake Docker engine and a fake agent on
 // loopback. It covers flags, exit codes and the registration of one container.
 import { afterEach, describe, expect, test } from 'vitest';
-import { registratorDefaults } from '../../../src/config/index.ts';
+import { registratorDefaults } from '../../../src/base/config/index.ts';
 import { startFakeEngine } from './fake-engine.ts';
 import { type FakeAgent, fakeAgent, run } from '../../helpers/components/cli.ts';
 

@@ -1,7 +1,7 @@
 // Tests command dispatch, help, invalid flags and exit codes.
 import { describe, expect, test } from 'vitest';
 import { commands as allCommands, completionNodes, findCommand } from '../../../src/cli/command-table.ts';
-import { agentFlags, FlagError } from '../../../src/config/index.ts';
+import { agentFlags, FlagError } from '../../../src/base/config/index.ts';
 import { run, testDependencies } from '../../helpers/components/cli.ts';
 
 describe('help', () => {

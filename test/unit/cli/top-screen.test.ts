@@ -12,7 +12,7 @@ import {
   withCluster,
   withHost,
 } from '../../../src/cli/top/index.ts';
-import type { HealthCheck, Member } from '../../../src/model/index.ts';
+import type { HealthCheck, Member } from '../../../src/base/model/index.ts';
 import { now, type SampleContainer, sampleResponses, sampleContainers, sampleEvents } from './host-sample.ts';
 
 const hostWith = (containers: readonly SampleContainer[]) =>

@@ -1,6 +1,6 @@
 // Tests `top` with a simulated terminal against a fake agent whose containers change.
 import { afterEach, describe, expect, test } from 'vitest';
-import type { Terminal, TerminalEvents } from '../../../src/interfaces/index.ts';
+import type { Terminal, TerminalEvents } from '../../../src/base/interfaces/index.ts';
 import { Screen } from '../../helpers/terminal-screen.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { sampleRoutes, type SampleContainer, sampleContainers } from './host-sample.ts';

@@ -1,7 +1,7 @@
 // Tests the suggestions for mistyped words.
 import { expect, test } from 'vitest';
 import { suggestion } from '../../../src/cli/typo-suggestion.ts';
-import { editDistance } from '../../../src/lib/index.ts';
+import { editDistance } from '../../../src/base/lib/index.ts';
 import { run } from '../../helpers/components/cli.ts';
 
 test.each([

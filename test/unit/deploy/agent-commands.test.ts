@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { expandTemplate } from '../../../src/config/address-templates.ts';
+import { expandTemplate } from '../../../src/base/config/address-templates.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { FakeHosts, type Network } from './fake-hosts.ts';
 

@@ -6,7 +6,7 @@ import {
   type CallRequest,
   type NamedCaller,
   queryNotFound,
-} from '../../../src/model/index.ts';
+} from '../../../src/base/model/index.ts';
 import {
   type CheckServiceNode,
   emptyCheckDefinition,
@@ -15,7 +15,7 @@ import {
   type HealthCheck,
   type Node,
   type NodeService,
-} from '../../../src/model/index.ts';
+} from '../../../src/base/model/index.ts';
 
 const index = { CreateIndex: 1, ModifyIndex: 1 };
 const meta = { Index: 1, LastContact: 0, KnownLeader: true };

@@ -5,13 +5,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { parseGoDurationMs } from '../../../src/codec/index.ts';
+import { parseGoDurationMs } from '../../../src/base/codec/index.ts';
 import { createDnsServer, defaultDnsOptions, type DnsOptions, type DnsServer } from '../../../src/dns/index.ts';
-import type { CallRequest, NamedCaller } from '../../../src/model/index.ts';
+import type { CallRequest, NamedCaller } from '../../../src/base/model/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
-import { createServer, MemoryLog } from '../../../src/server/index.ts';
-import { StateStore } from '../../../src/state/index.ts';
+import { createServer, MemoryLog } from '../../../src/cluster/server/index.ts';
+import { StateStore } from '../../../src/cluster/state/index.ts';
 import type { DnsCase, DnsRecording, DnsStep } from '../../helpers/golden/dns-recording.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { silentLogger } from '../../helpers/logger.ts';

@@ -5,7 +5,7 @@ import { Responder } from '../../../src/dns/responder.ts';
 import { writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
-import type { NamedCaller } from '../../../src/model/index.ts';
+import type { NamedCaller } from '../../../src/base/model/index.ts';
 import { silentLogger as logger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';

@@ -8,7 +8,7 @@ import { Responder, type ResponderDependencies } from '../../../src/dns/responde
 import { type OptRecord, writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
-import { CallError, type NamedCaller } from '../../../src/model/index.ts';
+import { CallError, type NamedCaller } from '../../../src/base/model/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';

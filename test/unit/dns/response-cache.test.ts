@@ -9,11 +9,11 @@ import { Responder, type ResponderDependencies } from '../../../src/dns/responde
 import { writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType, responseCode } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
-import type { Logger } from '../../../src/interfaces/index.ts';
-import { CacheGeneration } from '../../../src/lib/index.ts';
-import type { NamedCaller } from '../../../src/model/index.ts';
-import { createServer, MemoryLog } from '../../../src/server/index.ts';
-import { StateStore } from '../../../src/state/index.ts';
+import type { Logger } from '../../../src/base/interfaces/index.ts';
+import { CacheGeneration } from '../../../src/base/lib/index.ts';
+import type { NamedCaller } from '../../../src/base/model/index.ts';
+import { createServer, MemoryLog } from '../../../src/cluster/server/index.ts';
+import { StateStore } from '../../../src/cluster/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';

@@ -8,7 +8,7 @@ import { resolveRecursors } from '../../../src/dns/recursion/recursor-client.ts'
 import { writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
-import type { Clock } from '../../../src/interfaces/index.ts';
+import type { Clock } from '../../../src/base/interfaces/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { recordingLogger } from '../../helpers/logger.ts';

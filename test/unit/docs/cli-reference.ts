@@ -2,7 +2,7 @@
 import { commands } from '../../../src/cli/command-table.ts';
 import { type Command, type FlagSpecs, flagSyntax } from '../../../src/cli/command.ts';
 import { clientFlags, formatFlag, namespaceFlag, serverFlags } from '../../../src/cli/shared-flags.ts';
-import { mappingFlags } from '../../../src/cli/shared/registrator-flags.ts';
+import { mappingFlags } from '../../../src/cli/shared/registrator/registrator-flags.ts';
 import { projectOptions } from '../../../src/cli/workstation/app-options.ts';
 
 /** The groups of flags that the page describes once, by the title of their section. */

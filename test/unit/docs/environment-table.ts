@@ -1,6 +1,6 @@
 // Generates the table of environment variables, and finds the variables that the source and the scripts use.
-import { environmentHelp } from '../../../src/config/schema/environment-help.ts';
-import { relevantVariables } from '../../../src/environment/environment-facts.ts';
+import { environmentHelp } from '../../../src/base/config/schema/environment-help.ts';
+import { relevantVariables } from '../../../src/host/environment/environment-facts.ts';
 import { code, sections, table } from './markdown.ts';
 import { captures, sourceText, textOf } from './source-text.ts';
 

@@ -3,11 +3,11 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { problemKinds } from '../../../src/interfaces/index.ts';
+import { problemKinds } from '../../../src/base/interfaces/index.ts';
 import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { ownArguments } from '../../../src/cli/workstation/script-command.ts';
-import { agentFlags, loadConfig } from '../../../src/config/index.ts';
+import { agentFlags, loadConfig } from '../../../src/base/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { tiersIn } from '../../helpers/tiers.ts';
 import { keyNames } from './tables.ts';

@@ -1,6 +1,6 @@
 // Generates the table of HTTP routes from their descriptions and declared permissions.
 import { routes } from '../../../src/http/routes/route-table.ts';
-import type { Permission } from '../../../src/server/index.ts';
+import type { Permission } from '../../../src/cluster/server/index.ts';
 import { code, sections, table } from './markdown.ts';
 
 function describePermission(permission: Permission): string {

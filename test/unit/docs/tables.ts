@@ -1,30 +1,30 @@
 // Generates the manual's reference tables from the source and inserts them into its pages.
-import { agentFlags } from '../../../src/config/index.ts';
-import { connectByNameKeys } from '../../../src/config/keys/connect-by-name.ts';
-import { dnsKeys, httpKeys, limitKeys } from '../../../src/config/keys/apis.ts';
-import { gossipKeys, joinKeys, serverKeys } from '../../../src/config/keys/cluster.ts';
+import { agentFlags } from '../../../src/base/config/index.ts';
+import { connectByNameKeys } from '../../../src/base/config/keys/connect-by-name.ts';
+import { dnsKeys, httpKeys, limitKeys } from '../../../src/base/config/keys/apis.ts';
+import { gossipKeys, joinKeys, serverKeys } from '../../../src/base/config/keys/cluster.ts';
 import {
   checkKeys,
   serviceKeyHelp,
   serviceKeys,
   watchKeyHelp,
   watchKeys,
-} from '../../../src/config/keys/definitions.ts';
-import type { Key } from '../../../src/config/keys/key-types.ts';
-import { loggingKeys } from '../../../src/config/keys/logging.ts';
-import { identityKeys, portKeys } from '../../../src/config/keys/node.ts';
-import { inBlock, valueAt } from '../../../src/config/keys/paths.ts';
-import { registratorKeys } from '../../../src/config/keys/registrator.ts';
-import { aclKeys, encryptionKeys, tlsListenerKeys } from '../../../src/config/keys/security.ts';
-import { serviceAndCheckKeys } from '../../../src/config/keys/services.ts';
-import { agentKeys, keyRows } from '../../../src/config/keys/table.ts';
-import { enterpriseKeys, unsafeKeys } from '../../../src/config/keys/unsupported.ts';
-import type { Schema, Spec } from '../../../src/config/schema/types-and-merging.ts';
-import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
-import { checkFields } from '../../../src/model/index.ts';
-import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
-import { controlKeys } from '../../../src/registrator/labels/parse.ts';
-import { checkWords } from '../../../src/registrator/mapping/checks/checks.ts';
+} from '../../../src/base/config/keys/definitions.ts';
+import type { Key } from '../../../src/base/config/keys/key-types.ts';
+import { loggingKeys } from '../../../src/base/config/keys/logging.ts';
+import { identityKeys, portKeys } from '../../../src/base/config/keys/node.ts';
+import { inBlock, valueAt } from '../../../src/base/config/keys/paths.ts';
+import { registratorKeys } from '../../../src/base/config/keys/registrator.ts';
+import { aclKeys, encryptionKeys, tlsListenerKeys } from '../../../src/base/config/keys/security.ts';
+import { serviceAndCheckKeys } from '../../../src/base/config/keys/services.ts';
+import { agentKeys, keyRows } from '../../../src/base/config/keys/table.ts';
+import { enterpriseKeys, unsafeKeys } from '../../../src/base/config/keys/unsupported.ts';
+import type { Schema, Spec } from '../../../src/base/config/schema/types-and-merging.ts';
+import { settingsOfFlags } from '../../../src/base/config/sources/agent-flags.ts';
+import { checkFields } from '../../../src/base/model/index.ts';
+import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/host/registrator/labels/help.ts';
+import { controlKeys } from '../../../src/host/registrator/labels/parse.ts';
+import { checkWords } from '../../../src/host/registrator/mapping/checks/checks.ts';
 import { environmentNames, environmentTable } from './environment-table.ts';
 import { metricNames, metricTable, processMetricTable } from './metric-table.ts';
 import { routeNames, routeTable } from './route-table.ts';
@@ -214,7 +214,7 @@ export const sourceAndManualNames: Readonly<
   'check keys': [Object.keys(checkKeys), Object.keys(checkKeyHelp)],
   'watch keys': [leavesOf(watchKeys).map(([path]) => path), Object.keys(watchKeyHelp)],
   'metrics (src/platform/metrics/metric-help.ts)': metricNames,
-  'environment variables (src/config/schema/environment-help.ts)': environmentNames,
+  'environment variables (src/base/config/schema/environment-help.ts)': environmentNames,
   'HTTP routes (src/http/routes/route-table.ts)': routeNames,
   labels: [controlKeys, labelKeys(labelHelp)],
   'check labels': [

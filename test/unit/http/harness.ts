@@ -11,10 +11,10 @@ import {
   httpOptionDefaults,
   type HttpServer,
 } from '../../../src/http/index.ts';
-import type { Metrics } from '../../../src/interfaces/index.ts';
-import type { CacheGeneration } from '../../../src/lib/index.ts';
-import type { CallName, CallRequest, HealthCheck, NamedCaller, NodeService } from '../../../src/model/index.ts';
-import type { Snapshots } from '../../../src/server/index.ts';
+import type { Metrics } from '../../../src/base/interfaces/index.ts';
+import type { CacheGeneration } from '../../../src/base/lib/index.ts';
+import type { CallName, CallRequest, HealthCheck, NamedCaller, NodeService } from '../../../src/base/model/index.ts';
+import type { Snapshots } from '../../../src/cluster/server/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';

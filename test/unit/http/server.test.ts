@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { AgentRequestError } from '../../../src/http/index.ts';
-import { CallError } from '../../../src/model/index.ts';
+import { CallError } from '../../../src/base/model/index.ts';
 import { meta, send, sendBytes, listen, stopAll } from './harness.ts';
 
 afterEach(stopAll);

@@ -1,6 +1,6 @@
 // Lists the names that users' programs and files depend on, as the source defines them today.
 import { commands, internalCommands } from '../../../src/cli/command-table.ts';
-import { problemKinds } from '../../../src/interfaces/index.ts';
+import { problemKinds } from '../../../src/base/interfaces/index.ts';
 import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { captures, sourceText, textOf } from '../docs/source-text.ts';
 import { sourceAndManualNames, tables } from '../docs/tables.ts';

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { vi } from 'vitest';
 import { QueryString } from '../../../src/http/query-string.ts';
-import { callShapes } from '../../../src/model/wire/index.ts';
+import { callShapes } from '../../../src/base/model/wire/index.ts';
 import { start, stopAll } from '../http/harness.ts';
 
 /** Every parameter accepts one of these values, so that the handler goes on to read the other parameters. */

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { EngineEvent } from '../../../src/interfaces/index.ts';
+import type { EngineEvent } from '../../../src/base/interfaces/index.ts';
 import { FakeEngine, replayBufferEvents } from '../../helpers/sim/fake-engine.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { sleep } from '../../../src/interfaces/index.ts';
+import { sleep } from '../../../src/base/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 describe('the virtual clock', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { stateNotePrefixes } from '../../../src/lib/index.ts';
-import type { ReceivedHostReport } from '../../../src/model/index.ts';
+import { stateNotePrefixes } from '../../../src/base/lib/index.ts';
+import type { ReceivedHostReport } from '../../../src/base/model/index.ts';
 import { absenceFindings, findingsOf, type Instance, nodeRows } from '../../../src/views/index.ts';
 
 const nowMs = Date.parse('2026-03-01T12:00:00Z');

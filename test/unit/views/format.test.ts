@@ -1,6 +1,6 @@
 // Tests the text formatting that the CLI and the web UI share.
 import { expect, test } from 'vitest';
-import type { TimelineEvent } from '../../../src/model/index.ts';
+import type { TimelineEvent } from '../../../src/base/model/index.ts';
 import { asSentence, describeEvent, portText } from '../../../src/views/index.ts';
 
 test.each([

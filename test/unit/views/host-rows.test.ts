@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { HealthCheck } from '../../../src/model/index.ts';
-import type { ContainerExplanation } from '../../../src/registrator/index.ts';
-import { managedCheckId } from '../../../src/registrator/mapping/checks/checks.ts';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
+import type { ContainerExplanation } from '../../../src/host/registrator/index.ts';
+import { managedCheckId } from '../../../src/host/registrator/mapping/checks/checks.ts';
 import { composeUpCommand, summarizeOutput, hostView, summarizeHost, snippetOf } from '../../../src/views/index.ts';
 
 const container = (name: string, more: Partial<ContainerExplanation> = {}): ContainerExplanation => ({

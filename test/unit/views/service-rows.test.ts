@@ -1,7 +1,7 @@
 // Tests that a service has the same availability whether it is computed from the catalog summary or from its instances.
 import { expect, test } from 'vitest';
-import { runSync } from '../../../src/lib/index.ts';
-import { type CheckServiceNode, summarizeServiceSliced } from '../../../src/model/index.ts';
+import { runSync } from '../../../src/base/lib/index.ts';
+import { type CheckServiceNode, summarizeServiceSliced } from '../../../src/base/model/index.ts';
 import {
   availabilityOfInstances,
   failingChecks,

@@ -1,6 +1,6 @@
 /** Makes a call as a program does. `doctor` runs this in a short-lived container that has the caller's network. */
-import { sleep } from '../../../interfaces/index.ts';
-import { dockerResolver, ipFamily } from '../../../lib/index.ts';
+import { sleep } from '../../../base/interfaces/index.ts';
+import { dockerResolver, ipFamily } from '../../../base/lib/index.ts';
 import { losesLargePackets } from './packet-size.ts';
 import type { Attempt, Endpoint, Lookup, ProbeSystem } from './system.ts';
 

@@ -3,7 +3,7 @@
  * of the reserved source ports and the agent has resolved a name of the instance.
  */
 import { randomInt } from 'node:crypto';
-import { probeSourcePorts } from '../../../lib/index.ts';
+import { probeSourcePorts } from '../../../base/lib/index.ts';
 import { dial } from './call-probe.ts';
 import type { Attempt, Endpoint, ProbeSystem } from './system.ts';
 

@@ -1,5 +1,5 @@
 /** Runs the probe in a short-lived container of the agent's image, so that it needs nothing from the caller's image. */
-import type { DockerEngine, HelperContainer } from '../../../interfaces/index.ts';
+import type { DockerEngine, HelperContainer } from '../../../base/interfaces/index.ts';
 import { type LocalContainer, projectLabel } from '../trace/callers.ts';
 import type { ProbeRequest, ProbeResult } from './call-probe.ts';
 

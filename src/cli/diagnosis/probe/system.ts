@@ -3,9 +3,9 @@ import { createSocket } from 'node:dgram';
 import { lookup, Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { connect, isIP } from 'node:net';
-import type { Clock } from '../../../interfaces/index.ts';
-import { hostPort, portMax } from '../../../lib/index.ts';
-import type { InterfaceAddress } from '../../../model/index.ts';
+import type { Clock } from '../../../base/interfaces/index.ts';
+import { hostPort, portMax } from '../../../base/lib/index.ts';
+import type { InterfaceAddress } from '../../../base/model/index.ts';
 import { interfacesOnRoutes } from '../../../platform/net/no-carrier-interfaces.ts';
 import { SystemClock } from '../../../platform/system-clock.ts';
 

@@ -1,5 +1,5 @@
 /** Reports how the caller's own calls may differ from the test. */
-import { everydayTokens } from '../../../model/index.ts';
+import { everydayTokens } from '../../../base/model/index.ts';
 import { asSentence, formatList, logsCommand } from '../../../views/index.ts';
 import { isNotHttp, protocolOf } from '../trace/called-name.ts';
 import { mentions } from '../trace/callers.ts';

@@ -1,5 +1,5 @@
 /** Explains a refused connection by what its target listens on. */
-import { hostPort, isLoopback, isUnspecified } from '../../../lib/index.ts';
+import { hostPort, isLoopback, isUnspecified } from '../../../base/lib/index.ts';
 import { capitalize, type Finding, formatDuration, formatList, logsCommand } from '../../../views/index.ts';
 import type { Target } from '../trace/targets.ts';
 

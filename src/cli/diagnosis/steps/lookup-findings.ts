@@ -1,5 +1,5 @@
 /** Explains a name that does not resolve. It follows the query from the caller's network to the agent and the catalog. */
-import { dockerResolver } from '../../../lib/index.ts';
+import { dockerResolver } from '../../../base/lib/index.ts';
 import { formatList } from '../../../views/index.ts';
 import { isOutsideName } from '../trace/called-name.ts';
 import { type LocalContainer, resolversOf, sharedNetworks } from '../trace/callers.ts';

@@ -1,5 +1,5 @@
 /** Explains from the catalog and the hosts' reports why a name, or some of its instances, get no calls. */
-import { baseNameOf, mayBelongTo } from '../../../lib/index.ts';
+import { baseNameOf, mayBelongTo } from '../../../base/lib/index.ts';
 import { absenceFindings, findingsOf, formatList, shellQuote } from '../../../views/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';
 import { firstLabelOf } from '../trace/read-name.ts';

@@ -1,7 +1,7 @@
 /** Explains a call that fails on its way: in the caller's network, in this host's rules or by an agent's problem. */
-import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../interfaces/index.ts';
-import { inNetwork } from '../../../lib/index.ts';
-import type { AgentProblem } from '../../../model/index.ts';
+import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../base/interfaces/index.ts';
+import { inNetwork } from '../../../base/lib/index.ts';
+import type { AgentProblem } from '../../../base/model/index.ts';
 import { formatList, problemFinding, revokedHostFinding, shellQuote } from '../../../views/index.ts';
 import type { LocalContainer } from '../trace/callers.ts';
 import type { CallTrace } from '../trace/trace-call.ts';

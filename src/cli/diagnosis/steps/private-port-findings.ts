@@ -1,6 +1,6 @@
 /** Explains a call to a private port that is denied, is not made by name, or loses its mark between the hosts. */
-import { isLoopback, readServiceMeta } from '../../../lib/index.ts';
-import type { NodeService } from '../../../model/index.ts';
+import { isLoopback, readServiceMeta } from '../../../base/lib/index.ts';
+import type { NodeService } from '../../../base/model/index.ts';
 import { count, formatFullList, formatList, privatePortText, virtualNameOf } from '../../../views/index.ts';
 import type { Attempt } from '../probe/system.ts';
 import {

@@ -2,7 +2,7 @@
  * Parses the argument of `doctor NAME`. It may be a URL or a connection string with a password, so only the host and the
  * port are kept, and no error quotes it.
  */
-import { portMax } from '../../../lib/index.ts';
+import { portMax } from '../../../base/lib/index.ts';
 import { CliError } from '../../command.ts';
 
 /** The maximum length of the text, in characters. It bounds the time of the patterns. */

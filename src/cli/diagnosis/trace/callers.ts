@@ -1,6 +1,6 @@
 /** Finds the container from which `doctor NAME` makes its call. */
-import type { ContainerInspect, DockerEngine, NetworkInspect } from '../../../interfaces/index.ts';
-import { ConcurrencyLimiter } from '../../../lib/index.ts';
+import type { ContainerInspect, DockerEngine, NetworkInspect } from '../../../base/interfaces/index.ts';
+import { ConcurrencyLimiter } from '../../../base/lib/index.ts';
 
 /** The maximum number of containers that are inspected to find a caller. */
 const inspectedMax = 200;

@@ -1,8 +1,8 @@
 /** Gives access to the path that a container's call takes. It differs from the host's in its resolver, routes and rules. */
-import { defaultBridges } from '../../../host-model/index.ts';
-import { type DockerEngine, EngineError, type NetworkInspect } from '../../../interfaces/index.ts';
-import { isLoopback, type ListeningSockets, messageOf } from '../../../lib/index.ts';
-import { readListeningSockets } from '../../../registrator/index.ts';
+import { defaultBridges } from '../../../host/host-model/index.ts';
+import { type DockerEngine, EngineError, type NetworkInspect } from '../../../base/interfaces/index.ts';
+import { isLoopback, type ListeningSockets, messageOf } from '../../../base/lib/index.ts';
+import { readListeningSockets } from '../../../host/registrator/index.ts';
 import { CliError, type CliIo } from '../../command.ts';
 import type { Host } from '../../host-view/index.ts';
 import type { ProbeRequest, ProbeResult } from '../probe/call-probe.ts';

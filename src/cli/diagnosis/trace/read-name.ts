@@ -1,7 +1,7 @@
 /** Reads what the local agent and the catalog know about a name. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { baseNameOf, ipFamily, messageOf } from '../../../lib/index.ts';
-import type { VirtualAddress, VirtualAddressesView } from '../../../model/index.ts';
+import { baseNameOf, ipFamily, messageOf } from '../../../base/lib/index.ts';
+import type { VirtualAddress, VirtualAddressesView } from '../../../base/model/index.ts';
 import { fetchName, type NamedCluster } from '../../cluster-view/index.ts';
 import { type Host, orMissing, ownReport } from '../../host-view/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';

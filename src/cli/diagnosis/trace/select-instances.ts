@@ -7,8 +7,8 @@ import {
   routeOf,
   routesByPort,
   splitServerAddress,
-} from '../../../lib/index.ts';
-import type { VirtualAddress } from '../../../model/index.ts';
+} from '../../../base/lib/index.ts';
+import type { VirtualAddress } from '../../../base/model/index.ts';
 import { type DisplayedHealth, healthOf, type Instance, isDiscoverable } from '../../../views/index.ts';
 import type { Endpoint } from '../probe/system.ts';
 

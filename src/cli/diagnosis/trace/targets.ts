@@ -9,8 +9,8 @@ import {
   readServiceMeta,
   socketTablePaths,
   unreadSockets,
-} from '../../../lib/index.ts';
-import type { Member, NodeService, ReceivedHostReport } from '../../../model/index.ts';
+} from '../../../base/lib/index.ts';
+import type { Member, NodeService, ReceivedHostReport } from '../../../base/model/index.ts';
 import { containerOfInstance, isNodeDown } from '../../../views/index.ts';
 import { dial, isConnected, isRejected } from '../probe/call-probe.ts';
 import { dialMarked } from '../probe/marked-connection.ts';

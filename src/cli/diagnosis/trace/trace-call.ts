@@ -1,7 +1,7 @@
 /** Observes a call: it connects to the name's instances from this host, and makes the call from a container. */
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
-import { baseNameOf, inNetwork, ipFamily, readServiceMeta } from '../../../lib/index.ts';
-import { type Member, memberMetaKeys, type Node } from '../../../model/index.ts';
+import { baseNameOf, inNetwork, ipFamily, readServiceMeta } from '../../../base/lib/index.ts';
+import { type Member, memberMetaKeys, type Node } from '../../../base/model/index.ts';
 import { type Finding, isNodeDown } from '../../../views/index.ts';
 import { fetchHost, type Host } from '../../host-view/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';

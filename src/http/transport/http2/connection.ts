@@ -2,7 +2,7 @@
 import { type IncomingMessage, METHODS, type RequestListener, type ServerResponse } from 'node:http';
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
-import type { Clock, Logger, Timer } from '../../../interfaces/index.ts';
+import type { Clock, Logger, Timer } from '../../../base/interfaces/index.ts';
 import { textType } from '../../response.ts';
 import {
   addressOf,

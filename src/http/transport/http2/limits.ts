@@ -3,7 +3,7 @@
  * itself.
  */
 import type { ServerSessionOptions } from 'node:http2';
-import type { Clock } from '../../../interfaces/index.ts';
+import type { Clock } from '../../../base/interfaces/index.ts';
 
 /**
  * The maximum number of concurrent streams per connection. Clients open another connection or wait when they reach it.

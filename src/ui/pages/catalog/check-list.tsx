@@ -1,6 +1,6 @@
 /** Lists checks with their status, notes and complete output, the worst first. */
 import type { JSX } from 'preact';
-import type { HealthCheck } from '../../../model/index.ts';
+import type { HealthCheck } from '../../../base/model/index.ts';
 import { checkTypeName, stateOf, sortChecks, maintenanceOf } from '../../../views/index.ts';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { HealthLabel } from './health-cell.tsx';

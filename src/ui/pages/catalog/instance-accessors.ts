@@ -1,6 +1,6 @@
 /** Accessors for a service instance in the catalog. */
-import { readServiceMeta } from '../../../lib/index.ts';
-import type { CheckServiceNode, NodeService } from '../../../model/index.ts';
+import { readServiceMeta } from '../../../base/lib/index.ts';
+import type { CheckServiceNode, NodeService } from '../../../base/model/index.ts';
 import { useLive } from '../../data/live-query.ts';
 import { inDatacenter, pageUrl } from '../../router.ts';
 

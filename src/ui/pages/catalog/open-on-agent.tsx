@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact';
 import type { AgentSelf } from '../../../http/index.ts';
-import type { Node } from '../../../model/index.ts';
+import type { Node } from '../../../base/model/index.ts';
 import { hostPort, shellQuote } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { useLive } from '../../data/live-query.ts';

@@ -1,6 +1,6 @@
 /** Shows the networks of a private port instead of its address, which clients on other hosts cannot use. */
 import type { JSX } from 'preact';
-import type { NodeService } from '../../../model/index.ts';
+import type { NodeService } from '../../../base/model/index.ts';
 import { describePrivatePorts, privatePortText } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 

@@ -1,7 +1,7 @@
 /** Example shell commands that query a service. `curl` uses the address from which the page was loaded. */
 import type { JSX } from 'preact';
-import { isLoopback } from '../../../lib/index.ts';
-import type { CheckServiceNode } from '../../../model/index.ts';
+import { isLoopback } from '../../../base/lib/index.ts';
+import type { CheckServiceNode } from '../../../base/model/index.ts';
 import { type QueryTarget, curlCommand, digCommand } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { token } from '../../data/api-client.ts';

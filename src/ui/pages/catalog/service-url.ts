@@ -2,8 +2,8 @@
  * Suggests the URL of a service. The catalog has no protocol field, so the scheme is inferred from the service's
  * checks, tags and port, and is omitted if they do not reveal it.
  */
-import { readServiceMeta } from '../../../lib/index.ts';
-import type { CheckServiceNode } from '../../../model/index.ts';
+import { readServiceMeta } from '../../../base/lib/index.ts';
+import type { CheckServiceNode } from '../../../base/model/index.ts';
 
 const schemesByPort: ReadonlyMap<number, string> = new Map([
   [80, 'http'],

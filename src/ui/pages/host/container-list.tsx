@@ -1,7 +1,7 @@
 /** The table of a host's containers beside the details of the selected one. It serves this host and every other. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
-import type { TimelineEvent } from '../../../model/index.ts';
+import type { TimelineEvent } from '../../../base/model/index.ts';
 import { bySeverity, type HostView, severityOf } from '../../../views/index.ts';
 import {
   FilterBar,

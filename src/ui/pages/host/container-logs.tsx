@@ -1,7 +1,7 @@
 /** A button that opens the recent log lines of a local container in a dialog. */
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ContainerLogs, LogLine } from '../../../interfaces/index.ts';
+import type { ContainerLogs, LogLine } from '../../../base/interfaces/index.ts';
 import { count, formatTime } from '../../../views/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
 import { Denied, Empty, Loading } from '../../components/data-states.tsx';

@@ -3,9 +3,9 @@
  * sorts them in a stable order.
  */
 import type { RegistratorView } from '../../../http/index.ts';
-import { readServiceMeta } from '../../../lib/index.ts';
-import type { NodeService, TimelineEvent } from '../../../model/index.ts';
-import type { ContainerExplanation } from '../../../registrator/index.ts';
+import { readServiceMeta } from '../../../base/lib/index.ts';
+import type { NodeService, TimelineEvent } from '../../../base/model/index.ts';
+import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import { hasNoResult, type HostRow } from '../../../views/index.ts';
 
 /**

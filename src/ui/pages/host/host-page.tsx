@@ -3,7 +3,7 @@ import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
-import type { HealthCheck, NodeService, TimelineEvent } from '../../../model/index.ts';
+import type { HealthCheck, NodeService, TimelineEvent } from '../../../base/model/index.ts';
 import { exitFindings, hostView, type HostView } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';

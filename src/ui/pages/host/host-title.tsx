@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { RegistratorView } from '../../../http/index.ts';
-import { ecsTaskEndpoint } from '../../../interfaces/index.ts';
+import { ecsTaskEndpoint } from '../../../base/interfaces/index.ts';
 import { countStates, type HostView, summarizeHost } from '../../../views/index.ts';
 import { announceThrottled } from '../../components/live-region.tsx';
 

@@ -1,6 +1,6 @@
 /** Selects the metadata that the page of an instance lists. */
-import { callMetaKeys, ownershipMetaKeys, readServiceMeta } from '../../../lib/index.ts';
-import type { NodeService } from '../../../model/index.ts';
+import { callMetaKeys, ownershipMetaKeys, readServiceMeta } from '../../../base/lib/index.ts';
+import type { NodeService } from '../../../base/model/index.ts';
 
 /** The registrator's keys that the page shows in another form, or that mean nothing to a reader. */
 const omittedKeys = new Set<string>([

@@ -4,8 +4,8 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { drainReason } from '../../../lib/index.ts';
-import type { CheckServiceNode, HealthCheck, NodeService } from '../../../model/index.ts';
+import { drainReason } from '../../../base/lib/index.ts';
+import type { CheckServiceNode, HealthCheck, NodeService } from '../../../base/model/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
 import { Denied } from '../../components/data-states.tsx';
 import { announce } from '../../components/live-region.tsx';

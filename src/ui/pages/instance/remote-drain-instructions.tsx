@@ -5,7 +5,7 @@
  */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { CheckServiceNode } from '../../../model/index.ts';
+import type { CheckServiceNode } from '../../../base/model/index.ts';
 import { productOf, serviceMaintenanceIn, shellQuote } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { useMembers } from '../../data/members.ts';

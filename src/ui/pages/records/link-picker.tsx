@@ -1,7 +1,7 @@
 /** Selects the policies or roles that a token or role links to. */
 import type { JSX } from 'preact';
 import { useContext, useMemo, useState } from 'preact/hooks';
-import type { ACLLink } from '../../../model/index.ts';
+import type { ACLLink } from '../../../base/model/index.ts';
 import { count } from '../../../views/index.ts';
 import { ReadOnly } from '../../components/form-fields.tsx';
 import { usePolled } from '../../data/live-query.ts';

@@ -1,7 +1,7 @@
 /** The forms for tokens, policies, roles and intentions, and the JSON editor for the other kinds of records. */
 import type { JSX } from 'preact';
 import { useContext } from 'preact/hooks';
-import type { ACLLink } from '../../../model/index.ts';
+import type { ACLLink } from '../../../base/model/index.ts';
 import { Choice, ReadOnly, TextField } from '../../components/form-fields.tsx';
 import { clock } from '../../components/live-time.ts';
 import { globalManagementPolicyId } from '../../data/acl-constants.ts';

@@ -1,7 +1,7 @@
 /** The page for one service, with the health of its instances and example queries. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { CheckServiceNode, ReceivedHostReport } from '../../../model/index.ts';
+import type { CheckServiceNode, ReceivedHostReport } from '../../../base/model/index.ts';
 import {
   absenceFindings,
   availabilityOfInstances,

@@ -5,7 +5,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../../http/index.ts';
-import type { NodeService } from '../../../model/index.ts';
+import type { NodeService } from '../../../base/model/index.ts';
 import { availabilityNames, count, type ServiceRow, serviceRows, type State } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { announceThrottled } from '../../components/live-region.tsx';

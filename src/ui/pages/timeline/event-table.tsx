@@ -1,6 +1,6 @@
 /** Lists the events of the timeline, newest first. */
 import type { JSX } from 'preact';
-import type { TimelineEvent } from '../../../model/index.ts';
+import type { TimelineEvent } from '../../../base/model/index.ts';
 import { count, describeEvent, type State, stateOf, hasNoResult } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock } from '../../components/live-time.ts';

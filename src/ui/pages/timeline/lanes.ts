@@ -1,5 +1,5 @@
 /** Reconstructs the health of each of a host's service instances over time, from the events and the current checks. */
-import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
+import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
 import {
   bySeverity,
   checksByService,

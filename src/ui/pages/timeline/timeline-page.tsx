@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../../http/index.ts';
-import type { HealthCheck, TimelineEvent } from '../../../model/index.ts';
+import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
 import { formatDuration, type State } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock, now } from '../../components/live-time.ts';

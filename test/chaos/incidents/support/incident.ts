@@ -10,7 +10,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import type { AgentProblem } from '../../../../src/model/index.ts';
+import type { AgentProblem } from '../../../../src/base/model/index.ts';
 import {
   Cluster,
   type ClusterOptions,

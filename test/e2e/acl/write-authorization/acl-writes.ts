@@ -1,5 +1,5 @@
 /** Generates writes to tokens, policies, roles, auth methods and binding rules, and logins and logouts. */
-import type { ACLToken } from '../../../../src/model/index.ts';
+import type { ACLToken } from '../../../../src/base/model/index.ts';
 import type { Choices } from './choices.ts';
 import { legacyOriginal, loginMethod, unboundSubject } from './fixtures.ts';
 import { nodes, services } from './names.ts';

@@ -1,5 +1,5 @@
 /** Generates events, coordinate updates, snapshot restores and changes to the settings of the cluster and the agent. */
-import { type NodeCoordinate, unmeasuredCoordinate, type UserEvent } from '../../../../src/model/index.ts';
+import { type NodeCoordinate, unmeasuredCoordinate, type UserEvent } from '../../../../src/base/model/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import type { Choices } from './choices.ts';
 import type { Client } from './client.ts';

@@ -1,5 +1,5 @@
 /** Generates writes to config entries, intentions and prepared queries. */
-import type { ConfigEntryKind } from '../../../../src/model/index.ts';
+import type { ConfigEntryKind } from '../../../../src/base/model/index.ts';
 import type { Choices } from './choices.ts';
 import { queries, services } from './names.ts';
 import type { Write, WriteKind } from './write-kind.ts';

@@ -14,7 +14,7 @@ import type {
   PreparedQuery,
   Session,
   UserEvent,
-} from '../../../../src/model/index.ts';
+} from '../../../../src/base/model/index.ts';
 import type { Client } from './client.ts';
 import { agentNode, barrier } from './names.ts';
 

@@ -1,10 +1,10 @@
 // The server of the simulated host, with its leader's duties and ACLs. Gossip is replaced by a list of members.
-import { clientRole, consulServerTags, restoringTag } from '../../../../src/gossip/index.ts';
-import { portolanVersionTag, readServiceMeta } from '../../../../src/lib/index.ts';
-import { consulMemberProtocol, emptyPolicy, emptyToken, memberStatus } from '../../../../src/model/index.ts';
-import type { CallName, CallReply, CallRequest, Member, MemberStatus } from '../../../../src/model/index.ts';
-import { createServer, MemoryLog, type Server } from '../../../../src/server/index.ts';
-import { StateStore } from '../../../../src/state/index.ts';
+import { clientRole, consulServerTags, restoringTag } from '../../../../src/cluster/gossip/index.ts';
+import { portolanVersionTag, readServiceMeta } from '../../../../src/base/lib/index.ts';
+import { consulMemberProtocol, emptyPolicy, emptyToken, memberStatus } from '../../../../src/base/model/index.ts';
+import type { CallName, CallReply, CallRequest, Member, MemberStatus } from '../../../../src/base/model/index.ts';
+import { createServer, MemoryLog, type Server } from '../../../../src/cluster/server/index.ts';
+import { StateStore } from '../../../../src/cluster/state/index.ts';
 import type { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import type { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { logger, metrics } from '../lookups/lookup-apis.ts';

@@ -1,7 +1,7 @@
 // Adds to the fake engine what Docker does to its host: bridges, interfaces and reused addresses. The agent's view of it
 // can be late, incomplete or blocked.
-import { type Clock, type DockerEngine, type NetworkInspect, sleep } from '../../../../src/interfaces/index.ts';
-import type { ContainerInspect, ContainerSummary, EngineEvent } from '../../../../src/interfaces/index.ts';
+import { type Clock, type DockerEngine, type NetworkInspect, sleep } from '../../../../src/base/interfaces/index.ts';
+import type { ContainerInspect, ContainerSummary, EngineEvent } from '../../../../src/base/interfaces/index.ts';
 import { FakeEngine, hardwareAddressOf, networkIdOf } from '../../../helpers/sim/fake-engine.ts';
 import type { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 

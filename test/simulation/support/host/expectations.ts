@@ -1,5 +1,5 @@
 // Decides what the agent must have achieved by now, given the faults so far. A fault excuses only what it can delay.
-import type { Clock } from '../../../../src/interfaces/index.ts';
+import type { Clock } from '../../../../src/base/interfaces/index.ts';
 
 /** The time in which an agent without a fault makes an instance callable, in ms. */
 const settleMs = 4000;

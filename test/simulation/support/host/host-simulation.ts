@@ -1,6 +1,6 @@
 // Runs one host through random changes of its containers and networks, and through a random selection of faults.
-import type { LogFields, Logger } from '../../../../src/interfaces/index.ts';
-import { memberStatus } from '../../../../src/model/index.ts';
+import type { LogFields, Logger } from '../../../../src/base/interfaces/index.ts';
+import { memberStatus } from '../../../../src/base/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { drainUntilNextTick, VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { AgentProcess, type World } from './agent-process.ts';

@@ -1,6 +1,6 @@
 // The simulated host's kernel and disk: the files in /proc, the programs that write the table, and the path of a connection.
-import { type Clock, type FileStore, type ProcessRunner, sleep } from '../../../../src/interfaces/index.ts';
-import type { InterfaceAddress } from '../../../../src/model/index.ts';
+import { type Clock, type FileStore, type ProcessRunner, sleep } from '../../../../src/base/interfaces/index.ts';
+import type { InterfaceAddress } from '../../../../src/base/model/index.ts';
 import { FakeKernel } from '../../../helpers/sim/fake-kernel.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { addressTrie, routeTable } from '../../../helpers/sim/proc-net.ts';

@@ -4,10 +4,10 @@ import { createClientLookups } from '../../../../src/agent/cluster/client-lookup
 import { ServiceCacheGenerations } from '../../../../src/agent/cluster/service-cache-generations.ts';
 import { AntiEntropy } from '../../../../src/agent/local/anti-entropy.ts';
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
-import { type Config, loadConfig } from '../../../../src/config/index.ts';
-import { parseConsulServer } from '../../../../src/gossip/index.ts';
-import { CacheGeneration } from '../../../../src/lib/index.ts';
-import { emptyService, type HealthCheck, type Member, memberStatus } from '../../../../src/model/index.ts';
+import { type Config, loadConfig } from '../../../../src/base/config/index.ts';
+import { parseConsulServer } from '../../../../src/cluster/gossip/index.ts';
+import { CacheGeneration } from '../../../../src/base/lib/index.ts';
+import { emptyService, type HealthCheck, type Member, memberStatus } from '../../../../src/base/model/index.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { ProcessClock } from '../process-clock.ts';
 import type { Machine, ServerCluster } from '../server-cluster.ts';

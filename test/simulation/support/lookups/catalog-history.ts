@@ -1,6 +1,6 @@
 // Records each committed state of the simulated services. The rules compare every lookup with this history.
-import type { Clock } from '../../../../src/interfaces/index.ts';
-import type { StateStore } from '../../../../src/state/index.ts';
+import type { Clock } from '../../../../src/base/interfaces/index.ts';
+import type { StateStore } from '../../../../src/cluster/state/index.ts';
 
 /** `web` always has instances, `app` also runs on the clients, and `db` comes and goes. */
 export const services = ['web', 'app', 'db'] as const;

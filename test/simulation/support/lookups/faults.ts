@@ -1,6 +1,6 @@
 // The faults of the lookup simulation. Each one returns a description, or undefined if it does not apply at the moment.
-import { memberStatus } from '../../../../src/model/index.ts';
-import type { SavedState } from '../../../../src/server/log/command-log.ts';
+import { memberStatus } from '../../../../src/base/model/index.ts';
+import type { SavedState } from '../../../../src/cluster/server/log/command-log.ts';
 import { type Machine, type ServerCluster, suspicionMs } from '../server-cluster.ts';
 import { type CatalogHistory, healthyAddresses, type Service, services } from './catalog-history.ts';
 

@@ -2,7 +2,7 @@
 // endpoint's handler, without fastify and the HTTP response cache, which would cost more than the rest of a run.
 import dnsPacket from 'dns-packet';
 import { dnsOptions, httpOptions } from '../../../../src/agent/component-options.ts';
-import type { Config } from '../../../../src/config/index.ts';
+import type { Config } from '../../../../src/base/config/index.ts';
 import { RecursorClient } from '../../../../src/dns/recursion/recursor-client.ts';
 import { Responder, type ResponderDependencies } from '../../../../src/dns/responder.ts';
 import type { EndpointContext } from '../../../../src/http/endpoint-context.ts';
@@ -11,7 +11,7 @@ import { healthEndpoints } from '../../../../src/http/endpoints/health.ts';
 import { QueryString } from '../../../../src/http/query-string.ts';
 import { FailedRead } from '../../../../src/http/read-options.ts';
 import { ApiRequest, type HttpMessages, type RequestContext } from '../../../../src/http/request.ts';
-import type { Clock, Logger, Metrics, Random } from '../../../../src/interfaces/index.ts';
+import type { Clock, Logger, Metrics, Random } from '../../../../src/base/interfaces/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { silentMetrics } from '../../../helpers/metrics.ts';
 

@@ -1,8 +1,8 @@
 // One seeded run of three servers and three clients. Services change and every agent looks them up, while faults are
 // injected and repaired. At the end, the cluster must elect a leader and all agents must return current results.
-import { sleep } from '../../../../src/interfaces/index.ts';
-import { type CallRequest, memberStatus } from '../../../../src/model/index.ts';
-import { raftOptions } from '../../../../src/raft/index.ts';
+import { sleep } from '../../../../src/base/interfaces/index.ts';
+import { type CallRequest, memberStatus } from '../../../../src/base/model/index.ts';
+import { raftOptions } from '../../../../src/cluster/raft/index.ts';
 import { type Machine, ServerCluster } from '../server-cluster.ts';
 import { type Agent, type ClientAgent, serverAgent, startClient } from './agents.ts';
 import { CatalogHistory, type Service } from './catalog-history.ts';

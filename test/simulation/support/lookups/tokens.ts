@@ -1,5 +1,5 @@
 // The ACL settings and tokens of the simulated lookups.
-import { emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
+import { emptyPolicy, emptyToken } from '../../../../src/base/model/index.ts';
 import type { ServerCluster } from '../server-cluster.ts';
 
 export interface Tokens {

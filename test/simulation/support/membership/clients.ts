@@ -1,13 +1,13 @@
 // Simulates client agents that each have a service and a session. They never register again by themselves, so any loss
 // in the catalog is permanent and is found by the next check.
-import { consulClientTags } from '../../../../src/gossip/index.ts';
+import { consulClientTags } from '../../../../src/cluster/gossip/index.ts';
 import {
   consulMemberProtocol,
   emptyService,
   type Member,
   memberStatus,
   type MemberStatus,
-} from '../../../../src/model/index.ts';
+} from '../../../../src/base/model/index.ts';
 import type { ServerCluster } from '../server-cluster.ts';
 
 interface Host {

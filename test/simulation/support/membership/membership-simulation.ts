@@ -2,9 +2,9 @@
 // each change, every running server must become a voter, no dead voter may outlast its replacement, and no client may
 // have lost its service or its session. A client that dies together with servers must fail within a limit. Only
 // servers that hear each other but not the clients may end a session.
-import { nsPerMs } from '../../../../src/lib/index.ts';
-import { autopilotDefaults } from '../../../../src/model/index.ts';
-import { quorumOf, raftOptions, suffrage } from '../../../../src/raft/index.ts';
+import { nsPerMs } from '../../../../src/base/lib/index.ts';
+import { autopilotDefaults } from '../../../../src/base/model/index.ts';
+import { quorumOf, raftOptions, suffrage } from '../../../../src/cluster/raft/index.ts';
 import { type Machine, ServerCluster, suspicionMs } from '../server-cluster.ts';
 import { Clients } from './clients.ts';
 

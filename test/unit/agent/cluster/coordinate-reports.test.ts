@@ -1,7 +1,7 @@
 // Tests the interval of coordinate updates, and that they continue after failures.
 import { beforeEach, expect, test } from 'vitest';
 import { CoordinateReports } from '../../../../src/agent/cluster/coordinate-reports.ts';
-import { CallError, type NamedCaller, unmeasuredCoordinate } from '../../../../src/model/index.ts';
+import { CallError, type NamedCaller, unmeasuredCoordinate } from '../../../../src/base/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 

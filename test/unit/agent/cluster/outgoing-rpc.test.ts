@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createOutgoingRpc, rpcTlsLimits } from '../../../../src/agent/cluster/outgoing-rpc.ts';
-import { type Config, loadConfig } from '../../../../src/config/index.ts';
+import { type Config, loadConfig } from '../../../../src/base/config/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const defaults = loadConfig({ flags: { dev: true }, files: [], host: { hostname: 'box', interfaces: [] } }).config;

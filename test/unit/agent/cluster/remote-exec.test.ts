@@ -2,9 +2,9 @@
 // server.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { RemoteExec, type RemoteExecOptions } from '../../../../src/agent/cluster/remote-exec.ts';
-import type { ProcessResult, ProcessRunner } from '../../../../src/interfaces/index.ts';
-import { byteStringFromUtf8, byteStringToUtf8 } from '../../../../src/lib/index.ts';
-import type { Server } from '../../../../src/server/index.ts';
+import type { ProcessResult, ProcessRunner } from '../../../../src/base/interfaces/index.ts';
+import { byteStringFromUtf8, byteStringToUtf8 } from '../../../../src/base/lib/index.ts';
+import type { Server } from '../../../../src/cluster/server/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import type { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { singleServer } from '../../../helpers/sim/single-server.ts';

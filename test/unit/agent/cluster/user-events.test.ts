@@ -1,11 +1,11 @@
 // Tests which user events an agent stores and reports, and which it rejects when firing.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { UserEvents, userEventsMax } from '../../../../src/agent/cluster/user-events.ts';
-import { CallError, type NodeService, type UserEvent } from '../../../../src/model/index.ts';
+import { CallError, type NodeService, type UserEvent } from '../../../../src/base/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { singleServer } from '../../../helpers/sim/single-server.ts';
-import { service } from '../../state/helpers.ts';
+import { service } from '../../cluster/state/helpers.ts';
 
 const index = { CreateIndex: 0, ModifyIndex: 0 };
 const services = new Map<string, NodeService>([

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { WanDatacenters } from '../../../../src/agent/cluster/wan-datacenters.ts';
-import type { Serf } from '../../../../src/gossip/index.ts';
-import { type Coordinate, type Member, memberStatus, unmeasuredCoordinate } from '../../../../src/model/index.ts';
+import type { Serf } from '../../../../src/cluster/gossip/index.ts';
+import { type Coordinate, type Member, memberStatus, unmeasuredCoordinate } from '../../../../src/base/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 
 /** Returns a network coordinate at this round-trip time from the origin, in seconds. */

@@ -1,7 +1,7 @@
 // Tests when the host report lists an engine's containers, with a real registrator.
 import { beforeEach, expect, test } from 'vitest';
 import { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
-import { host as startHost } from '../../registrator/reconcile/simulated-host.ts';
+import { host as startHost } from '../../host/registrator/reconcile/simulated-host.ts';
 
 let host: Awaited<ReturnType<typeof startHost>>;
 let list: ContainerList;

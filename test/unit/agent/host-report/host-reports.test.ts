@@ -3,18 +3,18 @@ import { deflateRawSync } from 'node:zlib';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
 import { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
-import { EngineError } from '../../../../src/interfaces/index.ts';
-import { portolanVersion, portolanVersionTag } from '../../../../src/lib/index.ts';
+import { EngineError } from '../../../../src/base/interfaces/index.ts';
+import { portolanVersion, portolanVersionTag } from '../../../../src/base/lib/index.ts';
 import {
   type ACLToken,
   hostReportBytesMax,
   type HostReportsRequest,
   memberMetaKeys,
   type StoredHostReport,
-} from '../../../../src/model/index.ts';
-import { type Registrator, withDecisions } from '../../../../src/registrator/index.ts';
-import type { Cluster } from '../../../../src/server/cluster-interface.ts';
-import { hostReportsBytesMax } from '../../../../src/server/endpoints/host-reports.ts';
+} from '../../../../src/base/model/index.ts';
+import { type Registrator, withDecisions } from '../../../../src/host/registrator/index.ts';
+import type { Cluster } from '../../../../src/cluster/server/cluster-interface.ts';
+import { hostReportsBytesMax } from '../../../../src/cluster/server/endpoints/host-reports.ts';
 import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
 import { sizeOf } from '../../../helpers/settings.ts';
 import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';

@@ -2,10 +2,10 @@
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
 import type { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
 import { HostReporter } from '../../../../src/agent/host-report/host-reporter.ts';
-import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
-import type { AgentProblem, NamedCaller, TimelineEvent } from '../../../../src/model/index.ts';
-import { callShapes } from '../../../../src/model/wire/index.ts';
-import type { ContainerExplanation } from '../../../../src/registrator/index.ts';
+import { decodeShape, encodeShape } from '../../../../src/base/codec/index.ts';
+import type { AgentProblem, NamedCaller, TimelineEvent } from '../../../../src/base/model/index.ts';
+import { callShapes } from '../../../../src/base/model/wire/index.ts';
+import type { ContainerExplanation } from '../../../../src/host/registrator/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { noopLogger, type SingleServer } from '../../../helpers/sim/single-server.ts';
 

@@ -5,7 +5,7 @@ import { AntiEntropy, sameValue, scaleFactor } from '../../../../src/agent/local
 import { checkRegistration, serviceChecks, serviceRecord } from '../../../../src/agent/local/definition-conversion.ts';
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import { NodeMeta } from '../../../../src/agent/node-meta.ts';
-import { sleep } from '../../../../src/interfaces/index.ts';
+import { sleep } from '../../../../src/base/interfaces/index.ts';
 import {
   CallError,
   type CallName,
@@ -17,7 +17,7 @@ import {
   memberStatus,
   type NamedCaller,
   type NodeService,
-} from '../../../../src/model/index.ts';
+} from '../../../../src/base/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';

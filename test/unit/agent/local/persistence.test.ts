@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { checkRegistration, serviceRecord } from '../../../../src/agent/local/definition-conversion.ts';
 import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { resolveNodeId } from '../../../../src/agent/startup/node-id.ts';
-import type { CheckDefinition } from '../../../../src/model/index.ts';
+import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';

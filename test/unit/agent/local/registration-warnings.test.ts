@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { serviceRecord } from '../../../../src/agent/local/definition-conversion.ts';
 import { registrationWarnings } from '../../../../src/agent/local/registration-warnings.ts';
-import type { ServiceDefinition } from '../../../../src/model/index.ts';
+import type { ServiceDefinition } from '../../../../src/base/model/index.ts';
 
 const warnings = (definition: Partial<ServiceDefinition>, before?: Partial<ServiceDefinition>): string[] =>
   registrationWarnings(

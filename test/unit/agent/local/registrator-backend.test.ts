@@ -4,8 +4,8 @@ import { serviceChecks, serviceRecord } from '../../../../src/agent/local/defini
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import { createLocalBackend } from '../../../../src/agent/local/registrator-backend.ts';
 import type { Registry } from '../../../../src/agent/local/registry.ts';
-import type { ServiceDefinition } from '../../../../src/model/index.ts';
-import { conflictOf } from '../../../../src/registrator/reconcile/id-conflicts.ts';
+import type { ServiceDefinition } from '../../../../src/base/model/index.ts';
+import { conflictOf } from '../../../../src/host/registrator/reconcile/id-conflicts.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { map } from '../../../helpers/components/registrator.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Timeline } from '../../../../src/agent/local/timeline.ts';
-import { emptyService, type HealthCheck, type NodeService } from '../../../../src/model/index.ts';
+import { emptyService, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const service = (ID: string, Meta: Readonly<Record<string, string>> = {}): NodeService => ({

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { AddressMonitor } from '../../../../src/agent/problems/address-monitor.ts';
 import { ProblemList } from '../../../../src/agent/problems/problem-list.ts';
-import { decideHostAddress, type EnvironmentFacts, hostNetworkOf } from '../../../../src/environment/index.ts';
-import { memberStatus } from '../../../../src/model/index.ts';
+import { decideHostAddress, type EnvironmentFacts, hostNetworkOf } from '../../../../src/host/environment/index.ts';
+import { memberStatus } from '../../../../src/base/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { address, host } from '../../environment/fixtures.ts';
+import { address, host } from '../../host/environment/fixtures.ts';
 
 const publicHost: EnvironmentFacts = {
   ...host,

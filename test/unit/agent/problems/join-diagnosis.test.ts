@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { withJoinDiagnosis } from '../../../../src/agent/problems/join-diagnosis.ts';
-import type { ProblemCode, ProblemReport } from '../../../../src/interfaces/index.ts';
+import type { ProblemCode, ProblemReport } from '../../../../src/base/interfaces/index.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 
 const refused = 'Failed to join 10.0.0.1: dial tcp 10.0.0.1:8301: connect: connection refused';

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { MemoryMonitor } from '../../../../src/agent/problems/memory-monitor.ts';
-import type { DataKind, MemoryUsage, ProcessMemory } from '../../../../src/interfaces/index.ts';
-import { CacheBudget } from '../../../../src/lib/index.ts';
+import type { DataKind, MemoryUsage, ProcessMemory } from '../../../../src/base/interfaces/index.ts';
+import { CacheBudget } from '../../../../src/base/lib/index.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 

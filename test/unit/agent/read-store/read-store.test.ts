@@ -4,7 +4,7 @@ import { type ReadSource, ReadStore } from '../../../../src/agent/read-store/rea
 import { ReadTable } from '../../../../src/agent/read-store/read-table.ts';
 import { StoredRead } from '../../../../src/agent/read-store/stored-read.ts';
 import { startWatch } from '../../../../src/agent/read-store/watch-loop.ts';
-import { CallError, noClusterLeader, type QueryMeta, type QueryOptions } from '../../../../src/model/index.ts';
+import { CallError, noClusterLeader, type QueryMeta, type QueryOptions } from '../../../../src/base/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 

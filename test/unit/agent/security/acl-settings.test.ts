@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { aclOptions, agentAcl, remoteAclSettings, tokensOf } from '../../../../src/agent/security/acl-settings.ts';
 import { AgentTokens } from '../../../../src/agent/security/tokens.ts';
-import { loadConfig } from '../../../../src/config/index.ts';
-import { TokensPendingError } from '../../../../src/server/index.ts';
+import { loadConfig } from '../../../../src/base/config/index.ts';
+import { TokensPendingError } from '../../../../src/cluster/server/index.ts';
 import { silentLogger as logger } from '../../../helpers/logger.ts';
 
 const text = `acl {

@@ -1,7 +1,7 @@
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { requireServerCertificate } from '../../../../src/agent/security/raft-peer-verification.ts';
-import { makeCertificate } from '../../../../src/codec/index.ts';
+import { makeCertificate } from '../../../../src/base/codec/index.ts';
 
 const serverName = 'server.dc1.consul';
 

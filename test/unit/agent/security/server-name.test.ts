@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { serverNameWarnings } from '../../../../src/agent/security/server-name.ts';
-import type { Config } from '../../../../src/config/index.ts';
+import type { Config } from '../../../../src/base/config/index.ts';
 import { TestAuthority } from '../../../helpers/certificates.ts';
 
 const serverIn = (datacenter: string) =>

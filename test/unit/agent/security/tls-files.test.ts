@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readTlsFiles } from '../../../../src/agent/security/tls-files.ts';
 import { resolveClientOptions } from '../../../../src/api-client/index.ts';
-import { loadConfig } from '../../../../src/config/index.ts';
+import { loadConfig } from '../../../../src/base/config/index.ts';
 
 let dir: string;
 beforeAll(() => {

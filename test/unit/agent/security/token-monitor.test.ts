@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { TokenMonitor } from '../../../../src/agent/security/token-monitor.ts';
-import { emptyToken, type NamedCaller } from '../../../../src/model/index.ts';
+import { emptyToken, type NamedCaller } from '../../../../src/base/model/index.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { AgentTokens } from '../../../../src/agent/security/tokens.ts';
-import type { Logger } from '../../../../src/interfaces/index.ts';
+import type { Logger } from '../../../../src/base/interfaces/index.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 
 const configured = {

@@ -2,7 +2,7 @@
 // that apply to them.
 import type { RecordType } from 'dns-packet';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { emptyService, type HealthCheck, type NodeService } from '../../../../src/model/index.ts';
+import { emptyService, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
 import { masterToken, registration, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { healthyNodes, readAll, resolve, timed, watch } from './support.ts';
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { createServerLookups } from '../../../../src/agent/cluster/server-lookups.ts';
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import type { OwnInstances } from '../../../../src/agent/service-view/local-instance-overlay.ts';
-import { emptyService, type HealthCheck } from '../../../../src/model/index.ts';
+import { emptyService, type HealthCheck } from '../../../../src/base/model/index.ts';
 import { configOf, ownNode, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { readAll, resolve, timed } from './support.ts';
 

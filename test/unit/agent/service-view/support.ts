@@ -4,7 +4,7 @@
  */
 import packet, { type RecordType } from 'dns-packet';
 import type { Responder } from '../../../../src/dns/responder.ts';
-import type { CallReply, CallRequest } from '../../../../src/model/index.ts';
+import type { CallReply, CallRequest } from '../../../../src/base/model/index.ts';
 import type { ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { decodeReply } from '../../../helpers/dns-client.ts';
 

@@ -2,8 +2,8 @@
 import { expect, test, vi } from 'vitest';
 import { readableReply } from '../../../../src/agent/service-view/dns-fallback-cache.ts';
 import { mayReadInstance, TokenPermissionCache } from '../../../../src/agent/service-view/token-permission-cache.ts';
-import { CallError } from '../../../../src/model/index.ts';
-import { Authorizer } from '../../../../src/server/index.ts';
+import { CallError } from '../../../../src/base/model/index.ts';
+import { Authorizer } from '../../../../src/cluster/server/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const ttlMs = 30_000;

@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { entryBytesMax } from '../../../../src/agent/service-view/view-table.ts';
 import { watchesMax } from '../../../../src/agent/service-view/watch-credit.ts';
-import type { CallName } from '../../../../src/model/index.ts';
+import type { CallName } from '../../../../src/base/model/index.ts';
 import { registration, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
 import { countRequests, healthyNodes, timed, watch } from './support.ts';
 

@@ -1,14 +1,14 @@
 // Starts the address detection repeatedly on one data directory, while the host's networks and the members change.
 import { describe, expect, test } from 'vitest';
 import { type Addresses, findAddresses } from '../../../../src/agent/startup/addresses.ts';
-import { loadConfig } from '../../../../src/config/index.ts';
-import type { MemberEvent } from '../../../../src/gossip/index.ts';
-import type { Member } from '../../../../src/model/index.ts';
+import { loadConfig } from '../../../../src/base/config/index.ts';
+import type { MemberEvent } from '../../../../src/cluster/gossip/index.ts';
+import type { Member } from '../../../../src/base/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { hostWith } from '../../environment/fixtures.ts';
+import { hostWith } from '../../host/environment/fixtures.ts';
 
 const refreshMs = 30_000;
 const hourMs = 3_600_000;

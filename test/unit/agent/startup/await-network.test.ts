@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { awaitNetwork } from '../../../../src/agent/startup/await-network.ts';
 import { StoredNetwork } from '../../../../src/agent/startup/stored-network.ts';
-import { loadConfig } from '../../../../src/config/index.ts';
-import { type EnvironmentFacts, hostNetworkOf, type NetworkHistory } from '../../../../src/environment/index.ts';
+import { loadConfig } from '../../../../src/base/config/index.ts';
+import { type EnvironmentFacts, hostNetworkOf, type NetworkHistory } from '../../../../src/host/environment/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { RecordingProblems } from '../../../helpers/problems.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { address, bridge, ecsTask, host } from '../../environment/fixtures.ts';
+import { address, bridge, ecsTask, host } from '../../host/environment/fixtures.ts';
 
 const [eth0, wg0] = [address('eth0', '203.0.113.5/24'), address('wg0', '10.8.0.5/24')];
 const tunnelDown: EnvironmentFacts = { ...host, interfaces: [eth0], defaultInterface: 'eth0' };

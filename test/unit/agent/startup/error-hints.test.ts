@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { startupErrorHint } from '../../../../src/agent/startup/error-hints.ts';
-import { loadConfig } from '../../../../src/config/index.ts';
+import { loadConfig } from '../../../../src/base/config/index.ts';
 
 const host = { hostname: 'box', interfaces: [] };
 const { config } = loadConfig({ flags: { dev: true, 'dns-port': 53 }, files: [], host });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type MembersRecord, OtherMembers } from '../../../../src/agent/startup/other-members.ts';
-import type { Config } from '../../../../src/config/index.ts';
-import type { MemberEvent } from '../../../../src/gossip/index.ts';
+import type { Config } from '../../../../src/base/config/index.ts';
+import type { MemberEvent } from '../../../../src/cluster/gossip/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 function setUp(

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { usageHint } from '../../../../src/agent/startup/usage-hint.ts';
-import { loadConfig } from '../../../../src/config/index.ts';
+import { loadConfig } from '../../../../src/base/config/index.ts';
 
 const hintFor = (settings: object, ...served: string[]): string | undefined => {
   const files = [{ path: 'c.json', text: JSON.stringify(settings), format: 'json' }] as const;

@@ -1,7 +1,7 @@
 // Tests `doctor NAME` for private ports on a simulated host.
 import { describe, expect, test } from 'vitest';
 import { dialMarked } from '../../../../src/cli/diagnosis/probe/marked-connection.ts';
-import { callMetaKeys, probeSourcePorts } from '../../../../src/lib/index.ts';
+import { callMetaKeys, probeSourcePorts } from '../../../../src/base/lib/index.ts';
 import { clusterPort, container, diagnose, emptySystem, instance, resolver, type Scene, virtual } from './scene.ts';
 
 const web = 'web.virtual.consul:80';

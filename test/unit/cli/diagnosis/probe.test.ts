@@ -7,7 +7,7 @@ import { losesLargePackets } from '../../../../src/cli/diagnosis/probe/packet-si
 import { probeInContainer } from '../../../../src/cli/diagnosis/probe/probe-container.ts';
 import type { Connection, Lookup, ProbeSystem } from '../../../../src/cli/diagnosis/probe/system.ts';
 import { describeContainer } from '../../../../src/cli/diagnosis/trace/callers.ts';
-import type { HelperContainer } from '../../../../src/interfaces/index.ts';
+import type { HelperContainer } from '../../../../src/base/interfaces/index.ts';
 import { container, emptySystem, engineOf, resolver } from './scene.ts';
 
 const request: ProbeRequest = {

@@ -4,9 +4,14 @@ import { type Diagnosis, diagnosisLines } from '../../../../src/cli/diagnosis/di
 import { diagnoseCall, probeCall } from '../../../../src/cli/diagnosis/index.ts';
 import type { Connection, Lookup, ProbeSystem } from '../../../../src/cli/diagnosis/probe/system.ts';
 import { toAnsi } from '../../../../src/cli/host-view/index.ts';
-import { EngineError, type HelperContainer, type ProblemCode, problemKinds } from '../../../../src/interfaces/index.ts';
-import { callMetaKeys, mayBelongTo, parseSocketTables, probeSourcePorts } from '../../../../src/lib/index.ts';
-import { reportAbout } from '../../../../src/model/index.ts';
+import {
+  EngineError,
+  type HelperContainer,
+  type ProblemCode,
+  problemKinds,
+} from '../../../../src/base/interfaces/index.ts';
+import { callMetaKeys, mayBelongTo, parseSocketTables, probeSourcePorts } from '../../../../src/base/lib/index.ts';
+import { reportAbout } from '../../../../src/base/model/index.ts';
 
 export const [virtual, resolver, clusterPort] = ['198.18.0.1', '172.17.0.1', '10.0.0.2:56000'];
 const nowMs = Date.parse('2026-03-01T12:00:00Z');

@@ -12,7 +12,7 @@ import {
   soaRecord,
   srvRecord,
 } from '../../../../src/dns/wire/records.ts';
-import { parseIpBytes } from '../../../../src/lib/index.ts';
+import { parseIpBytes } from '../../../../src/base/lib/index.ts';
 
 const header = (flags: number, counts: readonly [number, number, number, number]): Buffer => {
   const bytes = Buffer.alloc(12);

@@ -1,7 +1,7 @@
 // The rules that decide which instances a DNS response lists, and with which address, port and weight.
 import { describe, expect, test } from 'vitest';
 import { recordType } from '../../../../src/dns/wire/message.ts';
-import type { CheckStatus, NodeService } from '../../../../src/model/index.ts';
+import type { CheckStatus, NodeService } from '../../../../src/base/model/index.ts';
 import type { DecodedReply } from '../../../helpers/dns-client.ts';
 import { FakeCatalog } from '../fake-catalog.ts';
 import { clientOf } from '../responder-client.ts';

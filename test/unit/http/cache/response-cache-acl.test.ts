@@ -1,8 +1,8 @@
 // Tests the response cache with ACLs. A cached response is served only to requests with the same token, and only while
 // the permissions of that token are unchanged.
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CacheGeneration } from '../../../../src/lib/index.ts';
-import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
+import { CacheGeneration } from '../../../../src/base/lib/index.ts';
+import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../../src/base/model/index.ts';
 import { singleServer, type SingleServer } from '../../../helpers/sim/single-server.ts';
 import { Client, getRequestText } from '../client.ts';
 import { type FakeReply, type Harness, listen, stopAll } from '../harness.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CacheGeneration } from '../../../../src/lib/index.ts';
+import { CacheGeneration } from '../../../../src/base/lib/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { Client, getRequestText } from '../client.ts';
 import { type Harness, listen, meta, sendBytes, stopAll } from '../harness.ts';

@@ -1,8 +1,8 @@
 // Tests `/v1/agent/registrator`: settings, per-container results and blocking.
 import { afterEach, expect, test } from 'vitest';
 import type { AgentAcl, RegistratorApi } from '../../../../src/http/index.ts';
-import { EngineError } from '../../../../src/interfaces/index.ts';
-import type { Registrator } from '../../../../src/registrator/index.ts';
+import { EngineError } from '../../../../src/base/interfaces/index.ts';
+import type { Registrator } from '../../../../src/host/registrator/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { type TestResponse, start, stopAll } from '../harness.ts';
 

@@ -1,7 +1,7 @@
 // Tests `/v1/agent/timeline`: filtering, blocking and authorization.
 import { afterEach, expect, test } from 'vitest';
 import type { AgentAcl, TimelineApi } from '../../../../src/http/index.ts';
-import { ChangeIndex } from '../../../../src/lib/index.ts';
+import { ChangeIndex } from '../../../../src/base/lib/index.ts';
 import { start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { emptyConnect, emptyProxy, type HealthCheck, type NodeService } from '../../../../src/model/index.ts';
+import { emptyConnect, emptyProxy, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
 import { type Harness, listen, receiveUntil, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

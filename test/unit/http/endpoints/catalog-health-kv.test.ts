@@ -7,7 +7,7 @@ import {
   emptyProxy,
   type HealthCheck,
   type Node,
-} from '../../../../src/model/index.ts';
+} from '../../../../src/base/model/index.ts';
 import { meta, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

@@ -1,7 +1,7 @@
 // Tests the intention APIs of newer Consul versions: by source and destination, and as config entries. All APIs share
 // the same records.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { CallName } from '../../../../src/model/index.ts';
+import type { CallName } from '../../../../src/base/model/index.ts';
 import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 

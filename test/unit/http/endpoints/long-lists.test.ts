@@ -1,10 +1,10 @@
 // Tests that long lists which are not cached are encoded in time slices, so that the event loop runs in between, and
 // that the result equals the output of encoding in one pass.
 import { afterEach, describe, expect, test } from 'vitest';
-import { encodeGoJson } from '../../../../src/codec/index.ts';
-import { type CallName, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
+import { encodeGoJson } from '../../../../src/base/codec/index.ts';
+import { type CallName, emptyPolicy, emptyToken } from '../../../../src/base/model/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
-import { service } from '../../state/helpers.ts';
+import { service } from '../../cluster/state/helpers.ts';
 import { meta, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

@@ -1,7 +1,7 @@
 // Tests the endpoints that only newer Consul versions have. The expected responses come from the documentation of those
 // versions.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { emptyPolicy, emptyRole, emptyToken, type CallName } from '../../../../src/model/index.ts';
+import { emptyPolicy, emptyRole, emptyToken, type CallName } from '../../../../src/base/model/index.ts';
 import { type SingleServer, singleServer } from '../../../helpers/sim/single-server.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 

@@ -1,6 +1,6 @@
 // Tests the RPCs and response formats of `/v1/session/`.
 import { afterEach, describe, expect, test } from 'vitest';
-import { CallError, type Session } from '../../../../src/model/index.ts';
+import { CallError, type Session } from '../../../../src/base/model/index.ts';
 import { listen, meta, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

@@ -1,6 +1,6 @@
 // Tests `/v1/txn`: the choice of RPC, the decoding of operations, errors and results.
 import { afterEach, describe, expect, test } from 'vitest';
-import { emptyConnect, emptyProxy } from '../../../../src/model/index.ts';
+import { emptyConnect, emptyProxy } from '../../../../src/base/model/index.ts';
 import { listen, meta, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

@@ -1,6 +1,6 @@
 // Tests `/v1/internal/ui/datacenters` with Portolan, Consul and unresponsive datacenters.
 import { afterEach, expect, test } from 'vitest';
-import { CallError } from '../../../../src/model/index.ts';
+import { CallError } from '../../../../src/base/model/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { start, stopAll } from '../harness.ts';
 

@@ -2,9 +2,9 @@
 // from the Internal.NodeDump and Internal.ServiceDump RPCs.
 import { afterEach, expect, test, vi } from 'vitest';
 import type { AgentAcl, RegistratorApi, SummaryView } from '../../../../src/http/index.ts';
-import { CallError } from '../../../../src/model/index.ts';
-import type { Registrator } from '../../../../src/registrator/index.ts';
-import { service } from '../../state/helpers.ts';
+import { CallError } from '../../../../src/base/model/index.ts';
+import type { Registrator } from '../../../../src/host/registrator/index.ts';
+import { service } from '../../cluster/state/helpers.ts';
 import { start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { roleBody, tokenBody } from '../../../../src/http/json/acl-body.ts';
 import { roleView, tokenView } from '../../../../src/http/json/acl-view.ts';
 import { decodeBody } from '../../../../src/http/json/decode.ts';
-import { emptyRole, emptyToken } from '../../../../src/model/index.ts';
+import { emptyRole, emptyToken } from '../../../../src/base/model/index.ts';
 
 test('templated policies of tokens and roles survive decoding and encoding', () => {
   const TemplatedPolicies = [

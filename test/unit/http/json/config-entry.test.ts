@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { encodeGoJson } from '../../../../src/codec/index.ts';
+import { encodeGoJson } from '../../../../src/base/codec/index.ts';
 import { configEntryView, decodeConfigEntry } from '../../../../src/http/json/config-entry.ts';
-import type { ConfigEntry } from '../../../../src/model/index.ts';
+import type { ConfigEntry } from '../../../../src/base/model/index.ts';
 
 describe('decoding', () => {
   test('decoding accepts camelCase and snake_case field names in any letter case', () => {

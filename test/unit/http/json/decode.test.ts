@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseGoJson } from '../../../../src/codec/index.ts';
+import { parseGoJson } from '../../../../src/base/codec/index.ts';
 import { decodeBody, durationNs, freeMap, struct } from '../../../../src/http/json/decode.ts';
 
 const body = struct<{ readonly TTL: number }>({ TTL: ['TTL', durationNs] });

@@ -2,14 +2,14 @@
 // ignored if it is empty. Otherwise the request is rejected with the field's name, so that no setting is silently lost.
 import { describe, expect, test } from 'vitest';
 import { checkRegistration, serviceRecord } from '../../../../src/agent/local/definition-conversion.ts';
-import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
+import { decodeShape, encodeShape } from '../../../../src/base/codec/index.ts';
 import { registerBody } from '../../../../src/http/json/catalog-body.ts';
 import { decodeConfigEntry } from '../../../../src/http/json/config-entry.ts';
 import { decodeBody } from '../../../../src/http/json/decode.ts';
 import { serviceDefinitionBody } from '../../../../src/http/json/definition-body.ts';
 import { agentServiceView, checkView, serviceView } from '../../../../src/http/json/record-view.ts';
 import { txnBody } from '../../../../src/http/json/txn-body.ts';
-import { callShapes } from '../../../../src/model/wire/index.ts';
+import { callShapes } from '../../../../src/base/model/wire/index.ts';
 
 const bytes = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { serviceRecord } from '../../../../src/agent/local/definition-conversion.ts';
-import { encodeGoJson } from '../../../../src/codec/index.ts';
+import { encodeGoJson } from '../../../../src/base/codec/index.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/cached-list-encoders.ts';
 import {
   NodeDumpEncoder,
@@ -13,7 +13,7 @@ import {
 } from '../../../../src/http/json/nested-lists.ts';
 import { nodeInfoView, nodeView, serviceView } from '../../../../src/http/json/record-view.ts';
 import type { Body, JsonBody } from '../../../../src/http/response.ts';
-import type { Node, NodeInfo, NodeService } from '../../../../src/model/index.ts';
+import type { Node, NodeInfo, NodeService } from '../../../../src/base/model/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 

@@ -6,14 +6,14 @@ import { randomBytes } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { encodeGoJson } from '../../../../src/codec/index.ts';
+import { encodeGoJson } from '../../../../src/base/codec/index.ts';
 import { buildBody } from '../../../../src/http/json/time-sliced-body.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/cached-list-encoders.ts';
 import type { Chunks } from '../../../../src/http/json/chunk-encoders.ts';
 import { agentSelfBody } from '../../../../src/http/json/nested-lists.ts';
 import { ClientDisconnectedError } from '../../../../src/http/request.ts';
 import { Body, type StreamedBody } from '../../../../src/http/response.ts';
-import { OrderedMap } from '../../../../src/state/index.ts';
+import { OrderedMap } from '../../../../src/cluster/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 
 /** Without a memory limit, a body is never streamed. */

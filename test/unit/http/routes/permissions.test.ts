@@ -2,9 +2,9 @@ import { expect, expectTypeOf, test } from 'vitest';
 import type { Endpoint, Handler } from '../../../../src/http/endpoint.ts';
 import { redactedCommandLine } from '../../../../src/http/endpoints/command-line-redaction.ts';
 import { requireDeclared } from '../../../../src/http/routes/route-table.ts';
-import { insecureMethods, serverMethods } from '../../../../src/rpc/server-methods.ts';
-import { guards } from '../../../../src/server/acl/enforcement/rpc-method-guards.ts';
-import { callPermissions } from '../../../../src/server/index.ts';
+import { insecureMethods, serverMethods } from '../../../../src/cluster/rpc/server-methods.ts';
+import { guards } from '../../../../src/cluster/server/acl/enforcement/rpc-method-guards.ts';
+import { callPermissions } from '../../../../src/cluster/server/index.ts';
 
 test('an endpoint with an undeclared pattern or method is a type error', () => {
   expectTypeOf<{ pattern: '/v1/agent/self'; methods: { GET: Handler } }>().toExtend<Endpoint>();

@@ -5,7 +5,7 @@ import { type ClientHttp2Stream, constants, type SecureClientSessionOptions } fr
 import { connect as connectTls } from 'node:tls';
 import { afterEach, expect, test } from 'vitest';
 import { httpOptionDefaults, type HttpOptions } from '../../../../src/http/index.ts';
-import type { Snapshots } from '../../../../src/server/index.ts';
+import type { Snapshots } from '../../../../src/cluster/server/index.ts';
 import { TestAuthority } from '../../../helpers/certificates.ts';
 import { Http2Client, responseOf } from '../../../helpers/http2-client.ts';
 import { waitUntil } from '../../../helpers/wait.ts';

@@ -4,7 +4,7 @@ import { connect as connectTcp } from 'node:net';
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, test } from 'vitest';
 import { httpOptionDefaults, type HttpOptions } from '../../../../src/http/index.ts';
-import { opensslCipherSuite } from '../../../../src/lib/index.ts';
+import { opensslCipherSuite } from '../../../../src/base/lib/index.ts';
 import { TestAuthority } from '../../../helpers/certificates.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { type Harness, start, stopAll } from '../harness.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { EngineError } from '../../../../src/interfaces/index.ts';
+import { EngineError } from '../../../../src/base/interfaces/index.ts';
 import { negotiateApiVersion } from '../../../../src/platform/docker/api-version.ts';
 
 const failWith = (status: number | undefined) => (): Promise<never> =>

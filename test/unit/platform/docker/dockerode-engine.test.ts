@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import url from 'node:url';
 import { inspect } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { EngineError, type EngineEvent } from '../../../../src/interfaces/index.ts';
+import { EngineError, type EngineEvent } from '../../../../src/base/interfaces/index.ts';
 import {
   subscribeGraceMs,
   connectionErrorMessage,

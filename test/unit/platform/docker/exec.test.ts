@@ -3,8 +3,8 @@
 import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { programOutput } from '../../../../src/checks/output-limit.ts';
-import { EngineError } from '../../../../src/interfaces/index.ts';
+import { programOutput } from '../../../../src/host/checks/output-limit.ts';
+import { EngineError } from '../../../../src/base/interfaces/index.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from '../../../../src/platform/docker/exec.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';

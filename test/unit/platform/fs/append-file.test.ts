@@ -4,7 +4,7 @@ import { type FileHandle, open as openFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { AppendFile } from '../../../../src/interfaces/index.ts';
+import type { AppendFile } from '../../../../src/base/interfaces/index.ts';
 import { openAppendFile } from '../../../../src/platform/fs/append-file.ts';
 import { MemoryAppendFile } from '../../../helpers/sim/memory-append-file.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { encodeClusterSecret } from '../../../../src/config/index.ts';
+import { encodeClusterSecret } from '../../../../src/base/config/index.ts';
 import { clusterSecretReader } from '../../../../src/platform/fs/cluster-secret-file.ts';
 
 const secret = encodeClusterSecret({

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ConfigError } from '../../../../src/config/index.ts';
-import { runSync } from '../../../../src/lib/index.ts';
+import { ConfigError } from '../../../../src/base/config/index.ts';
+import { runSync } from '../../../../src/base/lib/index.ts';
 import { readConfigFilesSliced } from '../../../../src/platform/fs/config-files.ts';
 
 describe('files and folders', () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import type { Disk } from '../../../../src/interfaces/index.ts';
+import type { Disk } from '../../../../src/base/interfaces/index.ts';
 import { nodeDisk } from '../../../../src/platform/fs/disk.ts';
 import { FaultyDisk } from '../../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';

@@ -6,17 +6,17 @@ import { checkRegistration, serviceRecord } from '../../../../src/agent/local/de
 import { MonitoredFileStore } from '../../../../src/agent/local/monitored-file-store.ts';
 import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { resolveNodeId } from '../../../../src/agent/startup/node-id.ts';
-import { createFileDurably, writeFileDurably } from '../../../../src/cli/shared/durable-file.ts';
-import { assignmentFile } from '../../../../src/cluster-ports/assignment-file.ts';
+import { createFileDurably, writeFileDurably } from '../../../../src/cli/shared/data/durable-file.ts';
+import { assignmentFile } from '../../../../src/host/cluster-ports/assignment-file.ts';
 import { openAppendFile } from '../../../../src/platform/fs/append-file.ts';
 import { openDataDirectory } from '../../../../src/platform/fs/directory-file-store.ts';
 import { nodeDisk } from '../../../../src/platform/fs/disk.ts';
-import { openRaftDirectory, suffrage } from '../../../../src/raft/index.ts';
+import { openRaftDirectory, suffrage } from '../../../../src/cluster/raft/index.ts';
 import { silentLogger as logger } from '../../../helpers/logger.ts';
 import { PowerCutDirectory } from '../../../helpers/sim/power-cut-directory.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { command } from '../../raft/support.ts';
+import { command } from '../../cluster/raft/support.ts';
 
 const clock = new VirtualClock();
 

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
-import { type LogFields, type Logger, type LogLevel, logLevels } from '../../../../src/interfaces/index.ts';
+import { type LogFields, type Logger, type LogLevel, logLevels } from '../../../../src/base/interfaces/index.ts';
 import { logValueLengthMax } from '../../../../src/platform/log/field-sanitization.ts';
 import { logFileParts } from '../../../../src/platform/log/file.ts';
 import { createLogger, type LoggerOptions, monitorLinesMax } from '../../../../src/platform/log/logger.ts';

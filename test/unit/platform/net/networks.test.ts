@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import type { DatagramNetwork, SocketAddress, Stream, StreamNetwork } from '../../../../src/interfaces/index.ts';
+import type { DatagramNetwork, SocketAddress, Stream, StreamNetwork } from '../../../../src/base/interfaces/index.ts';
 import { TcpNetwork, TcpStream } from '../../../../src/platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../../../src/platform/net/udp-network.ts';
 import { SimNetwork } from '../../../helpers/sim/network.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import type { Stream, StreamListener, TlsStream } from '../../../../src/interfaces/index.ts';
+import type { Stream, StreamListener, TlsStream } from '../../../../src/base/interfaces/index.ts';
 import { TcpNetwork } from '../../../../src/platform/net/tcp-network.ts';
 import { createTlsClient, createTlsServer, type TlsIdentity } from '../../../../src/platform/net/tls-streams.ts';
 import { TestAuthority } from '../../../helpers/certificates.ts';

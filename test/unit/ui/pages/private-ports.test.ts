@@ -1,7 +1,7 @@
 // Tests that the pages of a host and of an instance do not present a private port as an ordinary one.
 import { expect, test } from 'vitest';
 import type { RegistratorView } from '../../../../src/http/index.ts';
-import type { NodeService } from '../../../../src/model/index.ts';
+import type { NodeService } from '../../../../src/base/model/index.ts';
 import { currentServices } from '../../../../src/ui/pages/host/host-items.ts';
 import { displayedMetadata } from '../../../../src/ui/pages/instance/displayed-metadata.ts';
 import { hostView, privatePortText } from '../../../../src/views/index.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseRules } from '../../../../src/server/acl/policy/rule-parser.ts';
+import { parseRules } from '../../../../src/cluster/server/acl/policy/rule-parser.ts';
 import { locateError, unknownResources } from '../../../../src/ui/pages/records/rule-error-locations.ts';
 
 function errorOf(rules: string): string {

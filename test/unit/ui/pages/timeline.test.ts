@@ -1,7 +1,7 @@
 // Tests the timeline's lanes (one row of health states per service instance), its time axis, and the detection of
 // flapping.
 import { expect, test } from 'vitest';
-import type { HealthCheck, TimelineEvent } from '../../../../src/model/index.ts';
+import type { HealthCheck, TimelineEvent } from '../../../../src/base/model/index.ts';
 import { flapChangesMin, flappingServices, flapWindowMs } from '../../../../src/ui/pages/host/host-items.ts';
 import { lanesInRange, lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
 import { clampRange, fitRange, hourMs, ticksOf, zoomRange } from '../../../../src/ui/pages/timeline/time-range.ts';

@@ -1,0 +1,228 @@
+/**
+ * The flags of the standalone registrator and their conversion to options. A flag that gliderlabs/registrator also
+ * has keeps its name, so that existing command lines keep working.
+ */
+import { existsSync, statSync } from 'node:fs';
+import { hostname } from 'node:os';
+import type { AgentClient } from '../../../api-client/index.ts';
+import { parseGoDurationMs } from '../../../base/codec/index.ts';
+import {
+  nameSources,
+  type RegistratorConfig,
+  registratorDefaults,
+  registratorSettings,
+} from '../../../base/config/index.ts';
+import {
+  collectFacts,
+  collectStartupFacts,
+  decideHostAddress,
+  EcsIntrospection,
+  HostAddressWatch,
+  isHostAddressConfigured,
+} from '../../../host/environment/index.ts';
+import type { DockerEngine, EcsAgent, Logger, Metrics } from '../../../base/interfaces/index.ts';
+import { createProbeDeps } from '../../../platform/probe-dependencies.ts';
+import { SystemClock } from '../../../platform/system-clock.ts';
+import { SystemRandom } from '../../../platform/system-random.ts';
+import {
+  optionsOfSettings,
+  parseDeregisterMode,
+  type RegistratorOptions,
+  registratorOptions,
+  splitSelectorFlag,
+  stopReactions,
+  validateRegistratorOptions,
+} from '../../../host/registrator/index.ts';
+import { CliError, type FlagSpecs, orCliError, type ValuesOf } from '../../command.ts';
+import { oneOf } from '../../shared-flags.ts';
+import { createContainerEngine } from '../containers/container-engine.ts';
+
+/** The path at which users of the gliderlabs/registrator image mount the Docker socket. */
+const gliderlabsSocketPath = '/tmp/docker.sock';
+/**
+ * The default gossip port. The standalone registrator does not gossip, but host address detection needs a port number.
+ * It uses the number only to choose which port mapping of the registrator's container to inspect.
+ */
+const gossipPort = 8301;
+/** The timeout for reading the agent's settings, in ms. The agent serves them from memory. */
+const agentSettingsTimeoutMs = 10_000;
+
+/** The settings that have an equivalent flag, each with the flag's name and the placeholder for its value. */
+const flagSettings = registratorSettings.flatMap((setting) => {
+  const [name, value] = setting.flag?.slice(1).split('=') ?? [];
+  return name === undefined ? [] : [{ ...setting, name, value }];
+});
+
+const settingFlags: FlagSpecs = Object.fromEntries(
+  flagSettings.map(({ name, value, spec, help = '', choices, default: preset }) => {
+    const kind = spec === 'strings' ? 'list' : (spec as 'string' | 'bool' | 'int' | 'map');
+    const note = choices ? ` Default: ${preset as string}.` : kind === 'list' ? ' Can be repeated.' : '';
+    return [name, { kind, ...(value && { value }), help: help.replaceAll('`', '') + note }];
+  }),
+);
+
+/**
+ * The flags that control what is registered and how. `registrator explain` shares them. Those that are listed here have
+ * no key in the `registrator` block, or take another form of value than their key.
+ */
+export const mappingFlags = {
+  ...settingFlags,
+  deregister: {
+    kind: 'string',
+    value: 'MODE',
+    help: 'When to deregister the services of an exited container: always, on-success, never or keep-critical=DURATION. Default: always.',
+  },
+  resync: { kind: 'int', value: 'SECONDS', help: 'Interval between full resynchronizations, in seconds. Default: 60.' },
+  advertise: {
+    kind: 'string',
+    value: 'ADDR',
+    help: 'Address of this host. Default: detected (see "portolan doctor").',
+  },
+  'docker-host': {
+    kind: 'string',
+    value: 'URL',
+    help: 'Address of the Docker daemon, or ecs-task for the containers of this ECS task. Default: DOCKER_HOST or the standard sockets.',
+  },
+  'name-from': { kind: 'list', value: 'SOURCE', help: `Source of default service names: ${nameSources.join(', ')}.` },
+  namespace: {
+    kind: 'string',
+    isLabelNamespace: true,
+    value: 'NAME',
+    help: 'Prefix of dotted container labels. Default: portolan.',
+  },
+  'label-selector': {
+    kind: 'list',
+    value: 'TERM',
+    help: 'Register only containers whose labels match: key, key=value, key!=value, !key or "key in (a,b)".',
+  },
+  'script-checks': {
+    kind: 'bool',
+    help: "Register script checks. Default: the agent's enable_script_checks setting, if the token may read it.",
+  },
+  'on-stop': {
+    kind: 'string',
+    value: 'REACTION',
+    help: `Action when a container receives a stop signal and another instance is available: ${stopReactions.join(', ')}. Default: critical.`,
+  },
+} as const satisfies FlagSpecs;
+
+export interface RegistratorContext {
+  readonly engine: DockerEngine;
+  readonly options: RegistratorOptions;
+  /**
+   * Tracks the host's address. The caller must call its `start` method. The address may be unknown at first if Docker
+   * is slow to respond.
+   */
+  readonly hostAddress: HostAddressWatch;
+  readonly clock: SystemClock;
+  readonly random: SystemRandom;
+  readonly ecsAgent: EcsAgent;
+}
+
+/** No-op metrics for a process that does not export any. */
+export const noMetrics: Metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
+
+/**
+ * Resolves the options and the engine endpoint, and detects the host address.
+ * @throws CliError for invalid values.
+ */
+export async function createRegistratorContext(
+  values: ValuesOf<typeof mappingFlags>,
+  env: NodeJS.ProcessEnv,
+  logger: Logger,
+): Promise<RegistratorContext> {
+  const clock = new SystemClock();
+  const random = new SystemRandom();
+  const dockerHost = values['docker-host'] ?? engineUrl(env);
+  const engine = await createContainerEngine(env, dockerHost, { clock, random, logger, metrics: noMetrics });
+  const isTask = engine.ecsTask !== undefined;
+  const settings = { advertiseAddr: values.advertise ?? null, bindAddr: '0.0.0.0', gossipPort };
+  const probes = createProbeDeps(clock, engine);
+  const probeOptions = {
+    decided: true,
+    metadata: isTask ? 'never' : 'auto',
+    gossipPort,
+    hostAddress: settings,
+  } as const;
+  const facts = await collectStartupFacts(probes, probeOptions, logger);
+  const hostAddress = new HostAddressWatch({
+    first: decideHostAddress(facts, settings),
+    decide: async (used) =>
+      decideHostAddress(await collectFacts(probes, { ...probeOptions, waitLonger: true }), settings, used),
+    clock,
+    logger,
+  });
+  const configured = optionsOfSettings(settingsOfFlags(values));
+  const options = orCliError(() =>
+    registratorOptions({
+      ...configured,
+      hostname: configured.hostname || hostname(),
+      hostAddress: () => hostAddress.current,
+      ownContainerIds: facts.container.candidates.map(({ id }) => id),
+      ownEnvironment: env,
+      usesRemoteAddress: !isHostAddressConfigured(decideHostAddress(facts, settings)),
+      scriptChecks: values['script-checks'] ?? false,
+      ...(values.resync && { resyncMs: values.resync * 1000 }),
+      ...(values.deregister && { deregister: parseDeregisterMode(values.deregister, parseGoDurationMs) }),
+      nameFrom:
+        values['name-from']?.map((text) => oneOf('name-from', text, nameSources)!) ??
+        (isTask ? ['ecs-family'] : configured.nameFrom),
+      labelNamespace: values.namespace ?? configured.labelNamespace,
+      labelSelector: values['label-selector']?.flatMap(splitSelectorFlag) ?? [],
+      onStop: oneOf('on-stop', values['on-stop'], stopReactions) ?? (isTask ? 'deregister' : configured.onStop),
+    }),
+  );
+  const problems = validateRegistratorOptions(options);
+  if (problems.length > 0) throw new CliError(problems.join('\n'));
+  const ecsAgent = new EcsIntrospection({ ...probes, hostAddress: () => hostAddress.current.ipv4 });
+  return { engine, options, clock, random, hostAddress, ecsAgent };
+}
+
+/**
+ * Enables script checks if the agent runs them, unless `-script-checks` was given. They stay disabled if the agent's
+ * setting cannot be read, because a check that the agent rejects would make its service critical.
+ */
+export async function withAgentScriptChecks(
+  options: RegistratorOptions,
+  values: ValuesOf<typeof mappingFlags>,
+  agent: AgentClient,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<RegistratorOptions> {
+  if (values['script-checks'] !== undefined) return options;
+  try {
+    const self = await agent.json<{ readonly DebugConfig?: { readonly EnableRemoteScriptChecks?: boolean } }>(
+      'GET',
+      '/v1/agent/self',
+      { signal, timeoutMs: agentSettingsTimeoutMs },
+    );
+    return { ...options, scriptChecks: self.DebugConfig?.EnableRemoteScriptChecks === true };
+  } catch (error) {
+    logger.info("cannot read the agent's settings; pass -script-checks if it runs script checks", {
+      error: (error as Error).message,
+    });
+    return options;
+  }
+}
+
+/**
+ * Returns whether the Docker socket is mounted at /tmp/docker.sock, as for gliderlabs/registrator, and has since been
+ * deleted on the host. Only a restart of the container mounts the new socket.
+ */
+export function hasStaleSocketMount({ endpoint }: DockerEngine): boolean {
+  if (endpoint !== `unix://${gliderlabsSocketPath}`) return false;
+  return statSync(gliderlabsSocketPath, { throwIfNoEntry: false })?.nlink === 0;
+}
+
+/** Returns the socket path of the gliderlabs/registrator image if it is mounted and DOCKER_HOST is not set. */
+function engineUrl(env: NodeJS.ProcessEnv): string | undefined {
+  return !env.DOCKER_HOST && existsSync(gliderlabsSocketPath) ? `unix://${gliderlabsSocketPath}` : undefined;
+}
+
+/** Returns the default settings, overridden by their flags. @throws CliError for an invalid choice. */
+function settingsOfFlags(values: Readonly<Record<string, unknown>>): RegistratorConfig {
+  const given = flagSettings
+    .filter(({ name }) => values[name] !== undefined)
+    .map(({ name, field, choices }) => [field, choices ? oneOf(name, values[name] as string, choices) : values[name]]);
+  return { ...registratorDefaults, ...(Object.fromEntries(given) as Partial<RegistratorConfig>) };
+}

@@ -1,0 +1,33 @@
+/** Opens the stores in a server's Raft directory, with one monitor for their disk. */
+import type { Clock, Disk, Logger } from '../../../base/interfaces/index.ts';
+import { CommitRecord } from './commit-record.ts';
+import { DiskErrorRetry } from './disk-error-retry.ts';
+import { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
+import { DirectorySnapshotStore } from './snapshot-store.ts';
+import { FileStableStore } from './stable-store.ts';
+import type { RaftStores } from './store-interfaces.ts';
+
+export interface RaftDirectoryOptions extends Pick<SegmentedLogOptions, 'segmentBytes' | 'cacheBytes'> {
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** A disk monitor to use instead of the default one, for example with other timeouts. */
+  readonly monitor?: DiskErrorRetry;
+}
+
+/**
+ * Opens the stores. This succeeds even on a full disk if the directory exists, and the monitor then reports the
+ * failure.
+ * @throws Error if the stored data is corrupt or cannot be read.
+ */
+export async function openRaftDirectory(options: RaftDirectoryOptions): Promise<RaftStores> {
+  const { disk, directory, clock, monitor = new DiskErrorRetry({ clock }) } = options;
+  await disk.makeDirectory(directory);
+  // Open the snapshot store first. Opening it deletes unfinished snapshots, which can free space on a full disk.
+  const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });
+  const log = await SegmentedLog.open({ ...options, directory: `${directory}/log`, monitor });
+  const stable = await FileStableStore.open(disk, directory, 'term', monitor);
+  const commitRecord = await CommitRecord.open(disk, `${directory}/commit`, clock);
+  return { log, stable, snapshots, commitRecord, monitor };
+}

@@ -1,0 +1,120 @@
+/**
+ * Coalesces identical concurrent reads. Only a few identical requests may be in flight. Further callers wait and then
+ * share one new request. That request is sent after all of them have called, so its response is as fresh as if each had
+ * sent its own request. Identical blocking queries share the request that is already waiting on a server.
+ */
+import type { Clock } from '../../base/interfaces/index.ts';
+import { nsPerMs } from '../../base/lib/index.ts';
+import type { QueryMeta, QueryOptions } from '../../base/model/index.ts';
+import { isBlockingRequest, type ServersCaller, type ServersCallName } from '../rpc/index.ts';
+import { isRead, withRemainingWait } from './retry-policy.ts';
+
+/** The maximum number of identical requests in flight. With two, a second client is not delayed by the first. */
+const identicalInFlightMax = 2;
+/** The servers' default wait time of a blocking query, in ms. */
+const defaultWaitMs = 300_000;
+
+/** The reads that API clients repeat frequently. Their responses depend only on the request. */
+const coalescedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
+  'Catalog.ListNodes',
+  'Catalog.ListServices',
+  'Catalog.NodeServiceList',
+  'Catalog.NodeServices',
+  'Catalog.ServiceNodes',
+  'Health.ChecksInState',
+  'Health.NodeChecks',
+  'Health.ServiceChecks',
+  'Health.ServiceNodes',
+  'KVS.Get',
+  'KVS.List',
+  'KVS.ListKeys',
+]);
+
+type Send = (signal: AbortSignal | undefined) => Promise<unknown>;
+type Call = (method: ServersCallName, request: QueryOptions, signal?: AbortSignal) => Promise<unknown>;
+
+/** One request for several callers. It is aborted when the last of them leaves. */
+class SharedRequest {
+  readonly #abort = new AbortController();
+  #settle!: (reply: Promise<unknown>) => void;
+  readonly #reply = new Promise((resolve) => (this.#settle = resolve));
+  #callers = 0;
+
+  get isAbandoned(): boolean {
+    return this.#abort.signal.aborted;
+  }
+
+  join(signal: AbortSignal | undefined): Promise<unknown> {
+    this.#callers++;
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        reject(signal!.reason as Error);
+        if (--this.#callers === 0) this.#abort.abort(signal!.reason);
+      };
+      signal?.addEventListener('abort', leave);
+      this.#reply.finally(() => signal?.removeEventListener('abort', leave)).then(resolve, reject);
+    });
+  }
+
+  start(send: Send): void {
+    this.#settle(send(this.#abort.signal));
+  }
+}
+
+export class ReadCoalescer {
+  readonly call = this.#call.bind(this) as ServersCaller['call'];
+  readonly #send: Call;
+  readonly #clock: Clock;
+  readonly #reads = new Map<string, { inFlight: number; next?: SharedRequest | undefined }>();
+  /** The blocking queries that further callers may join. */
+  readonly #blocking = new Map<string, { readonly shared: SharedRequest; readonly endsMs: number }>();
+
+  constructor(caller: ServersCaller, clock: Clock) {
+    this.#send = (method, request, signal) => caller.call(method, request, signal);
+    this.#clock = clock;
+  }
+
+  #call(method: ServersCallName, request: QueryOptions, signal: AbortSignal | undefined): Promise<unknown> {
+    const send: Send = (callSignal) => this.#send(method, request, callSignal);
+    // A query that is in flight during a write may return the state before it, so later callers must not join it.
+    if (!isRead(method)) return send(signal).finally(() => this.#blocking.clear());
+    const isBlocking = isBlockingRequest(request);
+    const isShared = isBlocking ? request.RequireConsistent !== true : coalescedCalls.has(method);
+    if (!isShared || signal?.aborted === true) return send(signal);
+    if (isBlocking) return this.#block(method, request, signal);
+    const key = `${method} ${JSON.stringify(request)}`;
+    const state = this.#reads.get(key) ?? { inFlight: 0 };
+    if (state.inFlight >= identicalInFlightMax) {
+      if (state.next?.isAbandoned !== false) state.next = new SharedRequest();
+      return state.next.join(signal);
+    }
+    const sendThenNext: Send = (callSignal) =>
+      send(callSignal).finally(() => {
+        const { next } = state;
+        state.next = undefined;
+        if (next?.isAbandoned === false) next.start(sendThenNext);
+        else if (--state.inFlight === 0) this.#reads.delete(key);
+      });
+    if (state.inFlight++ === 0) this.#reads.set(key, state);
+    return sendThenNext(signal);
+  }
+
+  /** Joins an identical query unless that one waits longer. If it times out first, the caller keeps waiting. */
+  async #block(method: ServersCallName, request: QueryOptions, signal: AbortSignal | undefined): Promise<unknown> {
+    const { MaxQueryTime = 0, ...fields } = request;
+    const key = `${method} ${MaxQueryTime > 0} ${JSON.stringify(fields)}`;
+    const startMs = this.#clock.monotonicMs();
+    const waitNs = MaxQueryTime > 0 ? MaxQueryTime : defaultWaitMs * nsPerMs;
+    const endsMs = startMs + waitNs / nsPerMs;
+    let query = this.#blocking.get(key);
+    if (query === undefined || query.shared.isAbandoned || query.endsMs > endsMs) {
+      this.#blocking.set(key, (query = { shared: new SharedRequest(), endsMs }));
+      const close = (): boolean => this.#blocking.get(key) === query && this.#blocking.delete(key);
+      query.shared.start((callSignal) => this.#send(method, request, callSignal).finally(close));
+    }
+    const reply = (await query.shared.join(signal)) as QueryMeta;
+    const nowMs = this.#clock.monotonicMs();
+    if (reply.Index !== fields.MinQueryIndex || nowMs < query.endsMs || nowMs >= endsMs) return reply;
+    return await this.#call(method, withRemainingWait({ ...request, MaxQueryTime: waitNs }, nowMs - startMs), signal);
+  }
+}

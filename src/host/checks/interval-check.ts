@@ -1,0 +1,133 @@
+/** Runs a check periodically within the concurrency limit, applies the thresholds and reports the status. */
+import type { Clock, Logger, Metrics, Timer } from '../../base/interfaces/index.ts';
+import type { CheckStatus } from '../../base/model/index.ts';
+import type { CheckResult, CheckRunner } from './runner.ts';
+import type { Schedule } from './schedule.ts';
+import { superviseRun } from './supervised-run.ts';
+import type { Thresholds } from './thresholds.ts';
+
+/**
+ * The maximum time that a run counts against the concurrency limit, in ms. A longer run continues but frees its slot,
+ * so that checks with very long timeouts cannot keep other checks waiting.
+ */
+export const slotHoldMsMax = 30_000;
+/** A check counts as slow if its last run took at least this long, in ms. Most healthy targets respond much sooner. */
+const slowRunMs = 1_000;
+/** How long the next run waits for the process of a timed-out run to exit, in ms. */
+export const cleanupWaitMsMax = 60_000;
+
+export interface IntervalCheckDeps {
+  readonly checkId: string;
+  readonly type: string;
+  readonly schedule: Schedule;
+  readonly runner: CheckRunner;
+  readonly timeoutMs: number;
+  readonly thresholds: Thresholds;
+  /** The status from before the agent restarted. */
+  readonly restoredStatus?: CheckStatus | undefined;
+  /** Runs a task as soon as the concurrency limits allow it. Slow checks have limits of their own. */
+  readonly runLimited: <T>(isSlow: boolean, task: () => Promise<T>) => Promise<T>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly onStatus: (status: CheckStatus, output: string) => void;
+}
+
+export class IntervalCheck {
+  readonly #options: IntervalCheckDeps;
+  readonly #abort = new AbortController();
+  #timer: Timer;
+  #running: Promise<void> = Promise.resolve();
+  #passed = false;
+  #isSlow = false;
+  #status: CheckStatus | undefined;
+
+  constructor(options: IntervalCheckDeps) {
+    this.#options = options;
+    this.#status = options.restoredStatus;
+    this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }, options.clock.monotonicMs()));
+  }
+
+  /** Aborts the current run and resolves when it has been cleaned up. */
+  async stop(): Promise<void> {
+    this.#timer.cancel();
+    this.#abort.abort(new Error('the check was removed'));
+    await this.#running;
+  }
+
+  #schedule(delayMs: number): Timer {
+    return this.#options.clock.after(delayMs, () => {
+      this.#running = this.#runAndReschedule();
+    });
+  }
+
+  async #runAndReschedule(): Promise<void> {
+    const { schedule, clock, logger, checkId } = this.#options;
+    const dueMs = clock.monotonicMs();
+    try {
+      await this.#run();
+    } catch (error) {
+      logger.error('Failed to run a check', { check: checkId, error });
+    }
+    if (this.#abort.signal.aborted) return;
+    const nowMs = clock.monotonicMs();
+    this.#timer = this.#schedule(schedule.next({ passed: this.#passed, tookMs: nowMs - dueMs }, nowMs));
+  }
+
+  async #run(): Promise<void> {
+    const { checkId, runLimited, runner, timeoutMs, clock, logger, metrics, type } = this.#options;
+    const { signal } = this.#abort;
+    const onResult = (result: CheckResult): void => this.#report(result);
+    const run = await runLimited(this.#isSlow, async () => {
+      if (signal.aborted) return undefined;
+      const startMs = clock.monotonicMs();
+      const started = superviseRun({ checkId, runner, timeoutMs, clock, logger, signal, onResult });
+      await waitAtMost(clock, slotHoldMsMax, started.settled);
+      return { ...started, startMs };
+    });
+    if (run === undefined) return;
+    await run.settled;
+    this.#isSlow = clock.monotonicMs() - run.startMs >= slowRunMs;
+    // The next run waits at most `cleanupWaitMsMax` for this run's cleanup. If the check was removed, there is no next
+    // run, so the wait is unlimited. It cannot block the agent's shutdown, which has its own timeout.
+    await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
+    metrics.sample(['checks', 'run'], clock.monotonicMs() - run.startMs, [{ name: 'type', value: type }]);
+  }
+
+  #report(result: CheckResult): void {
+    const { thresholds, logger, checkId, onStatus } = this.#options;
+    if (result.isInconclusive === true && this.#status !== undefined && this.#status !== 'critical') {
+      onStatus(this.#status, `The check could not run and keeps its last status: ${result.output}`);
+      return;
+    }
+    this.#passed = result.status !== 'critical';
+    let { status } = result;
+    if (result.bypassesThresholds !== true) {
+      const decision = thresholds.evaluate(result.status);
+      if (!decision.meetsThreshold) {
+        const failed = result.status === 'critical';
+        const kind = failed ? 'failure' : 'success';
+        logger.warn(`Check ${failed ? 'failed' : 'passed'} but has not reached ${kind} threshold`, {
+          check: checkId,
+          status: result.status,
+          [`${kind}_count`]: decision.consecutive,
+          [`${kind}_threshold`]: decision.needed,
+        });
+        return;
+      }
+      if (decision.isWarning) status = 'warning';
+    }
+    this.#status = status;
+    onStatus(status, result.output);
+  }
+}
+
+function waitAtMost(clock: Clock, limitMs: number, done: Promise<void>): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.after(limitMs, resolve);
+    void done.then(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
+}

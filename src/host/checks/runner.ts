@@ -1,0 +1,36 @@
+/** The interface that all periodically run check types implement. */
+import type { CheckStatus } from '../../base/model/index.ts';
+
+export interface CheckResult {
+  readonly status: CheckStatus;
+  readonly output: string;
+  /**
+   * Whether the result applies at once, regardless of the success and failure thresholds. Script timeouts and start
+   * failures set this.
+   */
+  readonly bypassesThresholds?: boolean;
+  /**
+   * Whether the run could not determine the target's health, for example because Docker is down. A check that has an
+   * earlier result then keeps its status.
+   */
+  readonly isInconclusive?: boolean;
+}
+
+export interface CheckRunner {
+  /**
+   * The extra time after the check's timeout that the runner gets to report a result, in ms. If it is undefined, the
+   * default grace period applies.
+   */
+  readonly graceMs?: number;
+  /**
+   * Runs the check once and calls `report` once, possibly before the promise settles. The promise settles when the run
+   * has been cleaned up, and rejects only if `signal` aborts.
+   */
+  run(report: (result: CheckResult) => void, signal: AbortSignal): Promise<void>;
+}
+
+/** Maps a program's exit code to a status: 0 is passing, 1 is warning, and any other is critical. */
+export function statusOfExitCode(exitCode: number | null): CheckStatus {
+  if (exitCode === 0) return 'passing';
+  return exitCode === 1 ? 'warning' : 'critical';
+}

@@ -1,0 +1,121 @@
+/**
+ * Docker checks run a command inside a container. Unlike in Consul, the output includes stderr, the timeout applies and
+ * kills the command, and TLS endpoints work. platform/docker/exec.ts produces error messages that match Consul's.
+ *
+ * If the daemon is unreachable or hung, the container's health is unknown, so the run is inconclusive.
+ */
+import { type Clock, type DockerEngine, EngineError } from '../../../base/interfaces/index.ts';
+import { withTimeout } from '../../../base/lib/index.ts';
+import { programOutput, timeoutOutput } from '../output-limit.ts';
+import { type CheckResult, type CheckRunner, statusOfExitCode } from '../runner.ts';
+
+/** The default timeout, in ms. It is the same as for scripts. Consul has none and can hang indefinitely. */
+export const dockerTimeoutMsDefault = 30_000;
+
+/**
+ * The extra time beyond the command's timeout, in ms. A busy Docker daemon needs it to create, inspect or kill the
+ * command.
+ */
+const engineGraceMs = 5_000;
+/** The timeout of the request that tests whether the daemon itself responds, in ms. */
+const probeTimeoutMs = 2_000;
+
+interface DockerRunnerOptions {
+  readonly containerId: string;
+  readonly argv: readonly string[];
+  readonly timeoutMs: number;
+  readonly outputBytesMax: number;
+  readonly engines: readonly DockerEngine[];
+  readonly clock: Clock;
+}
+
+export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
+  const { containerId, argv, timeoutMs, outputBytesMax, engines, clock } = options;
+  /** The engine that had the container in the last run. */
+  let containerEngine: DockerEngine | undefined;
+
+  const execute = async (signal: AbortSignal): Promise<CheckResult> => {
+    try {
+      containerEngine ??= await findEngine(engines, containerId, signal);
+      const result = await containerEngine.exec(containerId, { argv, timeoutMs, outputBytesMax }, signal);
+      const output = programOutput(result.output, result.outputBytesTotal);
+      if (result.timedOut) return { status: 'critical', output: timeoutOutput(timeoutMs, output) };
+      return { status: statusOfExitCode(result.exitCode), output };
+    } catch (error) {
+      signal.throwIfAborted();
+      if (isNotFound(error)) containerEngine = undefined;
+      const isInconclusive = error instanceof EngineError && error.isOutage;
+      return { status: 'critical', output: (error as Error).message, isInconclusive };
+    }
+  };
+
+  /**
+   * Returns the result of a run that has exceeded its timeout. It sends a version request to the daemon. If the daemon
+   * is unavailable or does not respond, the result is inconclusive. Otherwise the command has timed out.
+   */
+  const explainDelay = async (signal: AbortSignal): Promise<CheckResult> => {
+    const probes = (containerEngine === undefined ? engines : [containerEngine]).map((engine) => {
+      const timeout = (): Error => new Error(`the Docker daemon at ${engine.endpoint} does not respond`);
+      return withTimeout(clock, probeTimeoutMs, timeout, signal, (probeSignal) => engine.version(probeSignal));
+    });
+    try {
+      await Promise.all(probes);
+    } catch (error) {
+      const hasResponded = error instanceof EngineError && !error.isOutage;
+      if (!hasResponded) return { status: 'critical', output: (error as Error).message, isInconclusive: true };
+    }
+    return { status: 'critical', output: timeoutOutput(timeoutMs, '') };
+  };
+
+  return {
+    // The extra time lets `explainDelay` finish its probe of the daemon before the run is reported as timed out.
+    graceMs: engineGraceMs + 2 * probeTimeoutMs,
+    async run(report, signal) {
+      if (engines.length === 0) {
+        report({ status: 'critical', output: 'no Docker daemon is configured on this agent; set DOCKER_HOST' });
+        return;
+      }
+      const overdueTimer = clock.after(timeoutMs + engineGraceMs, () => void explainDelay(signal).then(report));
+      try {
+        report(await execute(signal));
+      } finally {
+        overdueTimer.cancel();
+      }
+    },
+  };
+}
+
+/**
+ * Returns the engine that has the container. If none has it, the first engine is returned, so that running the command
+ * there produces the usual "no such container" error.
+ * @throws EngineError if the container may be on an engine that is unreachable.
+ */
+async function findEngine(engines: readonly DockerEngine[], ref: string, signal: AbortSignal): Promise<DockerEngine> {
+  if (engines.length === 1) return engines[0]!;
+  const lookUp = (engine: DockerEngine): Promise<DockerEngine> =>
+    engine.inspectContainer(ref, signal).then(() => engine);
+  // A full container ID is unique across engines, so all engines are queried in parallel and an unreachable one causes
+  // no delay.
+  if (/^[0-9a-f]{64}$/.test(ref)) {
+    try {
+      return await Promise.any(engines.map(lookUp));
+    } catch (error) {
+      const failure: unknown = (error as AggregateError).errors.find((each) => !isNotFound(each));
+      if (failure instanceof Error) throw failure;
+      return engines[0]!;
+    }
+  }
+  // Several engines can have a container with this name. The first one in the configuration is used.
+  for (const engine of engines) {
+    try {
+      return await lookUp(engine);
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+    }
+  }
+  return engines[0]!;
+}
+
+function isNotFound(error: unknown): boolean {
+  return error instanceof EngineError && error.statusCode === 404;
+}

@@ -1,0 +1,240 @@
+/**
+ * gRPC checks call `grpc.health.v1.Health/Check`. The two messages have one field each and are encoded by hand. The
+ * gRPC library is loaded lazily.
+ */
+import type { LookupAddress } from 'node:dns';
+import { isIP, type LookupFunction, type Socket } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
+import type { ChannelCredentials } from '@grpc/grpc-js';
+import type { Clock } from '../../../base/interfaces/index.ts';
+import { hostPort, messageOf, splitHostPort, withTimeout } from '../../../base/lib/index.ts';
+import type { CheckRunner } from '../runner.ts';
+import { type CheckTls, secureContextOf } from './tls-options.ts';
+
+/** Status codes by number, as Go prints them. */
+const codeNames = [
+  'OK',
+  'Canceled',
+  'Unknown',
+  'InvalidArgument',
+  'DeadlineExceeded',
+  'NotFound',
+  'AlreadyExists',
+  'PermissionDenied',
+  'ResourceExhausted',
+  'FailedPrecondition',
+  'Aborted',
+  'OutOfRange',
+  'Unimplemented',
+  'Internal',
+  'Unavailable',
+  'DataLoss',
+  'Unauthenticated',
+] as const;
+/** The value of `HealthCheckResponse.ServingStatus.SERVING`, which means that the service is healthy. */
+const serving = 1;
+/**
+ * The TLS server name (SNI) that is sent if the target is an IP address. The gRPC library always sends a server name,
+ * and Node.js rejects an IP address as that name.
+ */
+const placeholderServerName = 'localhost';
+/**
+ * The maximum response size, in bytes. A health response has only 2 bytes today, but later versions of the protocol may
+ * add fields.
+ */
+const responseBytesMax = 64 * 1024;
+
+export function grpcRunner(options: {
+  /** The target, as `host:port[/service]`. */
+  readonly target: string;
+  readonly timeoutMs: number;
+  readonly useTls: boolean;
+  readonly skipVerify: boolean;
+  readonly serverName: string | undefined;
+  readonly userAgent: string;
+  readonly tls: CheckTls;
+  readonly clock: Clock;
+  /** Replaces the library's resolver. */
+  readonly lookup?: LookupFunction | undefined;
+}): CheckRunner {
+  const { target, timeoutMs } = options;
+  const slash = target.indexOf('/');
+  // An empty host means localhost, as in Go.
+  const address = (slash < 0 ? target : target.slice(0, slash)).replace(/^:(?=\d+$)/, 'localhost:');
+  const service = slash < 0 ? '' : target.slice(slash + 1);
+  return {
+    async run(report, signal) {
+      // The library is a CommonJS module, so in a bundle chunk its exports exist only under `default`.
+      const { default: grpc } = await import('@grpc/grpc-js');
+      signal.throwIfAborted();
+      let resolved: string | undefined;
+      try {
+        resolved = await resolveTarget(address, options, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        return report({ status: 'critical', output: `rpc error: code = Unavailable desc = ${messageOf(error)}` });
+      }
+      const expectedName = options.serverName || (splitHostPort(address)?.host ?? address);
+      const isAddress = isIP(expectedName) !== 0;
+      const credentials = options.useTls
+        ? grpc.credentials.createFromSecureContext(secureContextOf(options.tls, options.skipVerify), {
+            rejectUnauthorized: !options.skipVerify,
+            // The certificate must match the IP address, regardless of the placeholder SNI name below.
+            ...(isAddress
+              ? { checkServerIdentity: (_name, certificate) => checkServerIdentity(expectedName, certificate) }
+              : {}),
+          })
+        : grpc.credentials.createInsecure();
+      const serverName = isAddress ? placeholderServerName : resolved === undefined ? options.serverName : expectedName;
+      const destroySockets = trackSockets(credentials);
+      const client = new grpc.Client(resolved ?? address, credentials, {
+        ...(resolved !== undefined && { 'grpc.default_authority': address }),
+        'grpc.primary_user_agent': options.userAgent,
+        'grpc.max_receive_message_length': responseBytesMax,
+        // Each run opens its own connection, because a shared one would hide that new connections fail.
+        'grpc.use_local_subchannel_pool': 1,
+        // The check tests the service directly, so proxy environment variables must not apply.
+        'grpc.enable_http_proxy': 0,
+        ...(serverName === undefined ? {} : { 'grpc.ssl_target_name_override': serverName }),
+      });
+      try {
+        await new Promise<void>((resolve, reject) => {
+          let timedOut = false;
+          const call = client.makeUnaryRequest(
+            '/grpc.health.v1.Health/Check',
+            (request: string) => encodeHealthRequest(request),
+            (bytes: Buffer) => decodeHealthStatus(bytes),
+            service,
+            (error, status) => {
+              timer.cancel();
+              signal.removeEventListener('abort', onAbort);
+              if (signal.aborted) {
+                reject(signal.reason as Error);
+                return;
+              }
+              if (error !== null) {
+                const code = timedOut ? 'DeadlineExceeded' : (codeNames[error.code] ?? `Code(${String(error.code)})`);
+                const desc = timedOut ? 'context deadline exceeded' : error.details;
+                report({ status: 'critical', output: `rpc error: code = ${code} desc = ${desc}` });
+              } else if (status === serving) {
+                report({ status: 'passing', output: `gRPC check ${target}: success` });
+              } else {
+                report({ status: 'critical', output: "gRPC application didn't report service healthy" });
+              }
+              resolve();
+            },
+          );
+          const onAbort = (): void => call.cancel();
+          const timer = options.clock.after(timeoutMs, () => {
+            timedOut = true;
+            call.cancel();
+          });
+          signal.addEventListener('abort', onAbort, { once: true });
+        });
+      } finally {
+        destroySockets();
+        // The library delivers a resolved address in a later turn of the event loop. If the channel were closed before
+        // that, it would still start to connect, and nothing would end its attempts.
+        setImmediate(() => client.close());
+      }
+    },
+  };
+}
+
+/**
+ * Resolves a host name with `lookup`, because the library accepts no such function. A target of the library has one IP
+ * family, so IPv4 is preferred.
+ * @returns a target that lists the addresses, or undefined if the library can use `address` itself.
+ */
+async function resolveTarget(
+  address: string,
+  { lookup, clock, timeoutMs }: Parameters<typeof grpcRunner>[0],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { host = '', port = 0 } = splitHostPort(address) ?? {};
+  if (lookup === undefined || isIP(host) !== 0) return undefined;
+  const resolve = (): Promise<LookupAddress[]> =>
+    new Promise((done, fail) =>
+      lookup(host, { all: true }, (error, all) => (error === null ? done(all as LookupAddress[]) : fail(error))),
+    );
+  const found = await withTimeout(clock, timeoutMs, () => new Error(`lookup ${host}: i/o timeout`), signal, resolve);
+  const family = found.some((each) => each.family === 4) ? 4 : 6;
+  const targets = found.filter((each) => each.family === family).map((each) => hostPort(each.address, port));
+  return `ipv${family}:${targets.join(',')}`;
+}
+
+/**
+ * Records the sockets of a gRPC client so that they can be destroyed. `client.close()` only closes connections
+ * gracefully, so a hung target would leak one socket per run.
+ *
+ * The library has no public access to its sockets, so this function overrides an internal method of the credentials.
+ * For that reason, package.json pins the library's version.
+ * @returns a function that destroys the sockets, including those that connect later.
+ */
+function trackSockets(credentials: ChannelCredentials): () => void {
+  const sockets: Socket[] = [];
+  let isClosed = false;
+  const createConnector = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...args) => {
+    const connector = createConnector(...args);
+    const connect = connector.connect.bind(connector);
+    // A socket that connects after the check has ended is rejected, which makes the library destroy it.
+    connector.connect = (socket) => {
+      if (isClosed) return Promise.reject(new Error('the check has ended'));
+      sockets.push(socket);
+      return connect(socket);
+    };
+    return connector;
+  };
+  return () => {
+    isClosed = true;
+    for (const socket of sockets) socket.destroy();
+  };
+}
+
+/** Encodes `message HealthCheckRequest { string service = 1; }`. */
+export function encodeHealthRequest(service: string): Buffer {
+  const name = Buffer.from(service, 'utf8');
+  if (name.length === 0) return Buffer.alloc(0);
+  return Buffer.concat([Buffer.from([0x0a]), varint(name.length), name]);
+}
+
+/**
+ * Decodes `message HealthCheckResponse { ServingStatus status = 1; }`. Other fields are skipped, and a missing status
+ * is 0 (UNKNOWN).
+ */
+export function decodeHealthStatus(bytes: Uint8Array): number {
+  let at = 0;
+  let status = 0;
+  const readVarint = (): number => {
+    let value = 0;
+    for (let shift = 0; at < bytes.length; shift += 7) {
+      const byte = bytes[at++]!;
+      value += (byte & 0x7f) * 2 ** shift;
+      if (byte < 0x80) return value;
+    }
+    throw new Error('health response: truncated message');
+  };
+  while (at < bytes.length) {
+    const key = readVarint();
+    const wireType = key & 7;
+    if (wireType === 0) {
+      const value = readVarint();
+      if (key >> 3 === 1) status = value;
+    } else if (wireType === 2) {
+      const length = readVarint();
+      at += length;
+    } else if (wireType === 5) at += 4;
+    else if (wireType === 1) at += 8;
+    else throw new Error(`health response: unknown wire type ${wireType}`);
+  }
+  return status;
+}
+
+function varint(value: number): Buffer {
+  const bytes: number[] = [];
+  let rest = value;
+  for (; rest >= 0x80; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80);
+  bytes.push(rest);
+  return Buffer.from(bytes);
+}

@@ -1,0 +1,38 @@
+/** Logs the status changes of a check with their reason. */
+import type { Logger } from '../../base/interfaces/index.ts';
+import type { CheckStatus } from '../../base/model/index.ts';
+
+/** Only the first line of the output is logged, up to this many characters. */
+const reasonLengthMax = 160;
+
+export class StatusLog {
+  readonly #logger: Logger;
+  readonly #checkId: string;
+  #last: string | undefined;
+
+  /** @param last the check's status before the agent restarted, or undefined for a new check. */
+  constructor(logger: Logger, checkId: string, last: string | undefined) {
+    this.#logger = logger;
+    this.#checkId = checkId;
+    this.#last = last;
+  }
+
+  /**
+   * Logs the status if it has changed.
+   * @param isEarly whether the checked program may still be starting. An initial failure is then not logged.
+   */
+  record(status: CheckStatus, output: string, isEarly: boolean): void {
+    const before = this.#last;
+    if (status === before || (isEarly && before === undefined && status === 'critical')) return;
+    this.#last = status;
+    const check = { check: this.#checkId };
+    if (status === 'passing') this.#logger.info('Check is now passing', check);
+    else this.#logger.warn(`Check is now ${status}`, { ...check, ...reasonOf(output) });
+  }
+}
+
+function reasonOf(output: string): { readonly output?: string } {
+  const line = output.trimStart().split('\n', 1)[0]!.trimEnd();
+  if (line === '') return {};
+  return { output: line.length > reasonLengthMax ? `${line.slice(0, reasonLengthMax)}...` : line };
+}

@@ -1,0 +1,71 @@
+/**
+ * Runs a check once and guarantees exactly one result by the deadline, even if the runner throws, never settles or
+ * reports nothing. At the end the runner's signal is aborted, which closes its socket or kills its process.
+ */
+import type { Clock, Logger } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
+import { timeoutOutput } from './output-limit.ts';
+import type { CheckResult, CheckRunner } from './runner.ts';
+
+/** After its timeout, a runner has this long to report a more specific result than "timed out", in ms. */
+const reportGraceMs = 250;
+
+export interface SupervisedRunOptions {
+  readonly checkId: string;
+  readonly runner: CheckRunner;
+  readonly timeoutMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborted when the check is removed. No result is reported after that. */
+  readonly signal: AbortSignal;
+  readonly onResult: (result: CheckResult) => void;
+}
+
+/** The two promises of one check run. Neither of them rejects. */
+export interface SupervisedRun {
+  /** Resolves when the runner has finished, the deadline has passed or the check was removed. */
+  readonly settled: Promise<void>;
+  /** Resolves when the runner has finished. This can be after the deadline, because killing a process takes time. */
+  readonly finished: Promise<void>;
+}
+
+export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
+  const { checkId, runner, timeoutMs, clock, logger, signal, onResult } = options;
+  const run = new AbortController();
+  const settled = new Promise<void>((resolve) => run.signal.addEventListener('abort', () => resolve()));
+  let hasReported = false;
+  const report = (result: CheckResult): void => {
+    if (hasReported || run.signal.aborted) return;
+    hasReported = true;
+    try {
+      onResult(result);
+    } catch (error) {
+      logger.error('Failed to record the result of a check', { check: checkId, error });
+    }
+  };
+  const end = (): void => {
+    deadline.cancel();
+    signal.removeEventListener('abort', end);
+    run.abort(runEnded);
+  };
+  const deadline = clock.after(timeoutMs + (runner.graceMs ?? reportGraceMs), () => {
+    report({ status: 'critical', output: timeoutOutput(timeoutMs, '') });
+    end();
+  });
+  signal.addEventListener('abort', end);
+
+  const execute = async (): Promise<void> => {
+    try {
+      await runner.run(report, run.signal);
+      report({ status: 'critical', output: 'The check ended without a result' });
+    } catch (error) {
+      if (!run.signal.aborted) logger.error('Failed to run a check', { check: checkId, error });
+      report({ status: 'critical', output: messageOf(error) });
+    }
+    end();
+  };
+  return { settled, finished: execute() };
+}
+
+/** The abort reason of all runs. It is shared, so that no stack trace is captured for each run. */
+const runEnded = new Error('the run of the check has ended');

@@ -1,0 +1,65 @@
+/**
+ * A TTL check is updated externally and becomes critical if no update arrives within its TTL. Every update restarts the
+ * timer, even after it has expired. Registering the same check again does not restart the timer.
+ */
+import type { Clock, Timer } from '../../base/interfaces/index.ts';
+import type { CheckStatus } from '../../base/model/index.ts';
+import { limitNote } from './output-limit.ts';
+
+const expired = 'TTL expired';
+const expiredWithOutput = `${expired} (last output before timeout follows): `;
+
+export class TtlCheck {
+  readonly #clock: Clock;
+  readonly #ttlMs: number;
+  readonly #outputBytesMax: number;
+  readonly #onStatus: (status: CheckStatus, output: string) => void;
+  #timer: Timer | undefined;
+  #lastOutput: string;
+  #expiresAtMs = 0;
+
+  /**
+   * @param options.lastOutput the initial output, which the expiry message quotes.
+   * @param options.expiresAtWallMs the expiry of a restored check. If it is omitted or in the past, a full TTL starts.
+   */
+  constructor(options: {
+    readonly clock: Clock;
+    readonly ttlMs: number;
+    readonly outputBytesMax: number;
+    readonly lastOutput: string;
+    readonly expiresAtWallMs?: number;
+    readonly onStatus: (status: CheckStatus, output: string) => void;
+  }) {
+    this.#clock = options.clock;
+    this.#ttlMs = options.ttlMs;
+    this.#outputBytesMax = options.outputBytesMax;
+    this.#onStatus = options.onStatus;
+    this.#lastOutput = options.lastOutput.startsWith(expired) ? '' : options.lastOutput;
+    const leftMs = options.expiresAtWallMs === undefined ? 0 : options.expiresAtWallMs - options.clock.wallMs();
+    // The remaining time is capped at the TTL, in case the wall clock has jumped backwards since the expiry was saved.
+    this.#arm(leftMs > 0 ? Math.min(leftMs, this.#ttlMs) : this.#ttlMs);
+  }
+
+  /** The time at which the check expires, as wall-clock time in ms, so that it can be saved across a restart. */
+  get expiresAtWallMs(): number {
+    return this.#clock.wallMs() + this.#expiresAtMs - this.#clock.monotonicMs();
+  }
+
+  update(status: CheckStatus, output: string): void {
+    this.#lastOutput = limitNote(output, this.#outputBytesMax);
+    this.#timer?.cancel();
+    this.#arm(this.#ttlMs);
+    this.#onStatus(status, this.#lastOutput);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #arm(delayMs: number): void {
+    this.#expiresAtMs = this.#clock.monotonicMs() + delayMs;
+    this.#timer = this.#clock.after(delayMs, () => {
+      this.#onStatus('critical', this.#lastOutput === '' ? expired : `${expiredWithOutput}${this.#lastOutput}`);
+    });
+  }
+}

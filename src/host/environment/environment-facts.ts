@@ -1,0 +1,161 @@
+/**
+ * Describes the agent's environment as plain data. The probes produce these facts and the decision functions read them,
+ * so any environment can be tested without access to it.
+ */
+import type { InterfaceAddress } from '../../base/model/index.ts';
+
+/**
+ * The result of querying one source. `skipped` means that the source was not queried because it could not affect the
+ * decision.
+ */
+export type Finding<T> =
+  | { readonly state: 'found'; readonly value: T }
+  /** `silent` means that the query timed out, so the source may still exist. */
+  | { readonly state: 'absent'; readonly why: string; readonly silent?: true }
+  | { readonly state: 'skipped'; readonly why: string };
+
+export const found = <T>(value: T): Finding<T> => ({ state: 'found', value });
+export const absent = (why: string): Finding<never> => ({ state: 'absent', why });
+export const skipped = (why: string): Finding<never> => ({ state: 'skipped', why });
+
+/** A binding from a host port to a port of this container. */
+export interface PublishedPort {
+  readonly containerPort: number;
+  readonly protocol: 'tcp' | 'udp';
+  /** `0.0.0.0`, `::` or empty mean every address of the host. */
+  readonly hostIp: string;
+  readonly hostPort: number;
+}
+
+/** A possible ID of this container and its source. */
+export interface ContainerIdCandidate {
+  readonly id: string;
+  readonly source: string;
+}
+
+export interface ContainerFacts {
+  readonly inContainer: boolean;
+  /** Human-readable evidence, such as `/.dockerenv exists`. */
+  readonly evidence: readonly string[];
+  readonly candidates: readonly ContainerIdCandidate[];
+}
+
+/** How this network namespace is connected to other hosts. */
+export type NetworkMode =
+  /** `host` means that the process is not in a container, or that the container uses the host's network. */
+  'host' | 'bridge' | 'user-bridge' | 'overlay' | 'macvlan' | 'awsvpc' | 'pod' | 'none' | 'unknown';
+
+/** A network of this container, as reported by the engine. */
+export interface ContainerNetwork {
+  readonly name: string;
+  /** The container's IPv4 address on the network, or empty if it has none. */
+  readonly address: string;
+  /** `bridge`, `macvlan`, etc., or empty if the engine does not report the driver. */
+  readonly driver: string;
+  /**
+   * The network's gateway address. It belongs to the host for a bridge and to a LAN router for macvlan, and it is empty
+   * if there is no gateway.
+   */
+  readonly gateway: string;
+  readonly gatewayV6: string;
+}
+
+/** The engine's information about itself and about the container whose network this process uses. */
+export interface DockerFacts {
+  readonly endpoint: string;
+  readonly version: string;
+  readonly apiVersion: string;
+  /** A rootless engine keeps its networks in a separate namespace, so their addresses are unreachable from outside. */
+  readonly rootless: boolean;
+  /** The engine runs in a hidden virtual machine, as with Docker Desktop. */
+  readonly desktop: boolean;
+  /** `Swarm.NodeAddr`, empty outside a swarm. */
+  readonly swarmAddress: string;
+  /**
+   * The container whose network this process uses. It is null if the engine knows none of the IDs that were detected
+   * for this process's container.
+   */
+  readonly container: {
+    readonly id: string;
+    readonly name: string;
+    readonly image: string;
+    /** `HostConfig.NetworkMode` of the container that owns the network. */
+    readonly networkMode: string;
+    readonly networks: readonly ContainerNetwork[];
+    /** The container has its own LAN address, and published ports have no effect (macvlan, ipvlan). */
+    readonly publishIgnored: boolean;
+    readonly isSwarmTask: boolean;
+    readonly publishedPorts: readonly PublishedPort[];
+  } | null;
+}
+
+/** The fields of the ECS metadata file that Portolan uses. */
+export interface EcsFileFacts {
+  readonly containerId: string | undefined;
+  readonly hostPrivateAddress: string | undefined;
+  readonly networkModes: readonly string[];
+  readonly publishedPorts: readonly PublishedPort[];
+  readonly cluster: string | undefined;
+  readonly taskArn: string | undefined;
+}
+
+/** The ECS task metadata endpoint, v4 or v3. */
+export interface EcsTaskFacts {
+  readonly cluster: string | undefined;
+  readonly taskArn: string | undefined;
+  readonly family: string | undefined;
+  readonly launchType: string | undefined;
+  readonly availabilityZone: string | undefined;
+  readonly networks: readonly { readonly mode: string; readonly addresses: readonly string[] }[];
+}
+
+export interface CloudFacts {
+  readonly provider: 'aws' | 'gce' | 'azure';
+  readonly address: string;
+  /** The service that provided the address, such as `EC2 instance metadata v2`. */
+  readonly via: string;
+}
+
+/** A provider whose metadata service may be present, according to local files. */
+export type CloudHint = 'aws' | 'gce' | 'azure';
+
+export interface EnvironmentFacts {
+  readonly interfaces: readonly InterfaceAddress[];
+  /** The names of all interfaces, including those without an address (`/proc/net/dev`). */
+  readonly interfaceNames: readonly string[];
+  /**
+   * The names of bridges that have no uplink to other hosts. Bridges with a well-known name, such as `docker0`, are not
+   * listed.
+   */
+  readonly isolatedBridges: readonly string[];
+  /** The interface of the IPv4 default route, or null if there is none. */
+  readonly defaultInterface: string | null;
+  /** The variables from `relevantVariables` that are set and not empty. */
+  readonly variables: Readonly<Record<string, string>>;
+  readonly container: ContainerFacts;
+  readonly cloudHints: readonly CloudHint[];
+  readonly docker: Finding<DockerFacts>;
+  readonly ecsFile: Finding<EcsFileFacts>;
+  readonly ecsTask: Finding<EcsTaskFacts>;
+  readonly cloud: Finding<CloudFacts>;
+  /**
+   * Whether the request for an EC2 metadata token timed out. This happens if the instance's hop limit is 1, because the
+   * response is then dropped at the container bridge.
+   */
+  readonly metadataTokenTimedOut: boolean;
+}
+
+/** The only environment variables that decisions may read and reports may show. */
+export const relevantVariables = [
+  'PORTOLAN_ADVERTISE_ADDR',
+  'HOST_IP',
+  'NODE_IP',
+  'POD_IP',
+  'KUBERNETES_SERVICE_HOST',
+  'ECS_CONTAINER_METADATA_FILE',
+  'ECS_CONTAINER_METADATA_URI',
+  'ECS_CONTAINER_METADATA_URI_V4',
+  'AWS_EXECUTION_ENV',
+  'container',
+  'HOSTNAME',
+] as const;

@@ -1,0 +1,76 @@
+/** Defines the dependencies of the probes and their shared timeout helper. */
+import type { Clock, DockerEngine, Timer } from '../../base/interfaces/index.ts';
+import { withTimeout } from '../../base/lib/index.ts';
+import type { InterfaceAddress } from '../../base/model/index.ts';
+
+/** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */
+export type HttpRequest = (request: {
+  readonly method: 'GET' | 'PUT' | 'POST';
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string;
+  readonly signal: AbortSignal;
+}) => Promise<{
+  readonly status: number;
+  /** Header names are in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly body: string;
+}>;
+
+export interface ProbeDeps {
+  readonly clock: Clock;
+  /** Returns the text of a file, or undefined if it is missing or unreadable. */
+  readonly readFile: (path: string) => Promise<string | undefined>;
+  readonly fileExists: (path: string) => Promise<boolean>;
+  readonly http: HttpRequest;
+  /** The container engine, or null if none is configured. */
+  readonly docker: DockerEngine | null;
+  readonly interfaces: () => readonly InterfaceAddress[];
+  readonly hostname: () => string;
+  /** The process environment. */
+  readonly variables: Readonly<Record<string, string | undefined>>;
+}
+
+/** A probe timed out. A retry may succeed. */
+export class ProbeTimeoutError extends Error {}
+
+/** The step in which probe timeouts count down, in ms. */
+const timeoutStepMs = 50;
+
+/**
+ * Starts a timeout that excludes the time during which this process is blocked or gets no CPU. It counts down in short
+ * steps, and a step that fires late still counts as one step.
+ *
+ * An ordinary timer could fail a successful probe. On a busy machine, loading modules at startup can take longer than
+ * the timeout. Node.js then runs the expired timer before it reads the response that has already arrived.
+ */
+export function startProbeTimer(clock: Clock, limitMs: number, onTimeout: () => void): Timer {
+  let timer: Timer;
+  const countDown = (remainingMs: number): void => {
+    const stepMs = Math.min(remainingMs, timeoutStepMs);
+    timer = clock.after(stepMs, () => (stepMs < remainingMs ? countDown(remainingMs - stepMs) : onTimeout()));
+  };
+  countDown(limitMs);
+  return { cancel: () => timer.cancel() };
+}
+
+/** Runs `work` until a {@link startProbeTimer} expires, and then rejects with a {@link ProbeTimeoutError}. */
+export function withProbeTimeout<T>(
+  clock: Clock,
+  limitMs: number,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const probeClock: Clock = {
+    monotonicMs: () => clock.monotonicMs(),
+    wallMs: () => clock.wallMs(),
+    after: (delayMs, callback) => startProbeTimer(clock, delayMs, callback),
+  };
+  return withTimeout(
+    probeClock,
+    limitMs,
+    () => new ProbeTimeoutError(`no response within ${limitMs} ms`),
+    signal,
+    work,
+  );
+}

@@ -1,0 +1,282 @@
+/**
+ * Reads the engine's identity, its container list and the facts that the mapping needs for each container. Every
+ * request has a timeout.
+ */
+import type { HostModel } from '../../host-model/index.ts';
+import {
+  type Clock,
+  type ContainerInspect,
+  type ContainerSummary,
+  type DockerEngine,
+  type EcsAgent,
+  EngineError,
+  type DockerFirewall,
+  type EngineInfo,
+  type EngineVersion,
+  isUnknownContainer,
+  type NetworkInspect,
+} from '../../../base/interfaces/index.ts';
+import { BoundedMap, isLoopback, isUnspecified } from '../../../base/lib/index.ts';
+import { isImageId } from '../mapping/naming.ts';
+import { ingressNetwork } from '../mapping/addresses/network-selection.ts';
+import { portOriginOf } from '../mapping/ports/derived-ports.ts';
+import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
+import type { RegistratorOptions } from '../options.ts';
+import { withRequestTimeout } from '../reconcile/request-timeout.ts';
+import { composeLabels, type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from './container-facts.ts';
+import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
+import { withRestoredHealth } from './inferred-state.ts';
+import { SwarmServices } from './swarm-services.ts';
+import { TaskSiblings } from './task-siblings.ts';
+
+/** The timeout of one engine request, in ms. Listing many hundreds of containers takes about one second. */
+const engineTimeoutMs = 20_000;
+/** The maximum number of cached images. The cache is cleared when it is full. */
+const imagesMax = 1_000;
+/**
+ * The maximum number of containers whose healthy state is remembered across a daemon restart. The least recently
+ * inspected one is dropped first.
+ */
+const healthyMax = 4_096;
+/** The maximum number of cached networks. The cache is cleared when it is full. */
+const networksMax = 1_000;
+/** The predefined networks, whose drivers are known without a request. */
+const builtInNetworks: ReadonlySet<string> = new Set(['bridge', 'host', 'none', ingressNetwork]);
+
+export class EngineInspector {
+  readonly #engine: DockerEngine;
+  readonly #clock: Clock;
+  readonly #options: RegistratorOptions;
+  readonly #ecsAgent: EcsAgent | undefined;
+  readonly #containers: HostModel['containers'] | undefined;
+  readonly #stopping: AbortSignal;
+  /**
+   * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart.
+   */
+  readonly #healthy = new BoundedMap<ContainerInspect['State']>({ entriesMax: healthyMax });
+  #ownContainerId: string | undefined;
+  readonly #networks = new Map<string, NetworkInspect>();
+  readonly #images = new Map<string, readonly string[]>();
+  readonly #swarmServices = new SwarmServices((id) =>
+    this.#unlessRejected(this.#request('service', (signal) => this.#engine.inspectService(id, signal))),
+  );
+  readonly #taskSiblings = new TaskSiblings(this);
+  #isolatesHostNetwork = false;
+
+  constructor(
+    deps: {
+      readonly engine: DockerEngine;
+      readonly clock: Clock;
+      readonly options: RegistratorOptions;
+      readonly ecsAgent?: EcsAgent;
+      readonly host?: HostModel | undefined;
+    },
+    stopping: AbortSignal,
+  ) {
+    this.#engine = deps.engine;
+    this.#clock = deps.clock;
+    this.#options = deps.options;
+    this.#ecsAgent = deps.ecsAgent;
+    this.#containers = deps.host?.containers;
+    this.#stopping = stopping;
+  }
+
+  get endpoint(): string {
+    return this.#engine.endpoint;
+  }
+
+  /** Returns the engine's identity. If `/info` is blocked, the endpoint identifies the engine. */
+  async identify(signal: AbortSignal = this.#stopping): Promise<EngineIdentity> {
+    const task = await this.#engine.ecsTask?.(signal);
+    if (task !== undefined) {
+      const { arn, id, ownContainerId, address } = task;
+      return { id: this.#options.engineId || arn, name: id, podman: false, ownContainerId, taskAddress: address };
+    }
+    const [info, version] = await Promise.all([
+      unlessDenied(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
+      unlessDenied(this.#request('version', (requestSignal) => this.#engine.version(requestSignal), signal)),
+    ]);
+    this.#isolatesHostNetwork = isolatesHostNetwork(info, version);
+    const name = info?.Name ?? '';
+    const podman = (version?.Components ?? []).some((each) => /podman/i.test(each.Name ?? ''));
+    const known = stableEngineId(info, podman) ?? `${name || this.#options.hostname}:${this.endpoint}`;
+    this.#ownContainerId ??= await unlessDenied(findOwnContainer(this, this.#options));
+    return {
+      id: this.#options.engineId === '' ? known : this.#options.engineId,
+      name,
+      podman,
+      ...(info !== undefined && !podman && { firewall: firewallOf(info) }),
+      ...(isRootless(info) && { isRootless: true }),
+      ownContainerId: this.#ownContainerId,
+      remoteAddress: await this.#remoteAddress(),
+      apiPort: Number(/^(?:tcp|https?):\/\/[^/]*:(\d+)(?:\/|$)/.exec(this.endpoint)?.[1]) || undefined,
+    };
+  }
+
+  /**
+   * Returns the address of the engine's host, or undefined if the engine runs on the agent's host. A TCP endpoint does
+   * not prove that the engine is remote, because it can be a local socket proxy.
+   */
+  async #remoteAddress(): Promise<string | undefined> {
+    if (!this.#options.usesRemoteAddress || this.#ownContainerId !== undefined) return undefined;
+    const address = await this.#engine.remoteAddress?.();
+    const { ipv4, ipv6 } = this.#options.hostAddress();
+    if (address === undefined || address === ipv4 || address === ipv6) return undefined;
+    return (await isContainerAddress(this, address)) ? undefined : address;
+  }
+
+  /** Lists all containers, or only those that are running, paused or restarting. */
+  list(which: { readonly all: boolean }): Promise<readonly ContainerSummary[]> {
+    return this.#request('container list', (signal) => this.#engine.listContainers(which, signal));
+  }
+
+  /** Returns undefined if the container does not exist. */
+  async inspect(id: string): Promise<ContainerInspect | undefined> {
+    const request = (signal: AbortSignal): Promise<ContainerInspect> =>
+      this.#containers?.inspect(this.#engine, id, signal) ?? this.#engine.inspectContainer(id, signal);
+    try {
+      return this.#restoreHealth(await this.#request('inspect', request));
+    } catch (error) {
+      if (!isUnknownContainer(error)) throw error;
+      this.#healthy.delete(id);
+      return undefined;
+    }
+  }
+
+  #restoreHealth(response: ContainerInspect): ContainerInspect {
+    const inspect = withRestoredHealth(response, this.#healthy.get(response.Id));
+    this.#healthy.delete(inspect.Id);
+    if (inspect.State?.Health?.Status === 'healthy') this.#healthy.set(inspect.Id, inspect.State);
+    return inspect;
+  }
+
+  /** Inspects the container's networks. A network's driver and options never change, so the results are cached. */
+  async #networksOf({ NetworkSettings: settings }: ContainerInspect): Promise<ContainerFacts['networks']> {
+    const attached = Object.entries(settings?.Networks ?? {}).filter(([name]) => !builtInNetworks.has(name));
+    if (attached.length === 0) return undefined;
+    const known = new Map<string, NetworkInspect>();
+    for (const [name, endpoint] of attached) {
+      const id = endpoint?.NetworkID || name;
+      const kind =
+        this.#networks.get(id) ??
+        (await this.#unlessRejected(
+          this.#request('network', (requestSignal) => this.#engine.inspectNetwork(id, requestSignal)),
+        ));
+      if (kind === undefined) continue;
+      if (this.#networks.size >= networksMax) this.#networks.clear();
+      this.#networks.set(id, kind);
+      known.set(name, kind);
+    }
+    return known;
+  }
+
+  /** Returns the response, or undefined if the engine or a socket proxy rejects the request. */
+  async #unlessRejected<T>(response: Promise<T>): Promise<T | undefined> {
+    try {
+      return await response;
+    } catch (error) {
+      if (error instanceof EngineError && error.statusCode !== undefined) return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * Collects the facts about a container that are needed to map it to services.
+   * @param healthyRun Identifies a run of the container that is known to have been healthy. The value is that run's
+   * `StartedAt`.
+   */
+  async factsOf(inspect: ContainerInspect, healthyRun: string | undefined, note?: string): Promise<ContainerFacts> {
+    const ownerRef = networkOwnerOf(inspect);
+    const owner = ownerRef === undefined ? undefined : await this.inspect(ownerRef);
+    const image = inspect.Config?.Image ?? '';
+    const imageTags = isImageId(image) ? await this.#imageTags(inspect.Image ?? image) : undefined;
+    const run = inspect.State?.StartedAt ?? '';
+    const networks = await this.#networksOf(owner ?? inspect);
+    const swarm = await this.#swarmServices.factsOf(inspect);
+    const isIsolated = this.#isolatesHostNetwork && networkModeOf(owner ?? inspect) === 'host';
+    const task = isAwsvpcPause(owner) ? await this.#ecsAgent?.taskAddress(inspect.Id, this.#stopping) : undefined;
+    const siblings = this.#options.nameFrom.includes('ecs-family') ? await this.#taskSiblings.of(inspect) : [];
+    const bridgeSubnets = needsBridgeSubnets(inspect) ? await this.#bridgeSubnets() : undefined;
+    return {
+      inspect,
+      everHealthy: inspect.State?.Health?.Status === 'healthy' || healthyRun === run,
+      ...(owner === undefined ? {} : { owner }),
+      ...(networks === undefined ? {} : { networks }),
+      ...swarm,
+      ...(isIsolated ? { hasIsolatedHostNetwork: true } : {}),
+      ...(task === undefined ? {} : { task }),
+      ...(siblings.length === 0 ? {} : { siblings }),
+      ...(bridgeSubnets === undefined ? {} : { bridgeSubnets }),
+      ...(imageTags === undefined ? {} : { imageTags }),
+      ...(note === undefined ? {} : { note }),
+    };
+  }
+
+  async #bridgeSubnets(): Promise<readonly string[] | undefined> {
+    const networks = await this.#unlessRejected(
+      this.#request('network list', async (signal) => this.#engine.listNetworks?.(signal)),
+    );
+    return networks
+      ?.flatMap(({ Driver, IPAM }) => (Driver === 'bridge' ? (IPAM?.Config ?? []) : []))
+      .flatMap(({ Subnet }) => Subnet ?? [])
+      .sort();
+  }
+
+  async #imageTags(image: string): Promise<readonly string[] | undefined> {
+    const known = this.#images.get(image);
+    if (known !== undefined) return known;
+    const found = await this.#unlessRejected(
+      this.#request('image', (signal) => this.#engine.inspectImage(image, signal)),
+    );
+    // If the image cannot be inspected, the name is derived from its ID, as in gliderlabs/registrator.
+    if (found === undefined) return undefined;
+    if (this.#images.size >= imagesMax) this.#images.clear();
+    this.#images.set(image, found.RepoTags ?? []);
+    return found.RepoTags ?? [];
+  }
+
+  #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
+    return withRequestTimeout(this.#clock, engineTimeoutMs, `the Docker daemon (${what})`, signal, request);
+  }
+}
+
+/**
+ * Returns the response, or undefined if the request is denied. If a proxy reports that the engine is unreachable, the
+ * error is rethrown. Treating that outage as a denial would replace the engine's real ID with a fallback ID.
+ */
+async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
+  try {
+    return await response;
+  } catch (error) {
+    if (error instanceof EngineError && !error.isOutage) return undefined;
+    throw error;
+  }
+}
+
+function needsBridgeSubnets(inspect: ContainerInspect): boolean {
+  if (portOriginOf(labelsOf(inspect)[composeLabels.configFiles]) === undefined) return false;
+  const bindings = Object.values(inspect.NetworkSettings?.Ports ?? {}).flatMap((each) => each ?? []);
+  return bindings.some(({ HostIp }) => HostIp && !isUnspecified(HostIp) && !isLoopback(HostIp));
+}
+
+function isRootless(info: EngineInfo | undefined): boolean {
+  return info?.SecurityOptions?.includes('name=rootless') === true;
+}
+
+/**
+ * Returns whether `--network host` gives a container the daemon's own network namespace instead of the host's. This is
+ * the case in rootless Docker before 29.5, but not in Podman.
+ */
+function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersion | undefined): boolean {
+  if (!isRootless(info)) return false;
+  if (version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)) === true) return false;
+  const [major = 0, minor = 0] = (info?.ServerVersion ?? '').split('.').map(Number);
+  return major < 29 || (major === 29 && minor < 5);
+}
+
+/** An engine that names no firewall is older than the nftables backend. */
+function firewallOf({ FirewallBackend, OperatingSystem }: EngineInfo): DockerFirewall {
+  if (FirewallBackend?.Driver?.startsWith('nftables') === true) return 'nftables';
+  // An agent in a container cannot examine the host's iptables. Alpine builds its package without that extension.
+  return OperatingSystem?.startsWith('Alpine Linux') === true ? 'iptables-without-connlabel' : 'iptables';
+}

@@ -1,0 +1,37 @@
+/** Reads what a container listens on. Only its own network namespace lists its sockets. */
+import type { DockerEngine } from '../../../base/interfaces/index.ts';
+import {
+  type ListeningSockets,
+  messageOf,
+  parseSocketTables,
+  socketTablePaths,
+  unreadSockets,
+} from '../../../base/lib/index.ts';
+
+/** The timeout of the command in the container, in ms. */
+const timeoutMs = 3_000;
+/** The maximum size of its output, in bytes. It is enough for about 1,500 listeners. */
+const outputBytesMax = 256 * 1024;
+/** Prints the tables' headings and the sockets without a peer, because a server can have millions of connections. */
+const argv = ['grep', '-h', '-e', 'local_address', '-e', ':0000 0[7A] ', ...socketTablePaths];
+
+/** If the container's image lacks the program, a short-lived container of the agent's image joins its network. */
+export async function readListeningSockets(
+  engine: DockerEngine,
+  container: string,
+  port: number,
+  signal: AbortSignal,
+): Promise<ListeningSockets> {
+  const result = await engine.exec(container, { argv, timeoutMs, outputBytesMax }, signal).catch(() => undefined);
+  const own = parseSocketTables(Buffer.from(result?.output ?? []).toString('latin1'), port);
+  if (own.error === '' && result?.timedOut === false) return own;
+  if (engine.runHelper === undefined) return unreadSockets('its container runtime cannot run commands');
+  try {
+    const { HostConfig } = await engine.inspectContainer(container, signal);
+    const hostConfig = { NetworkMode: `container:${container}`, UsernsMode: HostConfig?.UsernsMode };
+    const lines = await engine.runHelper({ argv, hostConfig }, signal);
+    return parseSocketTables(lines.map(({ text }) => text).join('\n'), port);
+  } catch (error) {
+    return unreadSockets(`the container cannot run grep, and no other container can read them: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Mirrors a container's HEALTHCHECK as a check of its services. The health is unknown until the first probe, which runs
+ * one interval (or start interval, if set) after the start. If that wait is long, the check's output explains how to
+ * keep the service discoverable in the meantime.
+ */
+import { formatGoDurationMs } from '../../../../base/codec/index.ts';
+import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
+import { nsPerMs } from '../../../../base/lib/index.ts';
+import type { CheckStatus } from '../../../../base/model/index.ts';
+import type { EffectiveVariables } from '../../labels/parse.ts';
+import { healthStartingStatuses } from '../../options.ts';
+import type { Settings } from '../../option-validation.ts';
+import { flagSetting, labelSetting, type Decision } from '../decisions.ts';
+
+/**
+ * The engine's default HEALTHCHECK interval, in ms. If the first result takes longer, the check's output explains the
+ * wait.
+ */
+const intervalMsDefault = 30_000;
+
+/** The shortest delay before the output of a failing HEALTHCHECK is read again, in ms. It limits the engine's load. */
+const outputPollMsMin = 5_000;
+
+export interface MirroredHealth {
+  /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
+  readonly status: CheckStatus | undefined;
+  readonly output: string;
+  readonly decision: Omit<Decision, 'what' | 'value'>;
+  readonly notes: readonly string[];
+}
+
+/**
+ * Returns when the next probe of a container that is not healthy will have ended, in ms from now. The engine sends no
+ * event for a new output with the same status. Returns undefined for any other container.
+ */
+export function nextHealthOutputMs(
+  { State: state, Config: config }: ContainerInspect,
+  wallMs: number,
+): number | undefined {
+  const { Status: status, Log: log } = state?.Health ?? {};
+  if (state?.Running !== true || state.Paused === true || (status !== 'unhealthy' && status !== 'starting'))
+    return undefined;
+  const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
+  const intervalMs = ((status === 'starting' && startInterval) || interval) / nsPerMs || intervalMsDefault;
+  const lastMs = Date.parse(log?.at(-1)?.End ?? state.StartedAt ?? '') || wallMs;
+  // The engine's clock may be ahead of the agent's.
+  return Math.max(outputPollMsMin, Math.min(intervalMs, lastMs + intervalMs - wallMs));
+}
+
+export function mirrorHealth(
+  { State: state, Config: config }: ContainerInspect,
+  applied: EffectiveVariables,
+  settings: Settings,
+): MirroredHealth {
+  const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'stops mirroring the HEALTHCHECK');
+  const decision = { because: "the container's HEALTHCHECK", set: [off] };
+  const last = state?.Health?.Log?.at(-1)?.Output?.trim();
+  if (state?.Paused === true || state?.Running !== true) return { status: undefined, output: '', decision, notes: [] };
+  const healthStatus = state.Health?.Status;
+  if (healthStatus === 'healthy') return { status: 'passing', output: last ?? 'healthy', decision, notes: [] };
+  if (healthStatus === 'unhealthy') return { status: 'critical', output: last || 'unhealthy', decision, notes: [] };
+
+  const startingVariable = applied.nonEmpty('check_health_starting');
+  const given = healthStartingStatuses.find((status) => status === startingVariable?.value.toLowerCase());
+  const status = given ?? settings.healthStarting;
+  const notes =
+    startingVariable === undefined || given !== undefined
+      ? []
+      : [`${startingVariable.source}: "${startingVariable.value}" is not passing, warning or critical`];
+  const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
+  const firstMs = (startInterval || interval) / nsPerMs;
+  const undecided = 'the HEALTHCHECK has no result yet';
+  const startingSetting = labelSetting(
+    'SERVICE_CHECK_HEALTH_STARTING',
+    'passing',
+    'treats the container as healthy until the first result',
+  );
+  const output =
+    firstMs <= intervalMsDefault || status === 'passing'
+      ? undecided
+      : `${undecided}: its first run is ${formatGoDurationMs(firstMs)} after the container starts. ` +
+        `${startingSetting.name}=passing ${startingSetting.effect}`;
+  return {
+    status,
+    output: last ?? output,
+    decision: {
+      because: output,
+      set: [startingSetting, flagSetting('healthStarting', 'passing', 'does the same for all containers'), off],
+    },
+    notes,
+  };
+}

@@ -1,0 +1,117 @@
+/**
+ * Filters containers by name pattern and label selector, and excludes the agent's container and orchestration images.
+ * Ports are selected later, in `port-candidates.ts`.
+ */
+import type { ContainerInspect } from '../../../base/interfaces/index.ts';
+import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
+import { type EffectiveVariables, isTrue, type Variables } from '../labels/parse.ts';
+import { matchesTerm } from '../labels/selector.ts';
+import type { Settings } from '../option-validation.ts';
+import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
+
+/** Whether the agent itself runs in this container. */
+function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean {
+  const { ownContainerId } = settings.engine;
+  return ownContainerId === undefined ? ownsAgentNetwork(inspect, settings) : inspect.Id === ownContainerId;
+}
+
+/** Whether the agent runs in this container or uses its network. */
+export function ownsAgentNetwork(inspect: ContainerInspect, settings: Settings): boolean {
+  return settings.ownContainerIds.some((ownId) => ownId.length >= shortIdLength && inspect.Id.startsWith(ownId));
+}
+
+/** Returns the reason why the container is skipped, or undefined if it is not. */
+export function containerSkipReason(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
+  const skip = (reason: string, hint: string, ...set: readonly Setting[]): Skipped => {
+    return { port: '', reason, hint, set, meant: true };
+  };
+  if (isOwnContainer(inspect, settings)) {
+    return skip('the agent runs in this container', 'no action is needed');
+  }
+  const name = containerName(inspect);
+  const excluded = settings.exclude.find((pattern) => matchesGlob(pattern, name));
+  if (excluded !== undefined) {
+    return skip(`name matches the exclude pattern "${excluded}"`, 'change the exclude list', flagSetting('exclude'));
+  }
+  if (settings.include.length > 0 && !settings.include.some((pattern) => matchesGlob(pattern, name))) {
+    const patterns = settings.include.join(', ');
+    const wider = flagSetting('include', `${patterns},${name}`);
+    return skip(`name matches none of the include patterns ${patterns}`, 'extend the include list', wider);
+  }
+  const image = imagePath(inspect.Config?.Image ?? '');
+  const imagePattern = settings.excludeImages.find((pattern) => matchesGlob(pattern, image));
+  if (imagePattern !== undefined) {
+    return skip(`image ${image} is an orchestrator component ("${imagePattern}")`, 'no action is needed');
+  }
+  const labels = labelsOf(inspect);
+  const failed = settings.selector.find((term) => !matchesTerm(term, labels));
+  if (failed === undefined) return undefined;
+  const { key, values = [''], text, wanted } = failed;
+  const reason = `the label selector "${text}" does not match`;
+  if (!wanted) return skip(reason, `remove the label ${key}, or give it another value`);
+  return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, labelSetting(key, values[0]));
+}
+
+/**
+ * Returns whether `SERVICE_IGNORE` applies. Any non-empty value counts as true, but a dotted label such as
+ * `portolan.ignore` is parsed as a boolean.
+ */
+export function isIgnored(applied: EffectiveVariables): boolean {
+  const ignore = applied.nonEmpty('ignore');
+  return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
+}
+
+/** Skips containers of `docker compose run`. They have the service's labels but run a different command. */
+export function oneOffSkipReason(inspect: ContainerInspect, applied: EffectiveVariables): Skipped | undefined {
+  const isOneOff = labelsOf(inspect)[composeLabels.oneOff]?.toLowerCase() === 'true';
+  if (!isOneOff || applied.flag('register')?.value === true) return undefined;
+  return {
+    port: '',
+    reason: 'a one-off container of "docker compose run"',
+    hint: 'run it with -e SERVICE_REGISTER=true',
+    set: [labelSetting('SERVICE_REGISTER', 'true', 'registers it as another instance of its service')],
+    meant: true,
+  };
+}
+
+/**
+ * Skips the infra container of a Podman pod, which has the pod's ports but no image. It is not skipped if a label gives
+ * it a service name.
+ */
+export function podInfraSkipReason(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
+  const isInfra = settings.engine.podman && !inspect.Config?.Image && containerName(inspect).endsWith('-infra');
+  const isName = (label: string): boolean =>
+    /^SERVICE_(.+_)?NAME$/.test(label) || (label.startsWith(`${settings.labelNamespace}.`) && label.endsWith('.name'));
+  if (!isInfra || Object.keys(labelsOf(inspect)).some(isName)) return undefined;
+  return {
+    port: '',
+    reason: 'this is the infra container of a Podman pod',
+    hint: "no action is needed; the pod's other containers are registered with its ports",
+    set: [],
+    meant: true,
+  };
+}
+
+const nomadAllocationLabel = 'com.hashicorp.nomad.alloc_id';
+
+/**
+ * Skips the containers of Nomad, which registers the services of its jobs itself. A container opts in with
+ * `SERVICE_REGISTER=true` or with a service name.
+ */
+export function nomadSkipReason(inspect: ContainerInspect, variables: Variables): Skipped | undefined {
+  if (labelsOf(inspect)[nomadAllocationLabel] === undefined) return undefined;
+  const isNamed = variables.all().some(({ key, value }) => key === 'name' && value !== '');
+  if (variables.for(undefined).flag('register')?.value ?? isNamed) return undefined;
+  return {
+    port: '',
+    reason: 'Nomad manages this container and registers its services',
+    hint: 'add a service block to the job, or set the label SERVICE_REGISTER=true',
+    set: [labelSetting('SERVICE_REGISTER', 'true', "registers its ports in addition to the job's services")],
+    meant: true,
+  };
+}
+
+/** Returns the image reference without its digest and tag. */
+function imagePath(image: string): string {
+  return image.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
+}

@@ -1,0 +1,122 @@
+/** Builds the complete definition of one service from its draft. */
+import type { ServiceDefinition } from '../../../../base/model/index.ts';
+import { lintVariables } from '../../labels/lint.ts';
+import type { EffectiveVariables, SettingKey } from '../../labels/parse.ts';
+import { withDigest } from '../../reconcile/ownership-metadata.ts';
+import { chooseNetwork } from '../addresses/network-selection.ts';
+import { checkTargetOf, type ServiceEndpoint } from '../checks/check-target.ts';
+import { buildChecks, type BuiltChecks } from '../checks/checks.ts';
+import type { DesiredService } from '../desired-service.ts';
+import { defaultId } from '../naming.ts';
+import { explainClusterPort, isInRoutingMesh, translationOf } from '../translation.ts';
+import { type ContainerContext, protocolOf, type ServiceDraft } from './definition-inputs.ts';
+import { serviceMeta } from './service-meta.ts';
+import { serviceTags } from './service-tags.ts';
+
+export function buildService(context: ContainerContext, draft: ServiceDraft): DesiredService {
+  const { facts, settings } = context;
+  const { name, id, portKey, located, applied, candidate, binding } = draft;
+  const network = chooseNetwork(facts, applied, settings);
+  const { tags, decision: tagsDecision } = serviceTags(context, draft, network?.name ?? '');
+  const translation = translationOf(context, draft);
+  const meta = serviceMeta(context, draft, network?.name ?? '', translation);
+  const containerAddress = translation?.isPublished === false ? translation.address : network?.address;
+  const { checks, managed, decisions: checkDecisions } = serviceChecks(context, draft, containerAddress);
+  if (checks.length === 0 && candidate !== undefined && tags.includes('traefik.enable=true')) {
+    context.notes.add(
+      `the service "${name}" has no check, so Traefik with "watch: true" may not notice changes of its instances; set SERVICE_CHECK_TCP=true or SERVICE_CHECK_HTTP`,
+    );
+  }
+  const definition = withDigest(
+    {
+      id,
+      name,
+      address: located.address,
+      port: located.port,
+      tags,
+      meta,
+      ...(located.tagged === undefined ? {} : { taggedAddresses: located.tagged }),
+      ...readOptions(context, applied),
+      checks,
+    },
+    new Set(managed.map((each) => each.checkId)),
+  );
+  return {
+    id,
+    hasDefaultId: id === defaultId(facts, candidate?.port ?? 0, protocolOf(draft), settings.idPrefix),
+    hasDefaultName: draft.aliasOf === undefined && applied.nonEmpty('name') === undefined,
+    hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.declaredBy === undefined),
+    hasOwnAddress: located.isAddressFromLabel !== true,
+    ...(translation && { translation }),
+    ...(isInRoutingMesh(context, draft) && { isRoutingMesh: true }),
+    definition,
+    managed,
+    port: portKey,
+    decisions: [...draft.decisions, ...explainClusterPort(context, translation), tagsDecision, ...checkDecisions],
+  };
+}
+
+/** Builds the service's checks. An alias has only one check, which mirrors the health of the main service. */
+function serviceChecks(
+  { facts, settings, notes }: ContainerContext,
+  draft: ServiceDraft,
+  containerAddress: string | undefined,
+): Omit<BuiltChecks, 'notes'> {
+  const { id, located, applied, candidate, binding, aliasOf } = draft;
+  if (aliasOf !== undefined) {
+    const checkId = `service:${id}`;
+    const because = applied.nonEmpty('alias')!.source;
+    return {
+      checks: [{ id: checkId, name: `Alias of ${aliasOf}`, aliasService: aliasOf }],
+      managed: [],
+      decisions: [{ what: `check ${checkId}`, value: `alias of ${aliasOf}`, because, set: [] }],
+    };
+  }
+  const endpoint: ServiceEndpoint = { facts, candidate, binding, location: located, containerAddress };
+  const built = buildChecks(
+    {
+      serviceId: id,
+      inspect: facts.inspect,
+      address: located.address,
+      port: located.port,
+      protocol: protocolOf(draft),
+      containerPort: candidate?.port ?? located.port,
+      target: (protocol) => checkTargetOf(endpoint, protocol, settings),
+      note: facts.note,
+      lintMessages: lintVariables(applied),
+    },
+    applied,
+    settings,
+  );
+  notes.addAll(built.notes);
+  return built;
+}
+
+/** Reads the weights, tag override and token. */
+function readOptions({ settings, notes }: ContainerContext, applied: EffectiveVariables): Partial<ServiceDefinition> {
+  const weight = (key: SettingKey, min: number): number | undefined => {
+    const variable = applied.nonEmpty(key);
+    if (variable === undefined) return undefined;
+    const value = /^\d{1,5}$/.test(variable.value) ? Number(variable.value) : -1;
+    if (value >= min && value <= 65_535) return value;
+    notes.add(`${variable.source}: "${variable.value}" is not a weight from ${min} to 65535; ignored`);
+    return undefined;
+  };
+  const passing = weight('weights_passing', 1);
+  const warning = weight('weights_warning', 0);
+  const tokenName = applied.nonEmpty('token');
+  const { tokens } = settings;
+  const token = tokenName && Object.hasOwn(tokens, tokenName.value) ? tokens[tokenName.value] : undefined;
+  if (tokenName !== undefined && token === undefined) {
+    notes.add(
+      `${tokenName.source}: no token has this name; add it to registrator.tokens in the agent's configuration (the label must contain the token's name, not the token)`,
+    );
+  }
+  return {
+    ...(passing === undefined && warning === undefined
+      ? {}
+      : { weights: { Passing: passing ?? 1, Warning: warning ?? 1 } }),
+    ...(applied.flag('enable_tag_override')?.value === true ? { enableTagOverride: true } : {}),
+    ...(token === undefined ? {} : { token }),
+  };
+}

@@ -1,0 +1,241 @@
+/**
+ * Decides whether a container's services should be registered. It tracks the state that a single inspect response
+ * lacks: recent starts, stop signals and the exit time. It has no clock, so the caller passes the current time.
+ */
+import { formatGoDurationMs } from '../../../base/codec/index.ts';
+import type { ContainerInspect } from '../../../base/interfaces/index.ts';
+import { stateNotePrefixes } from '../../../base/lib/index.ts';
+import { containerName, isRunning } from '../engine/container-facts.ts';
+import type { RegistratorOptions } from '../options.ts';
+import { withClearAdvice } from '../state-check.ts';
+import { signalMax, type Stopping, stopReactionOf, StopSignals } from './stop-signals.ts';
+
+export type Verdict = {
+  /** The delay before the container must be inspected again, in ms. */
+  readonly recheckMs?: number;
+} & (
+  | {
+      /** The container is running, and its services are registered as mapped. */
+      readonly kind: 'present';
+      /** The reason why the services are critical although the container is running. */
+      readonly note?: string;
+      /** If the container is stopping, this says what happens to the services that have other instances. */
+      readonly onStop?: 'critical' | 'deregister';
+      /** The kind of state that `note` reports, if it is inferred from history and an operator can clear it. */
+      readonly inferred?: 'stop' | 'restart loop';
+    }
+  | {
+      /** The container is not running, but its services stay registered. They are critical if `note` is set. */
+      readonly kind: 'kept';
+      readonly note?: string;
+    }
+  | { readonly kind: 'absent' }
+);
+
+type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'labelNamespace' | 'flapCount' | 'flapWindowMs'>;
+
+/**
+ * The delay after which a container that is being removed or restarted is inspected again even if no event arrives, in
+ * ms.
+ */
+const transitionRecheckMs = 1_000;
+/**
+ * The engine's initial restart delay, in ms. It doubles with each restart and resets after the container has run for
+ * ten seconds.
+ */
+const restartDelayMs = 100;
+/**
+ * The time that starting a container can take on a busy host, in ms. It is subtracted from the gap between an exit and
+ * the next start to estimate the restart delay.
+ */
+const startSlackMs = 2_000;
+/** A run of this length ends a restart loop, in ms. The engine resets its restart delay after the same time. */
+const stableRunMs = 10_000;
+/**
+ * The interval at which a stop or a restart loop is compared with the checks and the other instances, in ms. The
+ * shorter interval applies just after a stop signal, when other replicas are most likely to be signalled too.
+ */
+const inferredRecheckMs = 1_000;
+const earlyStopRecheckMs = 200;
+/** The offset that shells and the engine add to a signal number in an exit code. */
+const signalExitBase = 128;
+
+export class ContainerLifecycle {
+  readonly signals = new StopSignals();
+  /** The times of the most recent starts, oldest first. At most `flapCount` are kept. */
+  readonly #starts: number[] = [];
+  #startedAt = '';
+  /** Whether the current run is known not to be part of a restart loop. */
+  #isRunStable = false;
+  #restartCount = 0;
+  #endedAtMs: number | undefined;
+  #exitCode: number | undefined;
+
+  /** Records an inspect response. Undefined means that the container was removed. */
+  observe(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
+    const state = inspect?.State;
+    if (inspect !== undefined && state?.Running === true) {
+      const startedAt = state.StartedAt ?? '';
+      const first = this.#startedAt === '';
+      if (startedAt !== this.#startedAt && (first || isRunning(inspect))) {
+        // The engine's restart count increases only for automatic restarts. If it has not increased, a user started the
+        // container, which ends any restart loop.
+        const restarts = first ? 0 : (inspect.RestartCount ?? 0) - this.#restartCount;
+        if (restarts <= 0) this.#starts.length = 0;
+        for (let i = 0; i < Math.max(1, restarts); i++) this.#starts.push(nowMs);
+        this.#addUnobservedStarts(inspect, nowMs, wallMs);
+        // While a container runs, `FinishedAt` is the end of its previous run.
+        const previousRunMs = Date.parse(state.FinishedAt ?? '') - Date.parse(this.#startedAt);
+        this.#isRunStable = restarts === 1 && previousRunMs >= stableRunMs;
+        this.#startedAt = startedAt;
+        this.#restartCount = inspect.RestartCount ?? 0;
+      } else if (state.Restarting === true) {
+        this.#addUnobservedStarts(inspect, nowMs, wallMs);
+      }
+      if (isRunning(inspect)) this.#endedAtMs = undefined;
+    } else {
+      this.#endedAtMs ??= nowMs;
+    }
+    if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
+    while (this.#starts.length > policy.flapCount) this.#starts.shift();
+  }
+
+  /** Ends a restart loop for the current run. The earlier starts still count if the container exits again. */
+  markRunStable(): void {
+    this.#isRunStable = true;
+  }
+
+  #addUnobservedStarts(inspect: ContainerInspect, nowMs: number, wallMs: number): void {
+    const estimated = estimateRecentStarts(inspect, nowMs, wallMs);
+    if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
+  }
+
+  /**
+   * Returns whether all recorded starts are older than the restart loop window, so that this state can be discarded.
+   */
+  canBeDiscarded(policy: Policy, nowMs: number): boolean {
+    return this.#starts.every((start) => start + policy.flapWindowMs <= nowMs);
+  }
+
+  /**
+   * Returns the verdict for the latest inspect response.
+   * @param serviceLabels The labels of the container's swarm service.
+   */
+  decide(
+    inspect: ContainerInspect | undefined,
+    policy: Policy,
+    nowMs: number,
+    wallMs: number,
+    serviceLabels?: Readonly<Record<string, string>>,
+  ): Verdict {
+    const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
+    if (inspect !== undefined && isRunning(inspect)) {
+      if (inspect.State?.Paused === true) return { kind: 'present', note: 'the container is paused' };
+      const untilStableMs = this.#isRunStable ? 0 : (this.#starts.at(-1) ?? 0) + stableRunMs - nowMs;
+      if (loop !== undefined && untilStableMs > 0) {
+        const end = `when its checks pass or it has run for ${formatGoDurationMs(stableRunMs)}`;
+        const note = withClearAdvice(loop.note, end, containerName(inspect));
+        return {
+          kind: 'present',
+          note,
+          inferred: 'restart loop',
+          recheckMs: Math.min(untilStableMs, inferredRecheckMs),
+        };
+      }
+      const stopping = this.signals.stopping(inspect, nowMs);
+      const onStop = stopping === undefined ? 'none' : stopReactionOf(inspect, serviceLabels, policy);
+      if (stopping === undefined || onStop === 'none') return { kind: 'present' };
+      return { kind: 'present', onStop, ...describeStop(stopping, containerName(inspect), nowMs) };
+    }
+    const status = inspect?.State?.Status;
+    if (status === 'created') return { kind: 'absent' };
+    if (loop !== undefined && inspect !== undefined) return { kind: 'kept', ...loop };
+    const restarting = inspect?.State?.Restarting === true;
+    // A container that waits for a restart is inspected repeatedly. A long wait shows that the container was already in
+    // a restart loop before the registrator started.
+    const mayBeLooping = restarting && policy.flapCount > 0 && (inspect.RestartCount ?? 0) >= policy.flapCount;
+    const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
+    switch (policy.deregister.kind) {
+      case 'always':
+        return { kind: 'absent', ...recheck };
+      case 'never':
+        return { kind: 'kept' };
+      case 'on-success':
+        if (inspect === undefined) return { kind: 'absent' };
+        if (restarting) return { kind: 'kept', ...recheck };
+        return { kind: isFailure(inspect.State?.ExitCode ?? 0) ? 'kept' : 'absent', ...recheck };
+      case 'keep-critical': {
+        const remainingMs = policy.deregister.keepMs - this.#endedSinceMs(inspect, nowMs, wallMs);
+        if (remainingMs <= 0) return { kind: 'absent' };
+        const how = restarting ? 'is restarting' : 'has exited';
+        const oom = inspect?.State?.OOMKilled === true ? ', out of memory' : '';
+        const note = `the container ${how}: exit code ${this.#exitCode ?? 'unknown'}${oom}`;
+        return { kind: 'kept', note, recheckMs: remainingMs };
+      }
+    }
+  }
+
+  /**
+   * Returns the time since the container exited, in ms. It prefers the engine's timestamp, which survives a registrator
+   * restart. For a removed container it uses the time that `observe` recorded.
+   */
+  #endedSinceMs(inspect: ContainerInspect | undefined, nowMs: number, wallMs: number): number {
+    const finished = Date.parse(inspect?.State?.FinishedAt ?? '');
+    // The engine reports year 1 for a container that has never exited.
+    if (finished > 0) return Math.max(0, wallMs - finished);
+    return this.#startedAt === '' && inspect === undefined ? Infinity : nowMs - (this.#endedAtMs ?? nowMs);
+  }
+
+  /**
+   * Returns a note if the container is in a restart loop, which means `flapCount` starts within `flapWindowMs`. The loop
+   * counts as over `flapWindowMs` after the first of those starts. If a restart is pending, the last start is used
+   * instead. This keeps the loop active while the engine delays the restart, which can take a minute.
+   */
+  #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
+    if (policy.flapCount === 0 || this.#starts.length < policy.flapCount) return undefined;
+    const [first, last] = [this.#starts[0]!, this.#starts.at(-1)!];
+    if (last - first >= policy.flapWindowMs) return undefined;
+    const remainingMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;
+    if (remainingMs <= 0) return undefined;
+    const exit = this.#exitCode === undefined ? '' : `, last exit code ${this.#exitCode}`;
+    const note = `${stateNotePrefixes.restartLoop}: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
+    return { note, recheckMs: remainingMs };
+  }
+}
+
+function describeStop(
+  { note, sinceMs, limitMs }: Stopping,
+  name: string,
+  nowMs: number,
+): { note: string; recheckMs: number; inferred?: 'stop' } {
+  if (sinceMs === undefined) return { note, recheckMs: inferredRecheckMs };
+  const end = limitMs === Infinity ? 'when the container exits' : `${formatGoDurationMs(limitMs)} after the signal`;
+  const recheckMs = nowMs - sinceMs < inferredRecheckMs ? earlyStopRecheckMs : inferredRecheckMs;
+  return { note: withClearAdvice(note, end, name), recheckMs, inferred: 'stop' };
+}
+
+/**
+ * Estimates the times of recent starts that the registrator did not observe. The engine doubles its delay before each
+ * restart, so the number of restarts can be computed from the last delay. That number is capped at `RestartCount`,
+ * which the engine resets on a manual start. As an upper bound, each earlier delay is assumed to equal the last one.
+ */
+function estimateRecentStarts({ RestartCount = 0, State }: ContainerInspect, nowMs: number, wallMs: number): number[] {
+  const startedMs = Date.parse(State?.StartedAt ?? '');
+  const isWaitingToRestart = State?.Restarting === true;
+  // If the container is still waiting for its restart, the time since its exit is used as a lower bound of the delay.
+  const delayMs = (isWaitingToRestart ? wallMs : startedMs) - Date.parse(State?.FinishedAt ?? '');
+  const delays = Math.min(RestartCount, 1 + Math.floor(Math.log2((delayMs - startSlackMs) / restartDelayMs)));
+  if (!(delays > 0)) return [];
+  const lastMs = nowMs - Math.max(0, wallMs - startedMs);
+  const starts = isWaitingToRestart ? delays : delays + 1;
+  return Array.from({ length: starts }, (_, index) => lastMs - (starts - 1 - index) * delayMs);
+}
+
+/**
+ * Returns whether an exit code indicates a failure. Code 0 is not a failure, and neither is termination by a signal.
+ * Code 255 is a failure, because it is above the range of signal codes.
+ */
+export function isFailure(exitCode: number): boolean {
+  if (exitCode === 0) return false;
+  return !(exitCode > signalExitBase && exitCode <= signalExitBase + signalMax);
+}

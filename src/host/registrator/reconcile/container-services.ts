@@ -1,0 +1,217 @@
+/** Applies a container's mapping to the backend. It decides which container may write each service ID. */
+import type { Clock, Logger } from '../../../base/interfaces/index.ts';
+import { pacer } from '../../../base/lib/index.ts';
+import type { RegisteredService } from '../backend-interface.ts';
+import { shortId } from '../engine/container-facts.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
+import type { Mapping } from '../mapping/map-container.ts';
+import { ContainerNotes } from '../mapping/container-notes.ts';
+import { notPublished } from '../mapping/ports/unpublished-reasons.ts';
+import { ComposeNameCollisions } from '../mapping/compose-name-collisions.ts';
+import type { RegistratorOptions } from '../options.ts';
+import { BackendUnavailableError, type BackendWriter } from './backend-writer.ts';
+import { DefaultIdPriority, usesAnyId } from './default-id-priority.ts';
+import { ownershipOf } from './ownership-metadata.ts';
+import { ServiceIdClaims } from './service-id-claims.ts';
+import type { ContainerRecord } from './container-record.ts';
+import type { Verdict } from './container-lifecycle.ts';
+
+interface ContainerServicesDeps {
+  readonly writer: BackendWriter;
+  /** The current and earlier IDs of the engine. The reconciler adds to this set when the ID changes. */
+  readonly engineIds: ReadonlySet<string>;
+  readonly options: RegistratorOptions;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Schedules a reconciliation step for another container, such as one that waits for a released service ID. */
+  readonly enqueue: (id: string, urgent: boolean) => void;
+  readonly nameOf: (id: string) => string | undefined;
+}
+
+export class ContainerServices {
+  readonly #deps: ContainerServicesDeps;
+  readonly #writer: BackendWriter;
+  readonly #claims = new ServiceIdClaims();
+  readonly #defaultIds = new DefaultIdPriority();
+  readonly #nameCollisions = new ComposeNameCollisions((id) => this.#deps.enqueue(id, false));
+
+  constructor(deps: ContainerServicesDeps) {
+    this.#deps = deps;
+    this.#writer = deps.writer;
+  }
+
+  /** Returns the IDs of the container's registered services. */
+  idsOf(record: ContainerRecord): readonly string[] {
+    return this.#writer.cache.ownedBy(record.id, this.#deps.engineIds);
+  }
+
+  registeredOf(record: ContainerRecord): readonly RegisteredService[] {
+    return this.idsOf(record).map((id) => this.#writer.cache.get(id)!);
+  }
+
+  /** Reads one of the container's services from the backend instead of the cache. */
+  async lookUp(record: ContainerRecord, serviceId: string): Promise<RegisteredService | undefined> {
+    const service = await this.#writer.lookUp(serviceId);
+    return service !== undefined && ownershipOf(service)?.container === record.id ? service : undefined;
+  }
+
+  isClaimed(serviceId: string): boolean {
+    return this.#claims.holder(serviceId) !== undefined;
+  }
+
+  /** Claims a service ID. Returns undefined on success, or the container that holds the claim. */
+  claim(record: ContainerRecord, id: string, weak: boolean): string | undefined {
+    record.claims.add(id);
+    return this.#claims.take(id, record.id, weak);
+  }
+
+  /** Releases the container's service ID claims and other state when its record is dropped. */
+  release(record: ContainerRecord): void {
+    for (const id of record.claims) {
+      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
+    }
+    this.#writer.pruneCheckUpdates(record.id, []);
+    this.#nameCollisions.remove(record.id);
+    this.#defaultIds.update(record.id, []);
+  }
+
+  /**
+   * Registers the mapped services and removes the container's other services.
+   * @param canQualifyIds Whether the engine's endpoint may be added to the container's default service IDs if one of
+   * them is already in use.
+   */
+  async apply(
+    record: ContainerRecord,
+    mapping: Mapping,
+    verdict: Verdict,
+    canQualifyIds: boolean,
+  ): Promise<{ hasConflict: boolean }> {
+    const weak = verdict.kind === 'kept';
+    const startedAt = record.inspect?.State?.StartedAt ?? '';
+    const found: string[] = [];
+    const wanted = new Map<string, DesiredService>();
+    const awaited = new Set<string>();
+    let hasConflict = false;
+    for (const service of mapping.services) {
+      const owner = this.#isDefaultId(record, service) ? undefined : this.#defaultIds.waitingFor(service, record.id);
+      if (owner !== undefined) {
+        hasConflict = true;
+        found.push(
+          `service ID ${service.id} conflicts with a default ID of container ${this.#nameOf(owner)}; set a different SERVICE_ID on the container`,
+        );
+        continue;
+      }
+      const holder = this.claim(record, service.id, weak);
+      if (holder === undefined) {
+        wanted.set(service.id, service);
+        continue;
+      }
+      awaited.add(service.id);
+      found.push(
+        `service ID ${service.id} is already used by container ${this.#nameOf(holder)}; set a different SERVICE_ID on one of them`,
+      );
+    }
+    const writeContext = {
+      container: record.id,
+      containerName: record.name,
+      eventMs: record.eventMs,
+      startedAt,
+      isStopping: verdict.kind === 'present' && verdict.onStop !== undefined,
+      engines: this.#deps.engineIds,
+      isCleanupEnabled: this.#deps.options.cleanup,
+      yieldsToOtherEngines: this.#deps.options.isAdditionalEngine,
+      obsoleteIds: this.idsOf(record).filter((id) => !wanted.has(id)),
+    };
+    // Yield to the event loop between writes. A write to the in-process agent may complete without yielding, so many
+    // writes in a row could block the event loop.
+    const yieldIfDue = pacer(this.#deps.clock);
+    let failure: Error | undefined;
+    for (const service of wanted.values()) {
+      await yieldIfDue();
+      try {
+        const hasRestarted = (record.partlyWrittenRuns.get(service.id) ?? record.writtenRun ?? startedAt) !== startedAt;
+        const conflict = await this.#writer.write({ ...writeContext, hasRestarted }, service, found);
+        record.partlyWrittenRuns.set(service.id, startedAt);
+        if (conflict === undefined) continue;
+        if (service.hasDefaultId && canQualifyIds && !record.hasQualifiedIds) {
+          record.hasQualifiedIds = true;
+          record.needsAnotherStep = true;
+          return { hasConflict };
+        }
+        hasConflict = true;
+        found.push(conflict);
+        wanted.delete(service.id);
+      } catch (error) {
+        if (error instanceof BackendUnavailableError) throw error;
+        failure ??= error as Error;
+      }
+    }
+    const blocked = mapping.services.filter((each) => !wanted.has(each.id) && this.#isDefaultId(record, each));
+    this.#requestDefaultIds(record, weak ? [] : blocked);
+    // Old services are removed last, so that after an ID change the new service exists before the old one is removed.
+    for (const id of this.idsOf(record)) {
+      if (wanted.has(id) || awaited.has(id)) continue;
+      if (this.claim(record, id, false) !== undefined) continue;
+      await yieldIfDue();
+      if (!(await this.#writer.deregister(id, record.id))) continue;
+      this.#deps.logger.info('deregistered', { service: id, container: record.name });
+    }
+    for (const id of record.claims) {
+      if (wanted.has(id) || awaited.has(id)) continue;
+      record.claims.delete(id);
+      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
+    }
+    this.#writer.pruneCheckUpdates(record.id, mapping.services);
+    const notes = new ContainerNotes();
+    notes.addAll(found);
+    notes.addAll(this.#nameCollisions.update(record.id, record.inspect, mapping.services));
+    const problems = [...mapping.notes, ...notes.list()];
+    record.problems = { notes: problems, warnings: [...mapping.warnings, ...notes.warnings()] };
+    this.#report(record, mapping, problems);
+    if (failure !== undefined) throw failure;
+    record.writtenRun = startedAt;
+    record.partlyWrittenRuns.clear();
+    return { hasConflict };
+  }
+
+  /** Returns whether the service has a default ID of the container, including those of aliases and further bindings. */
+  #isDefaultId(record: ContainerRecord, service: DesiredService): boolean {
+    return service.hasDefaultId || service.id.startsWith(`${this.#deps.options.hostname}:${record.name}:`);
+  }
+
+  /** Schedules a step for each container that uses an ID of the blocked services. That step releases the ID. */
+  #requestDefaultIds(record: ContainerRecord, blocked: readonly DesiredService[]): void {
+    const ids = this.#defaultIds.update(record.id, blocked);
+    if (ids.size === 0) return;
+    // A container can hold a claim before its service is in the cache.
+    const holders = new Set(blocked.map(({ id }) => this.#claims.holder(id)));
+    for (const service of this.#writer.cache.all()) {
+      const owner = usesAnyId(service, ids) ? ownershipOf(service) : undefined;
+      if (owner !== undefined && this.#deps.engineIds.has(owner.engine)) holders.add(owner.container);
+    }
+    for (const holder of holders) if (holder !== undefined && holder !== record.id) this.#deps.enqueue(holder, true);
+  }
+
+  #nameOf(container: string): string {
+    return this.#deps.nameOf(container) ?? shortId(container);
+  }
+
+  /** Logs skipped ports and problems once, and again only if they change. */
+  #report(record: ContainerRecord, mapping: Mapping, problems: readonly string[]): void {
+    const text = JSON.stringify([mapping.skipped, problems]);
+    if (text === record.lastLogged) return;
+    record.lastLogged = text;
+    const image = record.inspect?.Config?.Image;
+    for (const problem of problems) {
+      const level = record.problems.warnings.includes(problem) ? 'warn' : 'info';
+      this.#deps.logger[level](problem, { container: record.name, image });
+    }
+    for (const { port, reason, hint, set, meant } of mapping.skipped) {
+      const fields = { container: record.name, ...(port === '' ? {} : { port }), hint };
+      // Two kinds of skips are logged only at debug level: a port that is not published, and an intentional skip that
+      // no setting can override.
+      const isNotable = !reason.startsWith(notPublished) && !(meant && set.length === 0);
+      this.#deps.logger[isNotable ? 'info' : 'debug'](`not registered: ${reason}`, fields);
+    }
+  }
+}

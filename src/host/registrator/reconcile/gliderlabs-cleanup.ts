@@ -1,0 +1,49 @@
+/** Removes the stale services that gliderlabs/registrator registered on this host. */
+import type { Logger } from '../../../base/interfaces/index.ts';
+import type { RegisteredService } from '../backend-interface.ts';
+import type { BackendWriter } from './backend-writer.ts';
+import { leftoverContainer, ownershipOf, parseDefaultId } from './ownership-metadata.ts';
+
+interface LeftoverDeps {
+  readonly writer: BackendWriter;
+  readonly hostname: string;
+  readonly engineIds: ReadonlySet<string>;
+  readonly logger: Logger;
+  readonly isClaimed: (serviceId: string) => boolean;
+}
+
+/**
+ * Implements `-cleanup`. It removes two kinds of services that no container claims:
+ * - services that gliderlabs/registrator registered under this host name
+ * - duplicates of a container's service that were registered under another host name
+ */
+export async function removeLeftovers(deps: LeftoverDeps): Promise<void> {
+  const { writer, hostname, logger } = deps;
+  for (const service of writer.cache.all()) {
+    if (ownershipOf(service) !== undefined || deps.isClaimed(service.id)) continue;
+    const container = leftoverContainer(service.id, hostname) ?? duplicatedContainer(service, deps);
+    if (container === undefined) continue;
+    try {
+      if (!(await writer.deregister(service.id, undefined))) continue;
+      logger.info('removed a stale service of gliderlabs/registrator', { service: service.id, container });
+    } catch (error) {
+      logger.warn('failed to remove a stale service', { service: service.id, error: (error as Error).message });
+      return;
+    }
+  }
+}
+
+/**
+ * If this service duplicates one of this engine's services, returns the container name from its ID. A duplicate has the
+ * same name, address and port, and its ID differs only in the host name.
+ */
+function duplicatedContainer(
+  { id, name, address, port }: RegisteredService,
+  { writer, hostname, engineIds }: LeftoverDeps,
+): string | undefined {
+  const parsed = parseDefaultId(id);
+  if (parsed === undefined) return undefined;
+  const own = writer.cache.get(`${hostname}${id.slice(parsed.host.length)}`);
+  if (own === undefined || !engineIds.has(ownershipOf(own)?.engine ?? '')) return undefined;
+  return own.name === name && own.address === address && own.port === port ? parsed.container : undefined;
+}

@@ -1,6 +1,0 @@
-import type { Random } from '../../interfaces/index.ts';
-
-/** Returns a timeout that is uniformly distributed in [T, 2T), so that servers do not time out simultaneously. */
-export function randomTimeout(timeoutMs: number, random: Random): number {
-  return timeoutMs * (1 + random.next());
-}

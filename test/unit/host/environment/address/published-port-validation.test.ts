@@ -1,0 +1,43 @@
+// Tests the warnings about port publishing mistakes when the agent runs in a container.
+import { expect, test } from 'vitest';
+import { checkPublishedPorts } from '../../../../../src/host/environment/index.ts';
+import { published } from '../fixtures.ts';
+
+const client = { serfLan: 8301, serfWan: 0, server: 0 };
+const server = { serfLan: 8301, serfWan: 8302, server: 8300 };
+
+test.each<[string, readonly string[], number | null, RegExp | null, string]>([
+  ['TCP and UDP on the same port', ['8301:8301/tcp', '8301:8301/udp'], 8301, null, ''],
+  ['TCP and UDP on a different host port', ['18301:8301/tcp', '18301:8301/udp'], 18301, null, ''],
+  ['no published ports', [], null, /not published/, '-p 8301:8301 -p 8301:8301/udp'],
+  ['only an unrelated port', ['8500:8500/tcp'], null, /not published/, '-p 8301:8301 -p 8301:8301/udp'],
+  ['TCP only', ['8301:8301/tcp'], 8301, /TCP only/, 'add -p 8301:8301/udp'],
+  ['TCP only, on a different host port', ['18301:8301/tcp'], 18301, /TCP only/, 'add -p 18301:8301/udp'],
+  ['UDP only', ['18301:8301/udp'], null, /UDP only/, 'add -p 18301:8301'],
+  [
+    'different TCP and UDP host ports, as with -P',
+    ['32768:8301/tcp', '32769:8301/udp'],
+    null,
+    /32768\/tcp but 32769\/udp/,
+    '-P cannot',
+  ],
+  ['loopback', ['127.0.0.1:8301:8301/tcp', '127.0.0.1:8301:8301/udp'], null, /on 127\.0\.0\.1 only/, '-p 8301:8301'],
+  ['UDP on loopback', ['8301:8301/tcp', '127.0.0.1:8301:8301/udp'], null, /on 127\.0\.0\.1 only/, '-p 8301:8301'],
+  ['loopback and a wildcard binding', ['127.0.0.1:8301:8301/tcp', '8301:8301/tcp', '8301:8301/udp'], 8301, null, ''],
+])('the gossip port check gives the expected host port and warning for %s', (_title, specs, hostPort, warning, fix) => {
+  const [check] = checkPublishedPorts(published(...specs), client);
+  expect(check!.hostPort).toBe(hostPort);
+  expect(check!.warnings).toHaveLength(warning === null ? 0 : 1);
+  if (warning === null) return;
+  expect(check!.warnings[0]!.text).toMatch(warning);
+  expect(check!.warnings[0]!.fix).toContain(fix);
+});
+
+test('a server must also publish its WAN gossip port and its TCP RPC port', () => {
+  const checks = checkPublishedPorts(published('8301:8301/tcp', '8301:8301/udp', '8300:8300/tcp'), server);
+  expect(checks.map(({ name, hostPort, warnings }) => [name, hostPort, warnings.length])).toEqual([
+    ['LAN gossip', 8301, 0],
+    ['WAN gossip', null, 1],
+    ['server RPC', 8300, 0],
+  ]);
+});

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { isDynamicAddress } from '../../../../../src/host/registrator/mapping/addresses/dynamic-address.ts';
+import { type ContainerSpec, map } from '../../../../helpers/components/registrator.ts';
+
+test.each<[string, ContainerSpec, string | undefined]>([
+  ["the container's address", { publish: { 80: ['8080'] }, env: ['SERVICE_INTERNAL=true'] }, 'dynamic'],
+  ['a published port', { publish: { 80: ['8080'] } }, undefined],
+  ['the host network', { mode: 'host', expose: ['8080'] }, undefined],
+  ['SERVICE_IP', { publish: { 80: ['8080'] }, env: ['SERVICE_IP=10.0.4.5'] }, undefined],
+])('the metadata of a service with %s says whether its address is dynamic', (_, spec, expected) => {
+  expect(map(spec).services.map(({ definition }) => definition.meta!['portolan-address'])).toEqual([expected]);
+});
+
+test('an address from --ip is not dynamic', () => {
+  const lan = { IPAddress: '10.0.0.9', IPAMConfig: { IPv4Address: '10.0.0.9' } };
+  const inspect = { Id: 'a', NetworkSettings: { Networks: { lan, bridge: { IPAddress: '172.17.0.2' } } } };
+  expect(['10.0.0.9', '172.17.0.2'].map((address) => isDynamicAddress({ inspect }, address))).toEqual([false, true]);
+});

@@ -1,0 +1,112 @@
+// Connects a fake engine to DNS through the real registrator, local state, anti-entropy and server, on a virtual clock.
+import { AntiEntropy } from '../../../../../src/agent/local/anti-entropy.ts';
+import { LocalState } from '../../../../../src/agent/local/local-state.ts';
+import { PersistedDefaultTokens } from '../../../../../src/agent/local/persisted-default-tokens.ts';
+import { createInstanceLookup, createLocalBackend } from '../../../../../src/agent/local/registrator-backend.ts';
+import { Registry } from '../../../../../src/agent/local/registry.ts';
+import { createChecks } from '../../../../../src/host/checks/index.ts';
+import { recordType } from '../../../../../src/dns/wire/message.ts';
+import {
+  createRegistrator,
+  type Registrator,
+  type RegistratorOptions,
+} from '../../../../../src/host/registrator/index.ts';
+import { RecordingProblems } from '../../../../helpers/problems.ts';
+import { type FakeContainerSpec, FakeEngine } from '../../../../helpers/sim/fake-engine.ts';
+import { SeededRandom } from '../../../../helpers/sim/seeded-random.ts';
+import { clientOf } from '../../../dns/responder-client.ts';
+import { singleServer } from '../../../../helpers/sim/single-server.ts';
+import { hostAddress, optionsOf, silentLogger as logger } from '../../../../helpers/components/registrator.ts';
+import { silentMetrics as metrics } from '../../../../helpers/metrics.ts';
+
+/** The time in which a change must reach DNS, in ms. The engine takes 1 ms for a request, and no step uses a timer. */
+export const propagationMs = 10;
+
+const node = { ID: '', Node: 'reghost', Address: hostAddress, Datacenter: 'dc1', TaggedAddresses: {}, Meta: {} };
+
+function unused(): never {
+  throw new Error('these tests have no script checks and no alias checks');
+}
+
+export async function agentOnHost(options: Partial<RegistratorOptions> = {}) {
+  const { server, clock } = singleServer();
+  const { caller } = server;
+  const common = { clock, random: new SeededRandom(1), logger, metrics };
+  const engine = new FakeEngine({ clock, latencyMs: 1 });
+  const state = new LocalState({
+    ...common,
+    options: { checkUpdateIntervalMs: 300_000, discardCheckOutput: false },
+    onDirty: () => antiEntropy.trigger(),
+  });
+  const antiEntropy = new AntiEntropy({
+    ...common,
+    state,
+    caller,
+    node: () => node,
+    problems: new RecordingProblems(),
+    acl: { user: () => '', files: () => '', agent: () => '', accessorOf: async () => '' },
+    memberCount: () => 1,
+    isLimited: () => false,
+  });
+  const checks = createChecks({
+    ...common,
+    processRunner: { run: unused },
+    engines: [engine],
+    aliasSource: { local: unused, onLocalChange: unused, watchNode: unused },
+    onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
+  });
+  const registry: Registry = new Registry({
+    ...common,
+    state,
+    checks,
+    antiEntropy,
+    persistedTokens: new PersistedDefaultTokens(() => ''),
+    persistence: undefined,
+    options: { nodeName: node.Node, scripts: { fromApi: false, fromFiles: false }, sidecarPorts: { min: 0, max: 0 } },
+  });
+  const backend = {
+    ...createLocalBackend(state, registry),
+    instancesOf: createInstanceLookup(caller, 'dc1', () => ['']),
+  };
+  const startRegistrator = (): Registrator => {
+    const registrator = createRegistrator({ ...common, engine, backend, options: optionsOf(options) });
+    registrator.start();
+    return registrator;
+  };
+  await server.start();
+  antiEntropy.start();
+  registry.start();
+  const ask = clientOf(caller);
+  const host = {
+    clock,
+    engine,
+    state,
+    registry,
+    registrator: startRegistrator(),
+
+    /** Starts an instance of the service `web` that is published on `port`. @returns The container's ID. */
+    run(port: number, { labels, ...spec }: Partial<FakeContainerSpec> = {}): string {
+      const published = { '80/tcp': [{ HostIp: '', HostPort: String(port) }] };
+      const allLabels = { SERVICE_NAME: 'web', SERVICE_ID: `web-${port}`, ...labels };
+      return engine.run({ name: `web-${port}`, published, labels: allLabels, ...spec });
+    },
+
+    /** Lets time pass and returns the ports of `web` in DNS, in ascending order. */
+    async portsAfter(ms = propagationMs): Promise<number[]> {
+      await clock.advance(ms);
+      const { answer } = await ask('web.service.consul', recordType.SRV);
+      return answer.map(({ data }) => (data as { port: number }).port).toSorted((a, b) => a - b);
+    },
+
+    /** Replaces the registrator by one that knows nothing. `meanwhile` runs while there is none. */
+    async restartRegistrator(meanwhile = (): void => {}): Promise<void> {
+      await host.registrator.stop('leave-services');
+      meanwhile();
+      host.registrator = startRegistrator();
+    },
+  };
+  await clock.advance(propagationMs);
+  return host;
+}
+
+export type AgentOnHost = Awaited<ReturnType<typeof agentOnHost>>;

@@ -1,0 +1,104 @@
+// The rules for the services of a container that has exited or keeps restarting.
+import { expect, test } from 'vitest';
+import type { ContainerInspect } from '../../../../../src/base/interfaces/index.ts';
+import { ContainerLifecycle, type Verdict } from '../../../../../src/host/registrator/reconcile/container-lifecycle.ts';
+import { optionsOf } from '../../../../helpers/components/registrator.ts';
+
+const epochMs = Date.parse('2026-01-01T00:00:00Z');
+const timeOf = (seconds: number): string => new Date(epochMs + seconds * 1000).toISOString();
+
+const inspectWith = (State: NonNullable<ContainerInspect['State']>, RestartCount = 0) =>
+  ({ Id: 'id', Name: '/web', State, RestartCount }) as ContainerInspect;
+const running = (startedAt: number, restarts = 0): ContainerInspect =>
+  inspectWith({ Status: 'running', Running: true, StartedAt: timeOf(startedAt) }, restarts);
+const exited = (finishedAt: number): ContainerInspect =>
+  inspectWith({ Status: 'exited', Running: false, ExitCode: 137, OOMKilled: true, FinishedAt: timeOf(finishedAt) });
+
+/** Shows a new lifecycle each inspect response at its time in seconds, and returns the last verdict. */
+function verdictAfter(...observations: readonly (readonly [number, ContainerInspect | undefined])[]): Verdict {
+  const policy = optionsOf({
+    flapCount: 3,
+    flapWindowMs: 60_000,
+    deregister: { kind: 'keep-critical', keepMs: 30_000 },
+  });
+  const lifecycle = new ContainerLifecycle();
+  const verdicts = observations.map(([seconds, inspect]) => {
+    const times = [seconds * 1000, epochMs + seconds * 1000] as const;
+    lifecycle.observe(inspect, policy, ...times);
+    return lifecycle.decide(inspect, policy, ...times);
+  });
+  return verdicts.at(-1)!;
+}
+
+test.each([
+  [
+    'three automatic starts within the window are',
+    [
+      [0, 0],
+      [1, 1],
+      [2, 2],
+    ],
+    true,
+  ],
+  [
+    'starts that only the restart count shows are',
+    [
+      [0, 0],
+      [2, 2],
+    ],
+    true,
+  ],
+  [
+    'three manual starts are not',
+    [
+      [0, 0],
+      [1, 0],
+      [2, 0],
+    ],
+    false,
+  ],
+  [
+    'a manual start after a restart loop is not',
+    [
+      [0, 0],
+      [1, 1],
+      [2, 2],
+      [3, 0],
+    ],
+    false,
+  ],
+  [
+    'three starts that span the whole window are not',
+    [
+      [0, 0],
+      [30, 1],
+      [60, 2],
+    ],
+    false,
+  ],
+] as const)('%s a restart loop', (_, starts, isLoop) => {
+  const verdict = verdictAfter(...starts.map(([seconds, count]) => [seconds, running(seconds, count)] as const));
+  expect('note' in verdict).toBe(isLoop);
+});
+
+test('the services of a container that exited in a restart loop are not kept beyond the window', () => {
+  const loop = [0, 1, 2].map((count) => [count, running(count, count)] as const);
+  expect(verdictAfter(...loop, [59, exited(3)]).kind).toBe('kept');
+  expect(verdictAfter(...loop, [60, exited(3)]).kind).toBe('absent');
+});
+
+test('keep-critical counts from the exit, even if the registrator started later', () => {
+  const note = 'the container has exited: exit code 137, out of memory';
+  expect(verdictAfter([20, exited(0)])).toEqual({ kind: 'kept', note, recheckMs: 10_000 });
+  expect(verdictAfter([30, exited(0)]).kind).toBe('absent');
+});
+
+test('keep-critical counts from the last exit of a removed container', () => {
+  const verdict = verdictAfter([0, running(0)], [1, exited(1)], [2, running(2)], [100, undefined]);
+  expect(verdict).toMatchObject({ kind: 'kept', recheckMs: 30_000 });
+});
+
+test('keep-critical does not keep a container that was never seen running', () => {
+  expect(verdictAfter([0, undefined]).kind).toBe('absent');
+  expect(verdictAfter([0, inspectWith({ Status: 'created', Running: false })]).kind).toBe('absent');
+});

@@ -1,0 +1,48 @@
+// Tests the first start on Podman after an upgrade from a Portolan version that stored a random engine ID in its
+// services.
+import { expect, test } from 'vitest';
+import { createRegistrator, type RegistratorOptions } from '../../../../../src/host/registrator/index.ts';
+import { FakeEngine } from '../../../../helpers/sim/fake-engine.ts';
+import { SeededRandom } from '../../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
+import { FakeBackend, optionsOf, silentLogger } from '../../../../helpers/components/registrator.ts';
+import { silentMetrics } from '../../../../helpers/metrics.ts';
+
+const randomId = '3f2b6c1e-8a4d-4c0f-9b7e-5d1a2c3e4f60';
+
+test.each([
+  { container: 'stopped', engine: 'Podman Engine', options: {}, remaining: 0 },
+  { container: 'removed', engine: 'Podman Engine', options: { isOnlyEngine: true }, remaining: 0 },
+  { container: 'removed', engine: 'Podman Engine', options: {}, remaining: 1 },
+  { container: 'removed', engine: 'Engine', options: { isOnlyEngine: true }, remaining: 1 },
+])(
+  'after the upgrade, a $container container on $engine with $options leaves $remaining services registered',
+  async (row) => {
+    const clock = new VirtualClock();
+    const engine = new FakeEngine({ clock });
+    engine.version = () => Promise.resolve({ Components: [{ Name: row.engine }] });
+    const backend = new FakeBackend(clock);
+    const runRegistrator = async (options: Partial<RegistratorOptions>): Promise<void> => {
+      const deps = {
+        engine,
+        backend,
+        clock,
+        random: new SeededRandom(1),
+        logger: silentLogger,
+        metrics: silentMetrics,
+      };
+      const registrator = createRegistrator({ ...deps, options: optionsOf(options) });
+      registrator.start();
+      await clock.advance(1_000);
+      await registrator.stop('leave-services');
+    };
+    const id = engine.run({ name: 'web', published: { '80/tcp': [{ HostIp: '', HostPort: '8000' }] } });
+    await runRegistrator({ engineId: randomId });
+    expect(backend.services.size).toBe(1);
+
+    engine.stop(id);
+    if (row.container === 'removed') engine.remove(id);
+    await runRegistrator(row.options);
+    expect(backend.services.size).toBe(row.remaining);
+  },
+);
