@@ -117,6 +117,10 @@ export const serverKeys = {
     reloadable: true,
     help: 'Enables the response cache, which reuses HTTP and DNS responses until the data that they depend on changes.',
   }),
+  'performance.resident_check_shell': bool('performance.residentCheckShell', {
+    reloadable: true,
+    help: 'Runs the command checks of a container through [one shell that stays in it](../guides/containers.md#the-cost-of-checks), which needs much less CPU time than an exec for each run. The secrets from `cluster init` turn it on.',
+  }),
   'performance.service_view': bool('performance.serviceView', {
     default: true,
     reloadable: true,

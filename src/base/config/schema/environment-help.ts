@@ -92,6 +92,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     'PORTOLAN_CLIENT_INTERFACE, CONSUL_CLIENT_INTERFACE':
       'The network interface for HTTP and DNS, in addition to loopback.',
     PORTOLAN_KEEP_LOOPBACK: 'With `true`, as in `compose/host`, the agent has the setting `addresses.keep_loopback`.',
+    PORTOLAN_RESIDENT_CHECK_SHELL: 'With `true`, the agent has the setting `performance.resident_check_shell`.',
     PORTOLAN_STAY_OUT_AFTER_LEAVE:
       'With `true`, as in `compose/host`, a container whose agent was told to leave starts no agent until it is recreated.',
   },
