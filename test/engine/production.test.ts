@@ -91,7 +91,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const { spare, hosts, workstation } = deployment;
     const before = await containers();
     await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
-    const skip = workstation.commandsOf('guides/application-lifecycle.md', 'Deploy while a host is dead').trim();
+    const skip = workstation.commandsOf('guides/deployments.md', 'Deploy while a host is dead').trim();
     expect(await type(`${skip} 2>&1`)).toMatch(
       /worker connects to db:5432\n[^]*No container was changed\. A pull has failed/,
     );
@@ -105,7 +105,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       'busybox',
       'true',
     );
-    await fromManual('guides/application-lifecycle.md', 'Rename or remove a service');
+    await fromManual('guides/deployments.md', 'Rename or remove a service');
     expect(await containers()).toEqual(before);
   });
 
@@ -302,7 +302,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       deployment.hosts[0].sh('ls "$(docker info -f {{.DockerRootDir}})/portolan-files"');
     expect(await copies()).toBe('shop');
     await onEachHost('rm', '--force', 'caller');
-    await fromManual('guides/application-lifecycle.md', 'Remove the application');
+    await fromManual('guides/deployments.md', 'Remove the application');
     expect([await containers(), await copies()]).toEqual([['', '', ''], '']);
     expect((await onEachHost('network', 'ls')).join()).not.toContain('shop');
     expect(await deployment.hosts[2].docker('volume', 'ls')).toContain('shop_data');

@@ -28,7 +28,7 @@ describe.skipIf(skipReason !== undefined)('a writable relative path', { timeout 
 
   /** The guide moves its database from the host .13 to .12. */
   async function fromGuide(heading: string, block = 0): Promise<void> {
-    const text = cluster.workstation.commandsOf('guides/application-data.md', heading, block);
+    const text = cluster.workstation.printedCommandsOf('guides/deployments.md', heading, block);
     const host = cluster.hosts[text.includes('10.0.0.13') ? 1 : 0];
     const root = await host.docker('info', '--format={{.DockerRootDir}}');
     await type(text.replaceAll(/10\.0\.0\.1[23]/g, host.address).replace('/var/lib/docker', root));
@@ -81,11 +81,11 @@ describe.skipIf(skipReason !== undefined)('a writable relative path', { timeout 
   });
 
   test('moves to another host as the guide describes', async () => {
-    await fromGuide('Back it up');
-    await fromGuide('Fill it');
+    await fromGuide('Back up data');
+    await fromGuide('Restore data');
     await type(`sed -i s/${client}/${server}/ compose.yaml`);
-    await fromGuide('Move it');
-    await fromGuide('Move it', 1);
+    await fromGuide('Move data');
+    await fromGuide('Move data', 1);
     expect(await rows()).toBe('first\nsecond');
     expect(await type(`portolan host retire ${client}`)).toContain('is no longer part of the cluster');
   });

@@ -92,10 +92,19 @@ export class Workstation {
   }
 
   /** Returns one command block below a heading of a page in docs/. The heading is identified by its beginning. */
-  commandsOf(page: string, heading: string, block = 0): string {
+  printedCommandsOf(page: string, heading: string, block = 0): string {
     const text = readFileSync(join(this.#repository, 'docs', page), 'utf8');
     const section = text.split(/^## /m).find((each) => each.startsWith(heading))!;
     return commandBlocks(section)[block]!.code;
+  }
+
+  /**
+   * Returns a command block with deploy/cluster.sh in place of the installed command that starts it. `--strict` is left
+   * out, because the hosts have no registry to pull from.
+   */
+  commandsOf(page: string, heading: string, block = 0): string {
+    const installedCommand = /\bportolan (?:host |app |(?=deploy\b))/g;
+    return this.printedCommandsOf(page, heading, block).replaceAll(installedCommand, 'deploy/cluster.sh ');
   }
 
   /** Runs one command block of a numbered step of the cluster tutorial. */

@@ -14,7 +14,7 @@ const termsByPage: Readonly<Record<string, readonly string[]>> = {
   'guides/reverse-proxy.md': ['Traefik', 'HAProxy'],
   'guides/security.md': ['authentication', 'mTLS', 'permission'],
   'guides/web-ui.md': ['CORS'],
-  'operations/disaster-recovery.md': ['disaster recovery'],
+  'operations/backup.md': ['disaster recovery'],
   'operations/runbook.md': ['management token'],
   'operations/logging.md': ['log rotation'],
   'operations/monitoring.md': ['monitoring'],

@@ -11,16 +11,16 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_SHARED_NAME=true':
     'Declares that several Compose projects use the name on purpose, as in a blue-green deployment. `ps` and `doctor` warn about a shared name unless all its instances have this label.',
   'SERVICE_SEPARATE_VOLUMES=true':
-    'Declares that each instance has its own writable volumes on purpose, as the members of a replicated store do. Without it, `ps` and `doctor` warn about such instances, and `cluster.sh` refuses to add one.',
+    'Declares that each instance has its own writable volumes on purpose, as the members of a replicated store do. Without it, `ps` and `doctor` warn about such instances, and `deploy` refuses to add one.',
   'SERVICE_ID=shop-1': 'Sets the service ID. The default consists of the host name, the container name and the port.',
   'SERVICE_TAGS=a,b': 'Sets the tags, separated by commas. Write `\\,` for a literal comma.',
   'SERVICE_IGNORE=yes': 'Excludes the container or the port from registration.',
   'SERVICE_PORT=9100':
     "Declares the container's port when Docker does not report it: on the host network, on another container's network, or when container addresses are registered. `9100,53/udp` declares two ports.",
   'SERVICE_CLUSTER_PORTS=5432,9187':
-    "Opens these TCP ports to the members of the datacenter and their containers, without publishing them. Each is registered with the host's address and a [cluster port](../guides/split-compose.md). A port that is published on another number keeps that registration, and calls by name use its cluster port. In Compose, the default name becomes `PROJECT-SERVICE`. It needs `-virtual-addresses`.",
+    "Opens these TCP ports to the members of the datacenter and their containers, without publishing them. Each is registered with the host's address and a [cluster port](calls-by-name.md#cluster-ports). A port that is published on another number keeps that registration, and calls by name use its cluster port. In Compose, the default name becomes `PROJECT-SERVICE`. It needs `-virtual-addresses`.",
   'SERVICE_CLUSTER_PORTS=5432/private':
-    "Opens a [private port](../guides/connect-by-name.md#private-ports). It accepts calls by name only from the hosts' own programs, and from containers on a network with the same name as one of this container's.",
+    "Opens a [private port](calls-by-name.md#private-ports). It accepts calls by name only from the hosts' own programs, and from containers on a network with the same name as one of this container's.",
   'SERVICE_IP=192.0.2.7': 'Overrides the registered address.',
   'SERVICE_INTERNAL=true': "Registers the container's own address and port instead of the published ones.",
   'SERVICE_NETWORK=back':
