@@ -35,7 +35,7 @@ const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   'enable-local-script-checks': 'Allow script checks that are defined in configuration files.',
   'enable-script-checks': 'Allow all script checks, including those registered through the HTTP API.',
   encrypt: 'Gossip encryption key (see "portolan keygen").',
-  'grpc-port': 'gRPC port. Default: disabled.',
+  'grpc-port': 'Accepted for compatibility. The agent has no gRPC listener.',
   'http-port': 'HTTP port, or -1 to disable HTTP. Default: 8500.',
   'https-port': 'HTTPS port. Default: disabled.',
   join: 'Address of an agent to join at startup. Startup fails if no address can be joined.',

@@ -62,7 +62,9 @@ export const identityKeys = {
     help: 'Serves HTTP on 127.0.0.1 even if `addresses.http` or `client_addr` omits it, so that the CLI keeps working.',
   }),
   'addresses.https': computed('addresses.https', 'string', { help: 'Overrides `client_addr` for HTTPS.' }),
-  'addresses.grpc': computed('addresses.grpc', 'string', { help: 'Overrides `client_addr` for gRPC.' }),
+  'addresses.grpc': computed('addresses.grpc', 'string', {
+    help: 'Accepted for compatibility. The agent has no gRPC listener.',
+  }),
   'unix_sockets.mode': text('unixSockets.mode', { help: 'The file permissions of Unix sockets, such as `"0660"`.' }),
 };
 
@@ -73,7 +75,11 @@ export const portKeys = {
   }),
   'ports.http': port('ports.http', { default: 8500, help: 'The port of the HTTP API.' }),
   'ports.https': port('ports.https', { default: -1, help: 'The port of the HTTPS API.' }),
-  'ports.grpc': port('ports.grpc', { default: -1, dev: 8502, help: 'The gRPC port, without TLS.' }),
+  'ports.grpc': port('ports.grpc', {
+    default: -1,
+    dev: 8502,
+    help: 'Only reported in `/v1/agent/self`, because the agent has no gRPC listener.',
+  }),
   'ports.serf_lan': port('ports.serfLan', {
     default: 8301,
     help: 'The port for gossip within the datacenter (TCP and UDP).',

@@ -53,8 +53,7 @@ export function withTlsBlock(settings: Settings): Settings {
   const httpsVerifies = https ?? (settings.verify_incoming_https || allVerify);
   if (settings['tls.grpc.verify_incoming'] === true && !(rpcVerifies && httpsVerifies)) {
     throw new ConfigError(
-      'tls.grpc.verify_incoming is not supported, because the gRPC port does not use TLS. Remove it, and set ' +
-        'addresses.grpc to an address that only trusted hosts can reach',
+      'tls.grpc.verify_incoming is not supported, because the agent has no gRPC listener. Remove it',
       'tls.grpc.verify_incoming',
     );
   }
