@@ -105,6 +105,10 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     options: {
       outputMaxSize: config.checkOutputMaxSize,
       discardOutput: () => settings.config.discardCheckOutput,
+      residentShell: {
+        isEnabled: () => settings.config.performance.residentCheckShell,
+        owner: `${config.nodeName}:${config.ports.serfLan}`,
+      },
       tls: checkTls(context),
     },
     onStatus: (id, status, output) => registry.onCheckResult(id, status, output),

@@ -45,6 +45,11 @@ export interface DockerEngine {
    * @throws EngineError (404 unknown container, 409 not running or paused, …)
    */
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult>;
+  /**
+   * Prepares a command for repeated runs through a shell that stays in the container.
+   * @param owner Identifies the agent across restarts. A new shell kills the earlier shells of the same owner.
+   */
+  repeatedCommand?(container: string, options: CommandOptions, owner: string): RepeatedCommand;
   /** Returns the last `lines` log lines of a container. The caller limits the duration with `signal`. */
   logs?(container: string, lines: number, signal: AbortSignal): Promise<ContainerLogs>;
   /**
@@ -202,6 +207,8 @@ export interface ContainerInspect {
     readonly ExtraHosts?: readonly string[] | null;
     readonly Links?: readonly string[] | null;
     readonly PidMode?: string;
+    readonly PidsLimit?: number | null;
+    readonly Ulimits?: readonly { readonly Name?: string; readonly Soft?: number }[] | null;
     readonly UsernsMode?: string;
     readonly Privileged?: boolean;
     readonly Memory?: number;
@@ -276,12 +283,22 @@ export interface EngineEvent {
   readonly timeNano: string;
 }
 
-export interface ExecOptions {
+export interface RepeatedCommand {
+  /** Has the results and errors of {@link DockerEngine.exec}, which it uses wherever the shell cannot replace it. */
+  run(signal: AbortSignal): Promise<ExecResult>;
+  /** The container's shell exits when its last command is closed. */
+  close(): void;
+}
+
+export interface CommandOptions {
   readonly argv: readonly string[];
   /** The time in ms after which the command is killed. */
   readonly timeoutMs: number;
   /** The maximum number of output bytes to keep, counted from the end. */
   readonly outputBytesMax: number;
+}
+
+export interface ExecOptions extends CommandOptions {
   readonly env?: readonly string[];
   readonly user?: string;
 }

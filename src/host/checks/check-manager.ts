@@ -12,7 +12,7 @@ import { IntervalCheck } from './interval-check.ts';
 import { outputBytesDefault, outputLimit } from './output-limit.ts';
 import type { CheckRunner } from './runner.ts';
 import { containerLookup } from './runners/container-lookup.ts';
-import { dockerRunner, dockerTimeoutMsDefault } from './runners/docker.ts';
+import { dockerRunner, dockerTimeoutMsDefault, type ResidentShellSetting } from './runners/docker.ts';
 import { grpcRunner } from './runners/grpc.ts';
 import { h2pingRunner } from './runners/h2ping.ts';
 import { httpRunner, userAgentDefault } from './runners/http.ts';
@@ -51,6 +51,7 @@ interface ChecksOptions {
   readonly outputMaxSize?: number;
   /** Returns the current value of `discard_check_output`. If it is true, only statuses are reported. */
   readonly discardOutput?: () => boolean;
+  readonly residentShell?: ResidentShellSetting;
   /** The User-Agent header of checks. The default is `Consul Health Check`. */
   readonly userAgent?: string;
   /** The TLS settings for HTTP and gRPC checks. */
@@ -362,6 +363,7 @@ class CheckManager implements Checks {
           timeoutMs,
           outputBytesMax,
           engines,
+          residentShell: options.residentShell,
           clock,
         });
       default:

@@ -53,6 +53,7 @@ export class IntervalCheck {
     this.#timer.cancel();
     this.#abort.abort(new Error('the check was removed'));
     await this.#running;
+    this.#options.runner.close?.();
   }
 
   #schedule(delayMs: number): Timer {

@@ -27,6 +27,8 @@ export interface CheckRunner {
    * has been cleaned up, and rejects only if `signal` aborts.
    */
   run(report: (result: CheckResult) => void, signal: AbortSignal): Promise<void>;
+  /** Releases what the runner keeps between runs. */
+  close?(): void;
 }
 
 /** Maps a program's exit code to a status: 0 is passing, 1 is warning, and any other is critical. */

@@ -16,6 +16,7 @@ import type { Duplex } from 'node:stream';
 import type Dockerode from 'dockerode';
 import {
   type Clock,
+  type CommandOptions,
   type ContainerInspect,
   type ContainerLogs,
   type ContainerSummary,
@@ -33,6 +34,7 @@ import {
   type Metrics,
   type NetworkInspect,
   type Random,
+  type RepeatedCommand,
   type ServiceInspect,
 } from '../../base/interfaces/index.ts';
 import { hostPort } from '../../base/lib/index.ts';
@@ -42,6 +44,8 @@ import { EventStreamParser } from './event-stream-parser.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { DockerHttpAgent } from './http-agent.ts';
 import { readLogs } from './logs.ts';
+import { ResidentCommand } from './resident-shell/command.ts';
+import { ShellPool } from './resident-shell/pool.ts';
 import { runHelperContainer } from './run-container.ts';
 
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
@@ -88,6 +92,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #exec: DockerExec;
+  readonly #shells: ShellPool;
   #client: Promise<Client> | undefined;
   #hasLoggedFallback = false;
 
@@ -104,6 +109,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.#exec = new DockerExec({ ...options, transport: this });
+    this.#shells = new ShellPool({ ...options, engine: this, processes: this.#exec });
   }
 
   get endpoint(): string {
@@ -154,6 +160,10 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
 
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
     return this.#exec.run(containerId, options, signal);
+  }
+
+  repeatedCommand(container: string, options: CommandOptions, owner: string): RepeatedCommand {
+    return new ResidentCommand(this.#shells, container, options, owner);
   }
 
   runHelper(helper: HelperContainer, signal: AbortSignal): Promise<readonly LogLine[]> {

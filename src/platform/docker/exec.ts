@@ -31,9 +31,9 @@ import { BoundedMap, TailBuffer } from '../../base/lib/index.ts';
 import { shellFreeCommandOf } from './shell-free-command.ts';
 
 /** The environment variable that marks a command and its children. */
-const markerVariable = 'PORTOLAN_EXEC';
+export const markerVariable = 'PORTOLAN_EXEC';
 /** The timeout and the polling interval for the engine to confirm that a killed command has exited, in ms. */
-const exitWaitMs = 3000;
+export const exitWaitMs = 3000;
 const pollIntervalMs = 50;
 /**
  * The maximum wait for a command to start, in ms. A command cannot be killed until it has started, which is slow on a
@@ -62,6 +62,8 @@ const orphansMax = 16;
  * sends SIGINT for programs that survive SIGQUIT.
  */
 const quitKeys = Buffer.from([0x1c, 0x03]);
+const killedFromHost = 'host: SIGKILL from the host';
+const killedByShell = 'shell: SIGKILL from a shell in the container';
 
 /** A request to the engine. */
 export interface EngineRequest {
@@ -172,6 +174,35 @@ export class DockerExec {
     }
   }
 
+  /** Starts a shell that reads commands from the returned connection. */
+  async openShell(containerId: string, mark: string): Promise<Duplex> {
+    if (!(await this.#traitsOf(containerId)).hasShell) throw new Error('the container has no /bin/sh');
+    await this.#killOrphans(containerId);
+    const execId = await this.#create(containerId, { argv: ['/bin/sh', '-s'] }, mark, false, true);
+    return this.#start(containerId, execId, false, new AbortController().signal, true);
+  }
+
+  /**
+   * Kills the processes that have a marker, and returns the method or the reason for its failure.
+   * @param leader A process to kill with its children even if it has cleared its environment, by its ID in the container.
+   */
+  async killMarked(fullId: string, mark: string, leader?: number): Promise<string> {
+    const visible = this.#processesOf(fullId);
+    const isLeader = (pid: number): boolean =>
+      Number(/^NSpid:.*\t(\d+)$/m.exec(this.#readProc(pid, 'status'))?.[1]) === leader;
+    if (visible.length > 0 && this.#killOnHost(visible.find(isLeader) ?? 0, fullId, mark) === undefined)
+      return killedFromHost;
+    const failed = await this.#killByShell(fullId, mark, undefined, leader);
+    return failed === undefined ? killedByShell : `shell: ${failed}`;
+  }
+
+  /** Kills the processes that have a marker before the container's next exec. */
+  killLater(containerId: string, mark: string, user?: string): void {
+    const list = this.#orphans.get(containerId) ?? [];
+    if (list.length < orphansMax) list.push({ mark, user });
+    this.#orphans.set(containerId, list);
+  }
+
   async #runCreated(
     {
       containerId,
@@ -243,7 +274,7 @@ export class DockerExec {
     // The output is captured first, because a terminal echoes the keys that kill the command.
     const written = outputOf(output, started.terminal !== undefined);
     const ended = await this.#kill(started, before);
-    if (!ended.gone) this.#recordOrphan(started, ended.by);
+    if (!ended.gone) this.recordOrphan(started, ended.by);
     if (reason === 'abort') throw signal?.reason as Error;
     if (reason === 'broken')
       throw new EngineError('the connection to the command was lost, so the command was killed', undefined);
@@ -275,7 +306,7 @@ export class DockerExec {
     const fullId = inspected.ContainerID ?? '';
     if (this.#processesOf(fullId).length > 0) {
       const failed = this.#killOnHost(inspected.Running === true ? pid : 0, fullId, started.mark);
-      if (failed === undefined) return this.#waitForExit(started, 'host: SIGKILL from the host');
+      if (failed === undefined) return this.#waitForExit(started, killedFromHost);
       this.#logger.debug('cannot kill the command from the host; trying inside the container', { error: failed });
     }
     if (started.terminal !== undefined) {
@@ -284,7 +315,7 @@ export class DockerExec {
     }
     const failed = await this.#killByShell(started.containerId, started.mark, started.user);
     if (failed !== undefined) return { gone: false, by: `shell: ${failed}` };
-    return this.#waitForExit(started, 'shell: SIGKILL from a shell in the container');
+    return this.#waitForExit(started, killedByShell);
   }
 
   async #waitForExit(started: StartedExec, by: string): Promise<Ended> {
@@ -304,11 +335,17 @@ export class DockerExec {
   }
 
   /** Runs the kill script. Returns undefined on success, and otherwise the reason for the failure. */
-  async #killByShell(containerId: string, mark: string, user: string | undefined): Promise<string | undefined> {
+  async #killByShell(
+    containerId: string,
+    mark: string,
+    user: string | undefined,
+    leader?: number,
+  ): Promise<string | undefined> {
+    const killGroup = leader === undefined ? '' : `kill -9 ${leader} -${leader} 2>/dev/null`;
     try {
       // The kill script runs as the same user as the command, because it must read the environment of the command's
       // processes. Any other user, even root, would need CAP_SYS_PTRACE for that.
-      const argv = ['/bin/sh', '-c', killScript, 'sh', `${markerVariable}=${mark}`];
+      const argv = ['/bin/sh', '-c', killGroup + killScript, 'sh', `${markerVariable}=${mark}`];
       const execId = await this.#create(
         containerId,
         { argv, ...(user === undefined ? {} : { user }) },
@@ -332,16 +369,15 @@ export class DockerExec {
     }
   }
 
-  #recordOrphan(started: StartedExec, by: string): void {
+  /** Reports a command that has survived a kill, and schedules another attempt. */
+  recordOrphan(started: Pick<StartedExec, 'containerId' | 'mark'> & Partial<StartedExec>, by: string): void {
     this.#metrics.count(['docker', 'exec', 'orphan']);
     this.#logger.warn('failed to kill a command that timed out in a container', {
       container: started.containerId,
-      exec: started.execId,
+      exec: started.execId ?? 'resident shell',
       tried: by,
     });
-    const list = this.#orphans.get(started.containerId) ?? [];
-    if (list.length < orphansMax) list.push({ mark: started.mark, user: started.user });
-    this.#orphans.set(started.containerId, list);
+    this.killLater(started.containerId, started.mark, started.user);
   }
 
   async #killOrphans(containerId: string): Promise<void> {
@@ -354,7 +390,7 @@ export class DockerExec {
       this.#orphans.set(containerId, list);
       return;
     }
-    this.#logger.info('killed commands that had timed out earlier in a container', { container: containerId });
+    this.#logger.info('killed the remaining processes of earlier checks in a container', { container: containerId });
   }
 
   /**
@@ -400,9 +436,10 @@ export class DockerExec {
     options: Pick<ExecOptions, 'argv' | 'env' | 'user'>,
     mark: string | undefined,
     onTerminal: boolean,
+    hasInput: boolean = onTerminal,
   ): Promise<string> {
     const body = {
-      AttachStdin: onTerminal,
+      AttachStdin: hasInput,
       AttachStdout: true,
       AttachStderr: true,
       Tty: onTerminal,
@@ -422,15 +459,17 @@ export class DockerExec {
     }
   }
 
-  async #start(containerId: string, execId: string, onTerminal: boolean, signal: AbortSignal): Promise<Duplex> {
+  async #start(
+    containerId: string,
+    execId: string,
+    onTerminal: boolean,
+    signal: AbortSignal,
+    hasInput: boolean = onTerminal,
+  ): Promise<Duplex> {
     const body = { Detach: false, Tty: onTerminal };
     const path = `/exec/${execId}/start`;
     try {
-      return (await this.#transport.stream(
-        { method: 'POST', path, body, success: [200] },
-        signal,
-        onTerminal,
-      )) as Duplex;
+      return (await this.#transport.stream({ method: 'POST', path, body, success: [200] }, signal, hasInput)) as Duplex;
     } catch (error) {
       throw wrapEngineError(error, {
         404: `start exec failed for container ${containerId}: invalid exec id ${execId}`,
@@ -510,10 +549,10 @@ export class DockerExec {
 
 /**
  * A script that repeatedly kills all processes whose environment contains $1, until none is left. It uses only shell
- * builtins.
+ * builtins. The optional $2 is a process to spare.
  */
-const killScript = `
-seen=' '
+export const killScript = `
+seen=" $2 "
 round=0
 while [ $round -lt ${killRoundsMax} ]; do
   found=
@@ -564,7 +603,7 @@ function wrapEngineError(
  * Reads the output of a command that has no terminal. Each frame is an 8-byte header (stream, 0, 0, 0, length) and a
  * payload.
  */
-async function readFrames(stream: AsyncIterable<unknown>, output: TailBuffer): Promise<void> {
+export async function readFrames(stream: AsyncIterable<unknown>, output: { push(chunk: Buffer): void }): Promise<void> {
   const header = Buffer.alloc(8);
   let headerBytes = 0;
   let payloadLeft = 0;

@@ -47,7 +47,7 @@ test('after a reload, DebugConfig shows the reloaded settings but not those that
 
 test.each([
   'cache { entry_fetch_max_burst = 9 }',
-  'performance { service_view = false remember_answers = false }',
+  'performance { service_view = false remember_answers = false resident_check_shell = true }',
   'limits { rpc_rate = 5 rpc_max_burst = 9 https_handshake_timeout = "9s" }',
   'ca_file = "a" ca_path = "b" cert_file = "c" key_file = "d"',
   'translate_wan_addrs = true',

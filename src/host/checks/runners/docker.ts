@@ -4,7 +4,13 @@
  *
  * If the daemon is unreachable or hung, the container's health is unknown, so the run is inconclusive.
  */
-import { type Clock, type DockerEngine, EngineError } from '../../../base/interfaces/index.ts';
+import {
+  type Clock,
+  type DockerEngine,
+  EngineError,
+  type ExecResult,
+  type RepeatedCommand,
+} from '../../../base/interfaces/index.ts';
 import { withTimeout } from '../../../base/lib/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
 import { type CheckResult, type CheckRunner, statusOfExitCode } from '../runner.ts';
@@ -20,30 +26,55 @@ const engineGraceMs = 5_000;
 /** The timeout of the request that tests whether the daemon itself responds, in ms. */
 const probeTimeoutMs = 2_000;
 
+export interface ResidentShellSetting {
+  /** Returns the current value of `performance.resident_check_shell`. */
+  readonly isEnabled: () => boolean;
+  /** Distinguishes this agent from others on the same engine, and stays the same after a restart. */
+  readonly owner: string;
+}
+
 interface DockerRunnerOptions {
   readonly containerId: string;
   readonly argv: readonly string[];
   readonly timeoutMs: number;
   readonly outputBytesMax: number;
   readonly engines: readonly DockerEngine[];
+  readonly residentShell?: ResidentShellSetting | undefined;
   readonly clock: Clock;
 }
 
 export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
-  const { containerId, argv, timeoutMs, outputBytesMax, engines, clock } = options;
+  const { containerId, argv, timeoutMs, outputBytesMax, engines, residentShell, clock } = options;
   /** The engine that had the container in the last run. */
   let containerEngine: DockerEngine | undefined;
+  let repeated: RepeatedCommand | undefined;
+
+  const close = (): void => {
+    repeated?.close();
+    repeated = undefined;
+  };
+
+  const runOn = (engine: DockerEngine, signal: AbortSignal): Promise<ExecResult> => {
+    const command = { argv, timeoutMs, outputBytesMax };
+    if (residentShell?.isEnabled() === true)
+      repeated ??= engine.repeatedCommand?.(containerId, command, residentShell.owner);
+    else close();
+    return repeated?.run(signal) ?? engine.exec(containerId, command, signal);
+  };
 
   const execute = async (signal: AbortSignal): Promise<CheckResult> => {
     try {
       containerEngine ??= await findEngine(engines, containerId, signal);
-      const result = await containerEngine.exec(containerId, { argv, timeoutMs, outputBytesMax }, signal);
+      const result = await runOn(containerEngine, signal);
       const output = programOutput(result.output, result.outputBytesTotal);
       if (result.timedOut) return { status: 'critical', output: timeoutOutput(timeoutMs, output) };
       return { status: statusOfExitCode(result.exitCode), output };
     } catch (error) {
       signal.throwIfAborted();
-      if (isNotFound(error)) containerEngine = undefined;
+      if (isNotFound(error)) {
+        containerEngine = undefined;
+        close();
+      }
       const isInconclusive = error instanceof EngineError && error.isOutage;
       return { status: 'critical', output: (error as Error).message, isInconclusive };
     }
@@ -70,6 +101,7 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   return {
     // The extra time lets `explainDelay` finish its probe of the daemon before the run is reported as timed out.
     graceMs: engineGraceMs + 2 * probeTimeoutMs,
+    close,
     async run(report, signal) {
       if (engines.length === 0) {
         report({ status: 'critical', output: 'no Docker daemon is configured on this agent; set DOCKER_HOST' });

@@ -13,6 +13,7 @@ const run = promisify(execFile);
 /**
  * @param options.programs Program names on the PATH, or paths.
  * @param options.files The contents of additional files, by path.
+ * @param options.shell The one of `programs` that is /bin/sh instead of busybox.
  * @param options.changes Dockerfile instructions.
  */
 export async function importPrograms(
@@ -21,6 +22,7 @@ export async function importPrograms(
   options: {
     readonly programs: readonly string[];
     readonly files?: Readonly<Record<string, string>>;
+    readonly shell?: string;
     readonly changes?: readonly string[];
   },
 ): Promise<void> {
@@ -41,6 +43,7 @@ export async function importPrograms(
     // as statically linked.
     const loader = /^\s*(\/\S+)/m.exec((await run('ldd', ['/bin/sh'])).stdout)![1]!;
     await put(loader, join(root, loader));
+    if (options.shell !== undefined) await symlink(options.shell, join(root, 'bin/sh'));
     for (const applet of (await run('busybox', ['--list'])).stdout.trim().split('\n')) {
       if (!existsSync(join(root, 'bin', applet))) await symlink('busybox', join(root, 'bin', applet));
     }
