@@ -61,7 +61,14 @@ export const clusterInit = command({
     const { certificate: cert, key } = await issueCertificate(authority, request);
     const tokens = { admin: newToken(), server: newToken(), host: newToken(), viewer: newToken(), deploy: newToken() };
     const gossipKey = randomBytes(gossipKeyBytes).toString('base64');
-    const common = { datacenter, domain, gossipKey, ca: authority.certificate, join: joinEntries };
+    const common = {
+      datacenter,
+      domain,
+      gossipKey,
+      ca: authority.certificate,
+      join: joinEntries,
+      residentCheckShell: true,
+    };
     createFiles(
       directory,
       new Map([

@@ -56,7 +56,8 @@ const invite = command({
   async run({ io, values, args, out, client }) {
     const { directory, name, file } = parseOperands(args);
     const services = parseServices(values.service ?? []);
-    const { datacenter, domain, ca, join: joinEntries } = readSecret(join(directory, clusterFiles.host), 'host');
+    const shared = readSecret(join(directory, clusterFiles.host), 'host');
+    const { datacenter } = shared;
     requireNewFiles(directory, [file]);
     const agent = client();
     const headers = adminHeaders(directory, io.env, values);
@@ -86,14 +87,13 @@ const invite = command({
           new RevokedNodes(agent, datacenter, headers).remove(nodeName),
         );
       }
-      const fields = { datacenter, domain, gossipKey, ca, join: joinEntries, token: { accessor, secret }, nodeName };
-      saveSecret(directory, file, { kind: 'host', ...fields });
+      saveSecret(directory, file, { ...shared, gossipKey, token: { accessor, secret }, nodeName });
     } catch (error) {
       for (const path of createdPaths) await agent.ok('DELETE', path, { headers }).catch(() => undefined);
       throw error;
     }
     out(`Created ${join(directory, file)}. Copy it to ${values.shared ? 'the hosts' : 'the host'} as cluster.secret.`);
-    out(startInstructions(joinEntries));
+    out(startInstructions(shared.join));
     return 0;
   },
 });

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { decodeClusterSecret } from '../../../src/base/config/index.ts';
 import type { ACLPolicy, ACLToken } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
@@ -77,6 +78,11 @@ test.each([
 ])('an invited host cannot %s on another node', async (_, path, body) => {
   expect((await server.put(path, body, webToken)).text).toContain('Permission denied');
   expect((await server.get('/v1/health/service/db?passing')).json).toMatchObject([{ Service: { Port: 5432 } }]);
+});
+
+test("an invited host has the cluster's default for the resident check shell", () => {
+  const text = readFileSync(join(directory, 'secrets/web-1.secret'), 'utf8');
+  expect(decodeClusterSecret(text, 'web-1.secret').residentCheckShell).toBe(true);
 });
 
 test('an invited host can register any service on its own node', async () => {

@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { decodeClusterSecret } from '../../../src/base/config/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
 
@@ -44,6 +45,10 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 test('each secret is one line that fits into 4 kB', () => {
   expect(read('secrets/server.secret')).toMatch(/^[\w.-]{1,4095}\n$/);
   expect(read('secrets/host.secret')).toMatch(/^[\w.-]{1,4095}\n$/);
+});
+
+test.each(['server', 'host'])('the %s secret of a new cluster turns the resident check shell on', (kind) => {
+  expect(decodeClusterSecret(read(`secrets/${kind}.secret`), kind).residentCheckShell).toBe(true);
 });
 
 test('a second init changes nothing', () => {

@@ -16,6 +16,11 @@ interface CommonFields {
   readonly ca: string;
   /** The entries for `retry_join`. */
   readonly join: readonly string[];
+  /**
+   * The cluster's default for `performance.resident_check_shell`. It is stored here, because an older agent ignores an
+   * unknown field of a secret, but does not start with an unknown configuration key.
+   */
+  readonly residentCheckShell?: boolean | undefined;
 }
 
 interface HostSecret extends CommonFields {

@@ -62,6 +62,7 @@ export function agentSettingsOf(secret: ClusterSecret): readonly RawConfig[] {
   return [
     portableSettingsOf(secret, embeddedPathOf),
     { acl: { tokens: { config_file_service_registration: token } }, registrator: { default_token: token } },
+    ...(secret.residentCheckShell === true ? [{ performance: { resident_check_shell: true } }] : []),
   ];
 }
 

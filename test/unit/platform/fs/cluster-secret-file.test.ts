@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { encodeClusterSecret } from '../../../../src/base/config/index.ts';
+import { decodeClusterSecret, encodeClusterSecret, loadConfig } from '../../../../src/base/config/index.ts';
 import { clusterSecretReader } from '../../../../src/platform/fs/cluster-secret-file.ts';
 
 const secret = encodeClusterSecret({
@@ -11,6 +11,21 @@ const secret = encodeClusterSecret({
   join: [],
   token: { accessor: 'accessor', secret: 'token' },
   nodeName: '',
+});
+
+test.each([
+  [undefined, [], false],
+  [true, [], true],
+  [true, ['performance { resident_check_shell = false }'], false],
+])('with %s in the secret and the settings %j, resident_check_shell is %s', (residentCheckShell, hcl, expected) => {
+  const gossipKey = Buffer.alloc(32).toString('base64');
+  const { config } = loadConfig({
+    flags: { hcl: ['data_dir = "/data"', ...hcl] },
+    files: [],
+    secret: { ...decodeClusterSecret(secret, 'secret'), gossipKey, residentCheckShell },
+    host: { hostname: 'box', interfaces: [] },
+  });
+  expect(config.performance.residentCheckShell).toBe(expected);
 });
 
 test.each([
