@@ -1,0 +1,117 @@
+/**
+ * `npm run bench -- container-checks [--quick]` compares checks inside containers with Consul's: their CPU time, and the
+ * time until a new container is in DNS. It needs an idle machine. `--quick` uses tiny sizes and publishes nothing.
+ */
+import { loadavg } from 'node:os';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { startEngine } from '../../helpers/engine/dockerd.ts';
+import { repository } from '../../helpers/engine/images/base-images.ts';
+import { publishSections } from '../support/publish.ts';
+import { printSection, progress, type Section, show } from '../support/report.ts';
+import { median } from '../support/stats.ts';
+import { consulOrReason, portolan, RunningSubject, type Subject } from '../support/subject.ts';
+import { type CpuSample, measureCpu, msPerRun, runsPerSecond } from './cpu.ts';
+import { checkInterval, measureDiscovery } from './discovery.ts';
+import { RunCounter } from './run-counter.ts';
+
+const isQuick = process.argv.includes('--quick');
+const sizes = isQuick ? [2] : [10, 100];
+const starts = isQuick ? 1 : 11;
+const windowMs = isQuick ? 3_000 : 15_000;
+/** The first of five consecutive ports in the engine's namespace. */
+const port = 21_000;
+
+interface Variant {
+  readonly title: string;
+  readonly subject: Subject;
+  readonly args: readonly string[];
+}
+
+const consul = consulOrReason(repository);
+if (typeof consul === 'string') throw new Error(`Consul is unavailable: ${consul}`);
+const variants: readonly Variant[] = [
+  {
+    title: 'Portolan with the resident shell',
+    subject: portolan(bundle),
+    args: ['-registrator', '-hcl=performance { resident_check_shell = true }'],
+  },
+  { title: 'Portolan with execs', subject: portolan(bundle), args: ['-registrator'] },
+  { title: 'Consul 1.8.7', subject: consul, args: [] },
+];
+
+const loadAtStart = loadavg()[0]!;
+const engine = await startEngine({ own: true });
+const counter = new RunCounter();
+
+/** Measures the variants one after another, each with a new server. */
+async function measureEach<T>(
+  what: string,
+  measure: (agent: RunningSubject, subject: Subject) => Promise<T>,
+): Promise<readonly T[]> {
+  const results: T[] = [];
+  for (const { title, subject, args } of variants) {
+    progress(`${what}: ${title}`);
+    const agent = new RunningSubject(subject, {
+      address: engine.hostAddress,
+      bindAddress: engine.hostAddress,
+      netns: engine.netns,
+      port,
+      servers: 1,
+      env: { DOCKER_HOST: engine.host },
+      args: ['-enable-script-checks', '-hcl=performance { raft_multiplier = 1 }', ...args],
+    });
+    try {
+      await agent.started();
+      results.push(await measure(agent, subject));
+    } finally {
+      await agent.stop();
+    }
+  }
+  return results;
+}
+
+try {
+  const discovery = await measureEach('discovery', async (agent, { isConsul: registers }) => ({
+    unchecked: await measureDiscovery(engine.api, agent, { starts, registers, hasCheck: false }),
+    checked: await measureDiscovery(engine.api, agent, { starts, registers, hasCheck: true }),
+  }));
+  const containers: string[] = [];
+  const cpu: { readonly size: number; readonly samples: readonly CpuSample[] }[] = [];
+  for (const size of sizes) {
+    while (containers.length < size) {
+      const body = { Image: 'acme/plain', HostConfig: { NetworkMode: 'none', Binds: [counter.mount] } };
+      const id = await engine.api.createNamed(`checked-${containers.length}`, body);
+      await engine.api.start(id);
+      containers.push(id);
+    }
+    cpu.push({
+      size,
+      samples: await measureEach(`${size} containers`, (agent) => measureCpu(agent, containers, counter, windowMs)),
+    });
+  }
+  const section: Section = {
+    title: 'Checks inside containers',
+    method:
+      `The CPU time is that of the whole machine during ${windowMs / 1000} s of about ${runsPerSecond} runs per second, less its idle use. Each check is a shell command that appends one byte to a file in a BusyBox container. ` +
+      `The times to a DNS answer are medians of ${starts} starts, with a command check every ${checkInterval}. The benchmark registers Consul's service at the start event, and Consul delays the first run by a random part of the interval.`,
+    columns: ['Time (ms)', ...variants.map(({ title }) => title)],
+    rows: [
+      ...cpu.map(({ size, samples }) => [
+        `CPU for one check, ${size} containers`,
+        ...samples.map((sample) => show(msPerRun(sample))),
+      ]),
+      ['From the start to a DNS answer, with a check', ...discovery.map(({ checked }) => show(median(checked)))],
+      ['The same without a check', ...discovery.map(({ unchecked }) => show(median(unchecked)))],
+    ].map((cells) => ({ cells })),
+    data: { cpu, discovery },
+  };
+  printSection(section);
+  if (!isQuick) {
+    publishSections({ report: 'container-checks', command: 'npm run bench -- container-checks', loadAtStart }, [
+      { section, page: 'docs/reference/benchmarks.md', marker: 'container-checks' },
+    ]);
+  }
+} finally {
+  await engine.close();
+  counter.close();
+}
