@@ -109,6 +109,7 @@ describe('the import graph', () => {
       .map((file) => folderOf(relative(src, file)))
       .filter((folder) => !(folder in layers) && !unlayered.has(folder));
     expect([...new Set(unknown)]).toEqual([]);
+    expect(Object.keys(layers).filter((folder) => !existsSync(join(src, folder)))).toEqual([]);
   });
 
   test('no import goes to a higher layer', () => {
@@ -118,6 +119,11 @@ describe('the import graph', () => {
       return from !== undefined && target !== undefined && target > from;
     });
     expect(up.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
+  });
+
+  test('cluster/ and host/ do not import each other', () => {
+    const across = internal.filter(({ file, to }) => [file, to].map(topFolderOf).sort().join() === 'cluster,host');
+    expect(across.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
   });
 
   test('there is no cycle between folders', () => {
