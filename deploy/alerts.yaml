@@ -200,6 +200,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} fails to register containers"
           description: Run `portolan ps` on this host, and read the agent's log.
+      - alert: PortolanDeployedServiceFails
+        expr: consul_agent_deployed_failing > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "The service {{ $labels.service }} of {{ $labels.project }} fails on {{ $labels.instance }}"
+          description: Its container is down, restarts in a loop or fails a check. `portolan doctor -cluster` names the cause.
       - alert: PortolanCheckCritical
         expr: consul_agent_checks{status="critical"} > 0
         for: 5m

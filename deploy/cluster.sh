@@ -147,9 +147,18 @@ await() {
   done
 }
 
+# A call to a broken service is a problem of the caller's agent too, but it must not block an upgrade.
+agent_works() {
+  local report
+  ! agent "$1" viewer doctor || return 0
+  report=$(agent "$1" viewer doctor -format=json 2>/dev/null) || true
+  [[ $report == *'"state": "read"'* ]] &&
+    ! grep '"code": ' <<<"$report" | grep -vE '"(name_without_instance|instance_unreachable|public_address)"' >/dev/null
+}
+
 await_doctor() {
   say "$1: waiting until the agent reports no problem"
-  await agent "$1" viewer doctor || die "$1 reports the problem above. Correct it, and run this command again."
+  await agent_works "$1" || die "$1 reports the problem above. Correct it, and run this command again."
 }
 
 # Builds the image for the CPU architecture of a host.

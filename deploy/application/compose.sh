@@ -95,7 +95,11 @@ write_run_override() {
 compose_on() {
   local run=compose_with_copy overrides=$override
   ! has_additions "$1" || overrides+=${overrides:+ }$scratch/$origin_folder$1.json
-  [ -z "$own_files" ] || { require_planned_files "$overrides" && run=compose_with_own_files; }
+  if [ -n "$own_files" ]; then
+    # The agent recognizes a deployed container by a file of this directory (src/host/registrator/deployment-facts.ts).
+    overrides=${overrides:-$scratch/no-additions.yaml} run=compose_with_own_files
+    require_planned_files "$overrides"
+  fi
   # Compose looks for the file of a secret on the workstation, although only the host needs it.
   grep -qs '"secrets":{"' "$scratch/$1.json" || { "$run" "$1" "$overrides" "${@:2}"; return; }
   { "$run" "$1" "$overrides" "${@:2}" 2>&1 >&5 | without_secret_warnings >&2; } 5>&1

@@ -20,6 +20,7 @@ import type { RetryJoin } from './cluster/retry-join.ts';
 import type { ClusterRole } from './cluster/role.ts';
 import { dnsAddresses, dnsOptions, httpListeners, localStateOptions, logLevelOf } from './component-options.ts';
 import type { CurrentConfig } from './current-config.ts';
+import type { DeployedContainers } from './deployed/deployed-containers.ts';
 import type { HostReporter } from './host-report/host-reporter.ts';
 import type { AntiEntropy } from './local/anti-entropy.ts';
 import { fileRulesOf } from './local/file-definition-validation.ts';
@@ -59,6 +60,7 @@ export interface Components {
   readonly state: LocalState;
   readonly sync: AntiEntropy;
   readonly coordinateReports: CoordinateReports;
+  readonly deployed: DeployedContainers;
   readonly hostReporter: HostReporter;
   readonly registry: Registry;
   readonly restoredContainers: RestoredContainers;
@@ -208,6 +210,7 @@ export class AgentLifecycle {
         sync.start();
         if (!config.disableCoordinates) coordinateReports.start();
         registry.start();
+        components.deployed.start();
         components.hostReporter.start();
       },
       async () => {
@@ -250,6 +253,7 @@ export class AgentLifecycle {
     const services =
       mode === 'leave' && !this.#settings.config.registrator.leaveServices ? 'deregister-all' : 'leave-services';
     addresses.hostAddress.stop();
+    components.deployed.stop();
     components.hostReporter.stop();
     watches.stop();
     remoteExec.stop();

@@ -1,6 +1,5 @@
 export { ReportError } from './input/report.ts';
 export { planExec, planListing, planListingPreparation, planLogs } from './inspection/plan.ts';
-export type { ApplicationRow } from './inspection/rows.ts';
 export {
   planDeployment,
   planDerivation,

@@ -4,7 +4,7 @@
  */
 import type { RegistratorConfig } from '../base/config/index.ts';
 import type { ContainerLogs, LogLevel, ResponseMemory } from '../base/interfaces/index.ts';
-import type { Indexed, ListeningSockets } from '../base/lib/index.ts';
+import type { DeployedContainer, Indexed, ListeningSockets } from '../base/lib/index.ts';
 import type {
   AgentProblem,
   CheckDefinition,
@@ -19,7 +19,7 @@ import type {
   WriteRequest,
   VirtualAddress,
 } from '../base/model/index.ts';
-import type { HostAddress, Registrator } from '../host/registrator/index.ts';
+import type { ContainerExplanation, HostAddress, Registrator } from '../host/registrator/index.ts';
 import type { Authorizer } from '../cluster/server/index.ts';
 
 /** The response of `/v1/agent/self`. */
@@ -119,6 +119,9 @@ export interface RegistratorApi {
   /** One registrator per engine. Empty if this agent does not register containers. */
   readonly engines: readonly Registrator[];
   readonly exits?: Indexed & { readonly current: readonly ContainerExit[] };
+  readonly deployed?: Indexed & {
+    update(containers: readonly ContainerExplanation[]): Promise<readonly DeployedContainer[]>;
+  };
   /** Undefined unless `registrator.expose_logs` is set. */
   readonly logs?: ContainerLogsApi | undefined;
 }

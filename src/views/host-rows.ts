@@ -3,9 +3,10 @@
  * container port that is registered or unintentionally skipped, and one for each service without a container. Problems
  * come first, then the newest rows. The functions are pure.
  */
+import { type DeployedContainer, isBroken } from '../base/lib/index.ts';
 import type { HealthCheck, HostReport, NodeInfo, NodeService, TimelineEvent } from '../base/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
-import { count, portText, formatList } from './format.ts';
+import { count, portText, formatFullList, formatList } from './format.ts';
 import { bySeverity, type State, stateName, worstOf } from './health-states.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';
 
@@ -43,7 +44,9 @@ export interface HostView {
     readonly hint: string;
     readonly warnings?: readonly string[];
   }[];
-  /** The number of containers that are not running. */
+  /** The deployed containers that have no row, such as workers. */
+  readonly deployed: readonly DeployedContainer[];
+  /** The number of other containers that are not running. */
   readonly stoppedCount: number;
 }
 
@@ -73,6 +76,7 @@ function takeKey(used: Set<string>, containerName: string, port: string): string
 
 export function hostView(input: {
   readonly containers: readonly ContainerExplanation[];
+  readonly deployed?: readonly DeployedContainer[] | undefined;
   readonly services: readonly NodeService[];
   readonly checks: readonly HealthCheck[];
   readonly events: readonly Pick<TimelineEvent, 'kind' | 'serviceId' | 'at'>[];
@@ -93,6 +97,8 @@ export function hostView(input: {
   const rows: HostRow[] = [];
   const excluded: HostView['excluded'][number][] = [];
   let stoppedCount = 0;
+  const deployedOf = new Map(input.deployed?.map((each) => [each.id, each]));
+  const deployed: DeployedContainer[] = [];
   const known = new Set<string>();
   const usedKeys = new Set<string>();
   // Removed containers come last, so that a replacement with the same name gets that name as its key.
@@ -132,7 +138,9 @@ export function hostView(input: {
         since: startedMs,
       });
     }
-    if (own.length === 0) {
+    if (own.length === 0 && deployedOf.has(container.id) && warnings.length === 0) {
+      deployed.push(deployedOf.get(container.id)!);
+    } else if (own.length === 0) {
       const { reason = '', hint = '' } = container.skipped[0] ?? {};
       if (container.startedAt === '') stoppedCount++;
       else excluded.push({ name: container.name, reason, hint, ...(warnings.length > 0 && { warnings }) });
@@ -157,7 +165,7 @@ export function hostView(input: {
     .map((group) => ({ ...group, worst: worstOf(group.own.map(severityOf)) }))
     .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);
   for (const { own } of sorted) rows.push(...own);
-  return { rows, excluded, stoppedCount };
+  return { rows, excluded, deployed, stoppedCount };
 }
 
 /** Builds the rows of any host from the catalog, and from the host's report if there is one. */
@@ -174,7 +182,14 @@ export function reportedHostView(
     return { ...container, services: [], skipped: [notInCatalog, ...container.skipped] };
   });
   const events = report?.changes ?? [];
-  return hostView({ containers, services, checks: node.Checks ?? [], events, nodeAddress: node.Address });
+  return hostView({
+    containers,
+    deployed: report?.deployed,
+    services,
+    checks: node.Checks ?? [],
+    events,
+    nodeAddress: node.Address,
+  });
 }
 
 const notInCatalog: Skipped = {
@@ -194,6 +209,11 @@ export function severityOf({ state, warnings }: HostRow): State {
 export function summarizeWarnings({ warnings: [first, ...others] }: HostRow): string {
   if (first === undefined) return '';
   return others.length === 0 ? first : `${first} (and ${others.length} more)`;
+}
+
+/** Lists the deployed containers that have no row, each with its state. */
+export function describeDeployed({ deployed }: HostView): string {
+  return formatFullList(deployed.map(({ name, state }) => `${name} (${state})`));
 }
 
 /** Counts the containers that have a warning. */
@@ -219,12 +239,14 @@ export function countStates({ rows }: HostView): Readonly<Record<State, number>>
  */
 export function summarizeHost(view: HostView, isRegistering: boolean, isEngineDown = false): string {
   const { critical, warning, none, stopping, passing, unchecked } = countStates(view);
-  if (view.rows.length === 0) {
+  const broken = view.deployed.filter(isBroken).length;
+  if (view.rows.length === 0 && broken === 0) {
     if (isEngineDown) return 'The containers are unknown.';
     return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';
   }
   const misconfigured = countMisconfigured(view);
   const problems = [
+    ...(broken > 0 ? [count(broken, 'deployed container fails', 'deployed containers fail')] : []),
     ...(critical > 0 ? [`${count(critical, 'service')} ${critical === 1 ? 'is' : 'are'} critical`] : []),
     ...(warning > 0
       ? [

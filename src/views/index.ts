@@ -5,6 +5,7 @@ export { describeEvent, precedingEvents } from './event-text.ts';
 export {
   countMisconfigured,
   countStates,
+  describeDeployed,
   severityOf,
   summarizeWarnings,
   type HostRow,
@@ -67,3 +68,12 @@ export {
 export { maintenanceOf, nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
 export { isServer, type NodeRow, nodeRows, productOf } from './node-rows.ts';
 export { type ServiceRow, serviceRows } from './service-rows.ts';
+export {
+  type ApplicationRow,
+  applicationRowOf,
+  containerStateOf,
+  describeImage,
+} from './applications/application-row.ts';
+export { type DeployedService, deployedServicesOf } from './applications/deployed-services.ts';
+export { type OverviewRow, overviewRows, stoppedLabel } from './applications/overview-rows.ts';
+export { datacenterFindings } from './findings/datacenter-findings.ts';

@@ -1,6 +1,6 @@
 /** Builds the rows of the node list. The state of a node is separate from the health of its services. */
-import { portolanVersionTag } from '../base/lib/index.ts';
-import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../base/model/index.ts';
+import { isBroken, portolanVersionTag } from '../base/lib/index.ts';
+import type { HealthCheck, Member, MemberStatus, NodeSummary, ReceivedHostReport } from '../base/model/index.ts';
 import { summarizeOutput } from './check-text.ts';
 import { type FailingChecks, type FailingInstance, groupBy } from './failing-checks.ts';
 import { count, formatList } from './format.ts';
@@ -48,10 +48,12 @@ export function nodeRows(input: {
   readonly members: readonly Member[] | undefined;
   readonly failing: FailingChecks;
   readonly leader: string;
+  readonly reports?: readonly ReceivedHostReport[];
 }): readonly NodeRow[] {
   const { nodes, members, failing, leader } = input;
   const memberByName = new Map(members?.map((member) => [member.Name, member]));
   const failures = groupBy(failing.instances, ({ node }) => node);
+  const reportOf = new Map(input.reports?.map((report) => [report.node, report]));
   const rowOf = (name: string, address: string, node: NodeSummary | undefined): NodeRow => {
     const member = memberByName.get(name);
     const nodeChecks = failing.ofNodes.get(name) ?? [];
@@ -69,7 +71,9 @@ export function nodeRows(input: {
       isRevoked,
       isInCatalog: node !== undefined,
       status: hasLeft ? leftStatus : isRevoked ? revokedStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
-      serviceHealth: serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft || isRevoked),
+      serviceHealth:
+        deployedHealthOf(reportOf.get(name)) ??
+        serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft || isRevoked),
       serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
     };
   };
@@ -119,6 +123,13 @@ function liveStatus(checks: readonly HealthCheck[], role: NodeRow['role']): Disp
   const health = healthOf(checks);
   if (health.state === 'stopping') return { ...health, label: 'maintenance' };
   return { ...health, label: `node check ${health.label}`, line: `${worst.Name}: ${summarizeOutput(worst)}` };
+}
+
+/** The catalog lacks workers and crashed containers. Returns undefined if no deployed container fails. */
+function deployedHealthOf(report: ReceivedHostReport | undefined): DisplayedHealth | undefined {
+  const names = (report?.deployed ?? []).filter(isBroken).map(({ name }) => name);
+  if (report?.status !== 'alive' || names.length === 0) return undefined;
+  return { state: 'critical', label: `${count(names.length, 'deployed container')} failing`, line: formatList(names) };
 }
 
 function serviceHealthOf(instances: number, failures: readonly FailingInstance[], isDown: boolean): DisplayedHealth {

@@ -67,6 +67,7 @@ function missingServiceRows(services: readonly ServiceSummary[], reports: readon
   const registered = new Set(services.map(({ Name }) => Name.toLowerCase()));
   const missing = new Map<string, ContainerFinding>();
   for (const finding of reports.flatMap((report) => containerFindings(report, 0))) {
+    if (finding.isDeployed && finding.severity === 'warning') continue;
     for (const name of finding.services) if (!registered.has(name.toLowerCase())) missing.set(name, finding);
   }
   return [...missing].map(([name, { node, container, label }]) => ({

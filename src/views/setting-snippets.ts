@@ -64,6 +64,8 @@ export function snippetOf(setting: Setting, container: ContainerExplanation): st
 }
 
 /** Returns the command that applies a changed Compose file. */
-export function composeUpCommand({ compose }: ContainerExplanation): string | undefined {
+export function composeUpCommand({ compose, deployment }: ContainerExplanation): string | undefined {
+  // Compose alone would drop the derived settings.
+  if (deployment !== undefined) return 'portolan deploy';
   return compose === undefined ? undefined : `docker compose up -d ${shellQuote(compose.service)}`;
 }

@@ -2,6 +2,7 @@
 import type { Node } from '../../base/model/index.ts';
 import type { Registrator } from '../../host/registrator/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
+import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
 import { ContainerList } from '../host-report/container-list.ts';
@@ -20,10 +21,11 @@ export function assembleHostReporter(
     readonly registrators: readonly Registrator[];
     readonly timeline: Timeline;
     readonly exits: ContainerExits;
+    readonly deployed: DeployedContainers;
     readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
   },
 ): HostReporter {
-  const { registrators, timeline, exits, node } = local;
+  const { registrators, timeline, exits, deployed, node } = local;
   const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
@@ -38,6 +40,7 @@ export function assembleHostReporter(
       JSON.stringify([
         timeline.index,
         exits.index,
+        deployed.index,
         [...registrators, ...lists].map(({ index }) => index),
         problems.current,
         Math.floor(clock.monotonicMs() / rebuildIntervalMs),
@@ -48,6 +51,7 @@ export function assembleHostReporter(
       buildReport({
         lists,
         exits: exits.current,
+        deployed,
         events: timeline.read({ since: 0, container: '' }),
         problems: problems.current,
       }),

@@ -18,6 +18,7 @@ import { ListenerQueries } from '../cluster/listener-queries.ts';
 import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
+import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { ContainerExits } from '../host-report/container-exits.ts';
 import type { HostReporter } from '../host-report/host-reporter.ts';
 import { createAliasSource } from '../local/alias-source.ts';
@@ -33,12 +34,14 @@ import { DockerConnectionProblem } from '../problems/docker-connection-problem.t
 import type { ClusterComponents } from './cluster.ts';
 import { assembleClusterPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
+import { assembleDeployedContainers } from './deployed-containers.ts';
 import { assembleHostReporter } from './host-report.ts';
 import { assembleRestoredContainers } from './restored-containers.ts';
 
 export interface LocalComponents {
   readonly timeline: Timeline;
   readonly exits: ContainerExits;
+  readonly deployed: DeployedContainers;
   readonly hostReporter: HostReporter;
   readonly state: LocalState;
   readonly remoteExec: RemoteExec;
@@ -179,10 +182,12 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   let clusterPortTable: ClusterPortTable;
   const hostPorts = { clusterPorts, host: context.host, table: () => clusterPortTable };
   const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
-  const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits, node });
+  const deployed = assembleDeployedContainers(context, cluster, { registrators, exits, state });
+  const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits, deployed, node });
   return {
     timeline,
     exits,
+    deployed,
     hostReporter,
     state,
     remoteExec,

@@ -1,7 +1,7 @@
 /** Builds the report of this host from what its own HTTP API shows, within the size limit. */
 import { encodeShape } from '../../base/codec/index.ts';
 import { EngineError } from '../../base/interfaces/index.ts';
-import { redactUrl, redactUrls } from '../../base/lib/index.ts';
+import { type DeployedContainer, redactUrl, redactUrls } from '../../base/lib/index.ts';
 import {
   type AgentProblem,
   type ContainerExit,
@@ -12,8 +12,9 @@ import {
   type ServiceChange,
   type TimelineEvent,
 } from '../../base/model/index.ts';
-import { hostReport, reportedContainer } from '../../base/model/wire/index.ts';
-import { packDecisions } from '../../host/registrator/index.ts';
+import { deployedContainer, hostReport, reportedContainer } from '../../base/model/wire/index.ts';
+import { type ContainerExplanation, packDecisions } from '../../host/registrator/index.ts';
+import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import type { ContainerList } from './container-list.ts';
 
 /** The maximum number of problems. The agent lists the most fundamental ones first. */
@@ -22,11 +23,14 @@ const problemsMax = 20;
 const changesMax = 500;
 /** The maximum number of stopped containers, because an engine may have thousands. */
 const stoppedMax = 50;
+/** The part of the report for the state of deployed containers, in bytes. It is enough for about 350. */
+const deployedBytesMax = 96 * 1024;
 
 interface ReportSources {
   /** One list for each engine. */
   readonly lists: readonly Pick<ContainerList, 'engine' | 'read'>[];
   readonly exits: readonly ContainerExit[];
+  readonly deployed?: Pick<DeployedContainers, 'update'>;
   readonly events: readonly TimelineEvent[];
   readonly problems: readonly AgentProblem[];
 }
@@ -36,9 +40,11 @@ export interface PackedReport {
   readonly Decisions: Uint8Array | null;
 }
 
-export async function buildReport({ lists, exits, events, problems }: ReportSources): Promise<PackedReport> {
+export async function buildReport({ lists, exits, deployed, events, problems }: ReportSources): Promise<PackedReport> {
   const engines = await Promise.all(lists.map(listContainers));
   const all = engines.flatMap(({ containers }) => containers);
+  const isComplete = engines.every(({ error }) => error === undefined);
+  const assessed = deployed !== undefined && isComplete ? await deployed.update(all) : [];
   let frame: HostReport = {
     isRegistering: lists.length > 0,
     engineErrors: engines.flatMap(({ error }) => (error === undefined ? [] : redactUrls(error, '<hidden>'))),
@@ -46,6 +52,7 @@ export async function buildReport({ lists, exits, events, problems }: ReportSour
     // The final count is not larger, so it needs no more space.
     omittedContainers: all.length,
     exits,
+    ...(assessed.length > 0 && { deployed: deployedThatFit(assessed) }),
     changes: lastChanges(events),
     problems: problems.slice(0, problemsMax),
   };
@@ -61,7 +68,7 @@ const sizeOf = (report: HostReport): number => encodeShape(hostReport, report).l
 
 async function listContainers(
   list: ReportSources['lists'][number],
-): Promise<{ readonly containers: readonly ReportedContainer[]; readonly error?: string }> {
+): Promise<{ readonly containers: readonly ContainerExplanation[]; readonly error?: string }> {
   const { engine } = list;
   const failed = (message: string) => ({
     containers: [],
@@ -85,6 +92,14 @@ function lastChanges(events: readonly TimelineEvent[]): readonly ServiceChange[]
     if (kind !== 'gone') changes.set(serviceId, { kind, service, serviceId, at, ...(from && { from }) });
   }
   return [...changes.values()].slice(-changesMax);
+}
+
+/** Prefers the containers that have a fault. */
+function deployedThatFit(containers: readonly DeployedContainer[]): readonly DeployedContainer[] {
+  let freeBytes = deployedBytesMax;
+  return containers
+    .toSorted((a, b) => Number(a.fault === undefined) - Number(b.fault === undefined))
+    .filter((container) => (freeBytes -= encodeShape(deployedContainer, container).length) >= 0);
 }
 
 /** Prefers the containers that need attention, and then those with services. */

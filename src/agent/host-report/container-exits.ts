@@ -1,12 +1,20 @@
 /**
- * Remembers the last exit of each container that had services, and tells a crash from an intended stop. Only the order
- * of the engine's events shows the difference: `docker stop`, `docker kill` and the kernel can all end with code 137.
+ * Remembers the last exit of each container that was deployed or had services, and tells a crash from an intended stop.
+ * Only the order of the engine's events shows the difference: `docker stop`, `docker kill` and the kernel can all end
+ * with code 137.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, EngineEvent, Timer } from '../../base/interfaces/index.ts';
-import { BoundedMap, ChangeIndex, type Indexed } from '../../base/lib/index.ts';
+import { BoundedMap, ChangeIndex, deployedNameOf, type Indexed } from '../../base/lib/index.ts';
 import type { ContainerExit } from '../../base/model/index.ts';
-import { requestedNames, shortId, signalNumber } from '../../host/registrator/index.ts';
+import {
+  areFilesOfDeployment,
+  composeLabels,
+  isDeployed,
+  requestedNames,
+  shortId,
+  signalNumber,
+} from '../../host/registrator/index.ts';
 
 /** The maximum number of exits. The oldest is dropped first. */
 const exitsMax = 100;
@@ -24,6 +32,11 @@ const memoryCauseMs = 5_000;
 const removalMs = 3_000;
 /** The maximum number of crashes that are counted for one container. */
 const crashesMax = 1_000;
+/** The number of crashes that make a loop. */
+const loopCrashesMin = 3;
+/** A loop has ended after twice the time between its last crashes, within these limits, in ms. */
+const loopEndMsMin = 10_000;
+const loopEndMsMax = 600_000;
 
 const sigkill = 9;
 /** The exit codes after SIGINT and SIGTERM. Ctrl-C in a terminal and `kill` on the host cause no event of the engine. */
@@ -42,8 +55,8 @@ interface Signals {
 interface Entry {
   exit: ContainerExit;
   readonly exitedMs: number;
-  /** Whether the container had exited before, which means that it does not use `--rm`. */
-  readonly isRepeated: boolean;
+  /** Whether the container may use `--rm`. One that was deployed or had exited before does not. */
+  readonly mayRemoveItself: boolean;
   /** The monotonic times of the crashes in the hour up to this exit, in ms. */
   crashesMs: readonly number[];
   /** A killed container is listed only after this timer, because `docker rm -f` also begins with SIGKILL. */
@@ -78,6 +91,15 @@ export class ContainerExits implements Indexed {
     return [...this.#entries.values()]
       .filter(({ grace }) => grace === undefined)
       .map(({ exit, crashesMs: { length } }) => (length > 1 ? { ...exit, crashes: length } : exit));
+  }
+
+  /** Returns whether a container has crashed repeatedly, and is likely to crash again. @param id Its short ID. */
+  keepsCrashing(id: string): boolean {
+    const { crashesMs = [] } = [...this.#entries.values()].find(({ exit }) => exit.id === id) ?? {};
+    if (crashesMs.length < loopCrashesMin) return false;
+    const intervalMs = crashesMs.at(-1)! - crashesMs.at(-2)!;
+    const endMs = Math.min(Math.max(2 * intervalMs, loopEndMsMin), loopEndMsMax);
+    return this.#clock.monotonicMs() - crashesMs.at(-1)! < endMs;
   }
 
   /** Records an event. It must be called before the registrator reacts, while the services are still registered. */
@@ -125,7 +147,12 @@ export class ContainerExits implements Indexed {
     const previous = this.#entries.get(id);
     this.#signals.delete(id);
     this.#forget(id);
-    const known = [this.#servicesOf(id), previous?.exit.services ?? [], labelledServices(attributes)];
+    const known = [
+      this.#servicesOf(id),
+      previous?.exit.services ?? [],
+      labelledServices(attributes),
+      deployedServices(attributes),
+    ];
     const services = [...new Set(known.find(({ length }) => length > 0))].slice(0, servicesMax);
     if (services.length === 0) return;
     const { name: container = shortId(id), image = '' } = attributes;
@@ -133,7 +160,7 @@ export class ContainerExits implements Indexed {
     const entry: Entry = {
       exit: { id: shortId(id), container, image, services, at, exitCode, cause, hasRestarted: false, isRemoved: false },
       exitedMs,
-      isRepeated: previous !== undefined,
+      mayRemoveItself: previous === undefined && !areFilesOfDeployment(attributes[composeLabels.configFiles]),
       crashesMs: [],
     };
     // A stop signal from outside the engine counts too, because a restart policy can answer it again and again.
@@ -177,8 +204,8 @@ export class ContainerExits implements Indexed {
 
   /** A user who removes a failed container has seen the failure, but a removal by `--rm` must not hide it. */
   #removed(entry: Entry): void {
-    const { exit, exitedMs, isRepeated } = entry;
-    const isAutomatic = exit.cause !== 'killed' && !isRepeated && this.#clock.monotonicMs() - exitedMs < removalMs;
+    const { exit, exitedMs, mayRemoveItself } = entry;
+    const isAutomatic = exit.cause !== 'killed' && mayRemoveItself && this.#clock.monotonicMs() - exitedMs < removalMs;
     this.#update(entry, { isRemoved: true, cause: isAutomatic ? exit.cause : 'stopped' });
     this.#expire(entry);
   }
@@ -217,4 +244,9 @@ function causeOf(exitCode: number, signals: Signals, nowMs: number): ContainerEx
 function labelledServices(labels: Readonly<Record<string, string>>): readonly string[] {
   const isOneOff = labels['com.docker.compose.oneoff']?.toLowerCase() === 'true';
   return isOneOff || labels['SERVICE_IGNORE'] ? [] : requestedNames(labels);
+}
+
+function deployedServices(labels: Readonly<Record<string, string>>): readonly string[] {
+  const { [composeLabels.project]: project = '', [composeLabels.service]: service = '' } = labels;
+  return isDeployed(labels) ? [deployedNameOf({ project, service })] : [];
 }

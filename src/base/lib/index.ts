@@ -73,3 +73,12 @@ export {
 } from './async/time-slice.ts';
 export { type EngineMount, isDataMount } from './containers/data-mounts.ts';
 export * from './network/socket-table.ts';
+export {
+  type DeployedContainer,
+  type DeployedFault,
+  deployedNameOf,
+  deploymentLockKind,
+  deploymentLockName,
+  isBroken,
+  isDeliberate,
+} from './containers/deployed-container.ts';

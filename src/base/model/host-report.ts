@@ -2,7 +2,7 @@
  * The report that each agent sends to the leader, so that any host can explain any other. It holds only what the
  * catalog lacks: services and check results are read from the catalog.
  */
-import { mayBelongTo } from '../lib/index.ts';
+import { type DeployedContainer, deployedNameOf, mayBelongTo } from '../lib/index.ts';
 import type { AgentProblem } from './problem.ts';
 import type { DCRequest, WriteRequest } from './query-options.ts';
 import type { TimelineEvent } from './timeline.ts';
@@ -19,6 +19,8 @@ export interface HostReport {
   /** The number of containers that were omitted because of the size limit. */
   readonly omittedContainers: number;
   readonly exits: readonly ContainerExit[];
+  /** Omitted if there are none, or if the agent or the leader is older than version 0.6.0. */
+  readonly deployed?: readonly DeployedContainer[];
   /** The last registration or change of status of each service. */
   readonly changes: readonly ServiceChange[];
   readonly problems: readonly AgentProblem[];
@@ -76,7 +78,7 @@ export interface ReportedSetting {
   readonly effect?: string;
 }
 
-/** The last exit of a container that had services, or whose labels name one. */
+/** The last exit of a container that was deployed, had services, or whose labels name one. */
 export interface ContainerExit {
   /** The container's short ID. */
   readonly id: string;
@@ -124,7 +126,7 @@ export interface HostReportsRequest extends DCRequest {
   readonly Node: string;
   /** Selects the containers, exits and changes that concern this service or container. */
   readonly Name: string;
-  /** Leaves out the changes, and the containers and exits that need no attention. */
+  /** Leaves out the changes, and the containers and exits that need no attention. `deployed` stays complete. */
   readonly OnlyProblems: boolean;
   /** The `NextOffset` of the previous reply, or 0. */
   readonly Offset: number;
@@ -178,7 +180,9 @@ export function reportAbout<R extends HostReport>(report: R, name: string): R {
   const containers = report.containers.filter((each) => exited.has(each.id) || namesOf(each).some(matches));
   const serviceIds = new Set(containers.flatMap(({ services }) => services.map(({ id }) => id)));
   const changes = report.changes.filter(({ service, serviceId }) => serviceIds.has(serviceId) || matches(service));
-  return { ...report, containers, exits, changes };
+  const ids = new Set(containers.map(({ id }) => id));
+  const deployed = report.deployed?.filter((each) => ids.has(each.id) || matches(deployedNameOf(each)));
+  return { ...report, containers, exits, changes, ...(deployed && { deployed }) };
 }
 
 /** Returns the names by which a user may expect to call a container. */

@@ -3,10 +3,10 @@ import type { ReceivedHostReport } from '../../base/model/index.ts';
 import {
   absenceFindings,
   count,
+  datacenterFindings,
   describeReportAge,
   exitFindings,
   type Finding,
-  findingsOf,
   type HostView,
   isAgentCheck,
   isHealthy,
@@ -15,6 +15,7 @@ import {
   reportedHostView,
 } from '../../views/index.ts';
 import {
+  deployedParagraph,
   drawHostTable,
   findingParagraphs,
   healthSummary,
@@ -58,7 +59,7 @@ export function isClusterPassing(cluster: Cluster, nowMs: number, needsRow: bool
   return (
     (!needsRow || hosts.some(({ view }) => view.rows.length > 0)) &&
     hosts.every(({ view, isDown }) => !isDown && view.rows.every(({ state }) => isHealthy(state))) &&
-    findingsOf(cluster.instances, cluster.reports, nowMs).every(({ severity }) => severity === 'warning')
+    datacenterFindings(cluster.instances, cluster.reports, nowMs).every(({ severity }) => severity === 'warning')
   );
 }
 
@@ -69,6 +70,7 @@ interface HostJson {
   readonly reportAgeMs: number | null;
   readonly rows: readonly object[];
   readonly exits: ReceivedHostReport['exits'] | null;
+  readonly deployed?: ReceivedHostReport['deployed'];
   readonly problems: ReceivedHostReport['problems'] | null;
 }
 
@@ -80,6 +82,7 @@ export function clusterJson(cluster: Cluster): readonly HostJson[] {
     reportAgeMs: report?.ageMs ?? null,
     rows: view.rows.map((row) => ({ node: node.Node, ...toJsonRow(row) })),
     exits: report?.exits ?? null,
+    ...(report?.deployed?.length && { deployed: report.deployed }),
     problems: report?.problems ?? null,
   }));
 }
@@ -115,6 +118,7 @@ export function clusterPage(cluster: Cluster, options: RenderOptions): readonly 
       ...problemParagraphs(current?.problems ?? [], width).slice(0, -1),
       ...findingParagraphs(current === undefined ? [] : exitFindings(current, options.nowMs), width),
       ...(rows.length === 0 ? [] : [head, ...rows.map(({ line }) => line)]),
+      ...(isDown ? [] : deployedParagraph(view, width)),
       ...(omitted > 0 ? [[styled(`The report omits ${count(omitted, 'container')}.`, 'dim')]] : []),
     ];
   });

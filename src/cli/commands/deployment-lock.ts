@@ -1,11 +1,9 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import { messageOf } from '../../base/lib/index.ts';
+import { deploymentLockKind, deploymentLockName, messageOf } from '../../base/lib/index.ts';
 import { CliError, command } from '../command.ts';
 import { printable } from '../host-view/index.ts';
 import { clientFlags } from '../shared-flags.ts';
 
-/** A session or a key would need permissions that deploy.token lacks. It may write this kind of entry, with check-and-set. */
-const kind = 'service-defaults';
 /** The maximum number of writes. A write fails if another one came between the read and it. */
 const attemptsMax = 5;
 
@@ -54,7 +52,7 @@ export const deploymentLock = command({
       // Config entries are written in the primary datacenter, and the copy in another one can be outdated.
       const primary = DebugConfig.PrimaryDatacenter || Config.Datacenter;
       isSecondary = primary !== Config.Datacenter;
-      const name = `${args[0]}-portolan-deployment-${Config.Datacenter}`;
+      const name = deploymentLockName(args[0]!, Config.Datacenter);
       out(await applyClaim(agent, primary, name, { id, holder, operation, expired }));
     } catch (error) {
       if (!(error instanceof UnexpectedResponseError) || (error.status !== 403 && !isSecondary))
@@ -68,7 +66,7 @@ export const deploymentLock = command({
 /** The lock has no expiry time, so it does not depend on clocks. A waiting deployment watches whether its version changes. */
 async function applyClaim(agent: AgentClient, dc: string, name: string, claim: Claim): Promise<string> {
   const { id, holder, operation, expired } = claim;
-  const path = `/v1/config/${kind}/${name}`;
+  const path = `/v1/config/${deploymentLockKind}/${name}`;
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const entry = await agent.json<Entry>('GET', path, { query: { dc, consistent: true } }).catch(undefinedIfMissing);
     const isOwn = entry?.Meta?.id === id;
@@ -80,7 +78,11 @@ async function applyClaim(agent: AgentClient, dc: string, name: string, claim: C
     const isFree = operation === 'acquire' && (entry === undefined || entry.ModifyIndex === expired);
     if (!isOwn && !isFree) return `busy ${query.cas} ${printable(entry?.Meta?.holder ?? 'another deployment')}`;
     // The entry includes its previous version, so that each renewal is a change.
-    const body = JSON.stringify({ Kind: kind, Name: name, Meta: { id, holder, previous: String(query.cas) } });
+    const body = JSON.stringify({
+      Kind: deploymentLockKind,
+      Name: name,
+      Meta: { id, holder, previous: String(query.cas) },
+    });
     if (await agent.json<boolean>('PUT', '/v1/config', { query, body })) return 'locked';
   }
   throw new Error('other deployments keep changing the lock');

@@ -6,10 +6,10 @@ import { memberStatus, type ReceivedHostReport } from '../../base/model/index.ts
 import {
   count,
   criticalFirst,
+  datacenterFindings,
   describeReportAge,
   type DisplayedProblem,
   type Finding,
-  findingsOf,
   formatList,
   groupBy,
   isAgentCheck,
@@ -48,7 +48,7 @@ export async function diagnoseCluster(agent: AgentClient, system: ProbeSystem): 
   const findings = criticalFirst([
     ...(await explainDownNodes(system, down, local.members)),
     ...cluster.nodes.filter(isRevoked).map(({ Node }) => revokedHostFinding(Node)),
-    ...findingsOf(cluster.instances, cluster.reports, Date.now()),
+    ...datacenterFindings(cluster.instances, cluster.reports, Date.now()),
     ...problemFindings(cluster.reports, { node: host?.name ?? 'this host', problems: local.problems }),
     ...(readError === undefined ? [] : [readErrorFinding(readError, local)]),
     ...unknownFindings(

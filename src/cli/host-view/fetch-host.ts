@@ -2,6 +2,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { ecsTaskEndpoint } from '../../base/interfaces/index.ts';
 import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
+import type { DeployedContainer } from '../../base/lib/index.ts';
 import type {
   AgentProblem,
   ContainerExit,
@@ -32,6 +33,7 @@ export interface Host {
   readonly view: HostView;
   readonly containers: readonly ReportedContainer[];
   readonly exits: readonly ContainerExit[];
+  readonly deployed: readonly DeployedContainer[];
   /** The containers that are not running, with a reason such as "the container is exited (exit code 1)". */
   readonly stoppedContainers: readonly { readonly name: string; readonly reason: string }[];
   readonly events: readonly TimelineEvent[];
@@ -81,6 +83,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
     datacenter: self.Config.Datacenter,
     view: hostView({
       containers,
+      deployed: registrator?.deployed,
       services: Object.values(services),
       checks: Object.values(checks),
       events,
@@ -88,6 +91,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
     }),
     containers,
     exits: registrator?.exits ?? [],
+    deployed: registrator?.deployed ?? [],
     stoppedContainers: containers
       .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
       .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'the container is not running' })),
@@ -108,7 +112,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
 
 /** Returns what the agent would report of its host. */
 export function ownReport(host: Host): ReceivedHostReport {
-  const { name, isRegistratorEnabled, engineErrors, containers, exits, events, problems } = host;
+  const { name, isRegistratorEnabled, engineErrors, containers, exits, deployed, events, problems } = host;
   const changes = events.filter(({ kind }) => kind === 'registered' || kind === 'turned');
   return {
     node: name,
@@ -119,6 +123,7 @@ export function ownReport(host: Host): ReceivedHostReport {
     containers,
     omittedContainers: 0,
     exits,
+    deployed,
     changes: [...new Map(changes.map((event) => [event.serviceId, event])).values()],
     problems,
   };

@@ -13,7 +13,7 @@ export {
 } from './fetch-host.ts';
 export { healthSummary, nameOf, styleOf } from './row-field-formatting.ts';
 export { type Glyphs, glyphsFor } from './glyphs.ts';
-export { containerPage, hostPage, allPassing, matchingRows } from './ps-output.ts';
+export { containerPage, deployedParagraph, hostPage, allPassing, matchingRows } from './ps-output.ts';
 export { findingParagraphs, problemParagraphs, problemSummaries, unreportedEngineErrors } from './problem-lines.ts';
 export { toJsonRow } from './json-row.ts';
 export { timeline } from './timeline.ts';

@@ -1,8 +1,11 @@
 /**
  * Renders the output of `ps`, which is either all containers of the host or the details of one. The functions are pure.
  */
+import { isBroken } from '../../base/lib/index.ts';
 import {
   curlCommand,
+  describeDeployed,
+  type HostView,
   digCommand,
   formatList,
   type HostRow,
@@ -33,6 +36,9 @@ const warningsOfIgnored = ({ view }: Host, width: number): Line[] =>
     warnings.flatMap((text) => paragraph(`Warning for ${name}: ${text}`, width)),
   );
 
+export const deployedParagraph = (view: HostView, width: number): Line[] =>
+  view.deployed.length === 0 ? [] : paragraph(`Also deployed: ${describeDeployed(view)}.`, width);
+
 /**
  * Renders the output of `ps` without an argument: a health summary, the table and example commands.
  * @param flags The connection flags to include in example commands, so that they reach the same agent.
@@ -42,9 +48,11 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const summary: Line = [styled(`${host.name}: `), ...healthSummary(host, isWide(renderOptions.width))];
   const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
   const warnings = warningsOfIgnored(host, renderOptions.width);
+  const deployed = deployedParagraph(view, renderOptions.width);
   const [first] = view.rows;
   if (first === undefined) {
     if (engineErrors.length > 0) return [summary, ...engines];
+    if (deployed.length > 0) return [summary, ...deployed, ...warnings];
     const [advice, example] = host.isTaskSidecar
       ? [" Set the container's port in the task definition:", taskLabelsExample]
       : [' Start a container:', 'docker run -d --name hello -p 8080:80 nginx'];
@@ -72,6 +80,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
     [],
     head,
     ...rows.map(({ line }) => line),
+    ...deployed,
     [],
     ...(warnings.length > 0 ? [...warnings, []] : []),
     ...(isShort ? [singleLine] : footer).map((text) => [styled(text)]),
@@ -107,7 +116,8 @@ export function matchingRows({ view }: Host, target: string): readonly HostRow[]
 export function allPassing(host: Host, target: string | undefined): boolean {
   const lines = target === undefined ? host.view.rows : matchingRows(host, target);
   const hasEnded = lines.length === 0 && host.stoppedContainers.some(({ name }) => name === target);
-  return !hasEnded && lines.every(({ state }) => isHealthy(state));
+  const hasBroken = host.deployed.some((each) => isBroken(each) && each.name === (target ?? each.name));
+  return !hasEnded && !hasBroken && lines.every(({ state }) => isHealthy(state));
 }
 
 /** Renders the details of a container or service, or returns undefined if none has this name. */
@@ -123,6 +133,12 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
       return [`${target} is ignored: ${excluded.reason}.`, ...warnings, ...advice].flatMap((text) =>
         paragraph(text, renderOptions.width),
       );
+    }
+    const worker = host.view.deployed.find(hasName);
+    if (worker !== undefined && ended === undefined) {
+      const { reason = 'it has no port' } = host.containers.find(hasName)?.skipped[0] ?? {};
+      const text = `${target} of the application ${worker.project} is ${worker.state}. It is not registered: ${reason}.`;
+      return paragraph(text, renderOptions.width);
     }
     if (ended === undefined) return undefined;
     const last = host.isTaskSidecar

@@ -93,7 +93,10 @@ export function hostListing(host: Host): Listing {
       });
       // A filtered list omits the footer about excluded and stopped containers.
       const isUnfiltered = indexes.length === view.rows.length;
-      return drawHostTable(isUnfiltered ? view : { rows: lines, excluded: [], stoppedCount: 0 }, renderOptions);
+      return drawHostTable(
+        isUnfiltered ? view : { rows: lines, excluded: [], deployed: [], stoppedCount: 0 },
+        renderOptions,
+      );
     },
   };
 }

@@ -1,6 +1,6 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
-import { portOriginOf } from '../../host/registrator/index.ts';
+import { areFilesOfDeployment, portOriginOf } from '../../host/registrator/index.ts';
 import { withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';
@@ -254,7 +254,7 @@ function containerOf(
     project: inspected.project,
     service: inspected.service,
     isOneOff: inspected.oneOff?.toLowerCase() === 'true',
-    isDeployed: /(?:^|\/)-(?:,|$)|\/portolan\.\w{6}\//.test(inspected.configFiles ?? ''),
+    isDeployed: areFilesOfDeployment(inspected.configFiles ?? ''),
     health: state.Health?.Status,
     image: inspected.image,
     imageId: inspected.imageId,

@@ -1,5 +1,5 @@
 /** Plans `ps`, `logs` and `exec`, which need only the containers of the hosts that respond. */
-import { formatFullList } from '../../views/index.ts';
+import { type ApplicationRow, formatFullList } from '../../views/index.ts';
 import { type Plan, planOf, situationOf } from '../examination.ts';
 import { namesIn } from '../input/block.ts';
 import type { Container, Host } from '../input/hosts.ts';
@@ -7,7 +7,7 @@ import { formerService, type Service } from '../input/project.ts';
 import { Report } from '../input/report.ts';
 import { isSameHost } from '../input/unknown-hosts.ts';
 import { isListed, isNamedHost, isStateful, rankOf, type Request, sitesOf, type Situation } from '../placement.ts';
-import { type ApplicationRow, rowsOf } from './rows.ts';
+import { rowsOf } from './rows.ts';
 
 interface InspectionRequest extends Request {
   /** The selected services. Without any, all are selected. */

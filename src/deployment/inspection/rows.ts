@@ -1,23 +1,11 @@
 /** Describes where each service of an application runs, and where it should run but does not. */
+import { type ApplicationRow, applicationRowOf, containerStateOf } from '../../views/index.ts';
 import { namesIn } from '../input/block.ts';
 import type { Container } from '../input/hosts.ts';
 import { shortIdOf } from '../input/images.ts';
 import type { Service } from '../input/project.ts';
 import { isSameHost } from '../input/unknown-hosts.ts';
 import { isListed, isNamedHost, rankOf, type Site, sitesOf, type Situation } from '../placement.ts';
-
-/** One row of `app ps`, which is also its JSON. */
-export interface ApplicationRow {
-  readonly service: string;
-  readonly host: string | null;
-  readonly container: string | null;
-  readonly image: string;
-  readonly imageId: string | null;
-  /** Docker's state, or one of `healthy`, `starting`, `unhealthy`, `drained`, `maintenance`, `completed`, `missing` and `unknown`. */
-  readonly state: string;
-  readonly startedAt: string | null;
-  readonly notes: readonly string[];
-}
 
 export function rowsOf(situation: Situation, service: Service): readonly ApplicationRow[] {
   const sites = sitesOf(situation, service).toSorted((a, b) => rankOf(a) - rankOf(b));
@@ -59,33 +47,14 @@ function absentRows({ unknownHosts }: Situation, service: Service, sites: readon
 
 function containerRow({ project }: Situation, site: Site, container: Container): ApplicationRow {
   const { service, host } = site;
-  const { status, exitCode, restartCount, isOneOff, image } = container;
+  const { restartCount: restarts, isOneOff, image } = container;
   const isInFile = project.services.has(service.name);
   const notes = [
-    status !== 'running' && exitCode !== 0 && `exit code ${exitCode}`,
-    restartCount > 0 && `${restartCount} ${restartCount === 1 ? 'restart' : 'restarts'}`,
     isOneOff && 'one-off',
     !isOneOff && !isInFile && project.services.size > 0 && 'not in the active profiles of the file',
     !isOneOff && service.hosts !== undefined && !isListed(site) && 'not one of its hosts',
     !isOneOff && isInFile && image !== service.image && `the file has ${service.image}`,
   ];
-  return {
-    service: service.name,
-    host: host.name,
-    container: container.name,
-    image,
-    imageId: shortIdOf(container.imageId),
-    state: stateOf(service, container),
-    startedAt: container.startedMs > 0 ? new Date(container.startedMs).toISOString() : null,
-    notes: notes.filter((note) => note !== false),
-  };
-}
-
-function stateOf({ isJob }: Service, container: Container): string {
-  const { status, exitCode, health } = container;
-  if (status !== 'running') return isJob && status === 'exited' && exitCode === 0 ? 'completed' : status;
-  if (container.isInMaintenance) return 'maintenance';
-  if (container.isDrained) return 'drained';
-  if (health === 'starting') return health;
-  return container.isServing ? (health ?? status) : 'unhealthy';
+  const state = containerStateOf({ ...container, isJob: service.isJob });
+  return applicationRowOf(host.name, { ...container, state, restarts, imageId: shortIdOf(container.imageId) }, notes);
 }

@@ -6,6 +6,7 @@
 import { type Clock, type ContainerInspect, type ContainerSummary, EngineError } from '../../base/interfaces/index.ts';
 import { baseNameOf, runSliced } from '../../base/lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
+import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import { mayHaveStartError, startErrorOf } from './engine/start-error.ts';
@@ -36,6 +37,8 @@ export interface ContainerExplanation {
    * The container's Compose project and service, used to suggest lines for the Compose file. Undefined outside Compose.
    */
   readonly compose?: { readonly project: string; readonly service: string };
+  /** Undefined unless `portolan deploy` has created the container. */
+  readonly deployment?: DeploymentFacts;
   /** The ID and the task definition family of the container's ECS task. Undefined outside ECS. */
   readonly ecs?: { readonly task: string; readonly family: string };
   readonly services: readonly ServiceExplanation[];
@@ -90,7 +93,10 @@ export async function explain(
   const containers: ContainerExplanation[] = [];
   if (containerRef === undefined) {
     const listed = await inspector.list({ all: true });
-    const needsInspect = new Set(listed.filter(mayHaveStartError).slice(0, startErrorsMax));
+    const needsInspect = new Set([
+      ...listed.filter(mayHaveStartError).slice(0, startErrorsMax),
+      ...listed.filter(({ Labels }) => isDeployed(Labels ?? {})),
+    ]);
     for (const summary of listed) {
       const explained =
         reconciled.get(summary.Id) ??
@@ -150,6 +156,7 @@ export function explainMapping(
     state: state?.Status ?? 'unknown',
     startedAt: state?.Running === true ? (state.StartedAt ?? '') : '',
     ...composeOf(labelsOf(inspect)),
+    ...(isDeployed(labelsOf(inspect)) && { deployment: deploymentFactsOf(inspect) }),
     ...ecsOf(labelsOf(inspect)),
     services: (mapping?.services ?? []).map(({ id, definition, port, decisions }) => ({
       id,

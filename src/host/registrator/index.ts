@@ -5,7 +5,8 @@ export { managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from './mapp
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
 export { readListeningSockets } from './engine/listening-sockets.ts';
 export type { OpenConnections } from './engine/open-connections.ts';
-export { type ContainerFacts, shortId } from './engine/container-facts.ts';
+export { areFilesOfDeployment, type DeploymentFacts, isDeployed } from './deployment-facts.ts';
+export { composeLabels, type ContainerFacts, shortId } from './engine/container-facts.ts';
 export { describeMisspelling } from './labels/lint.ts';
 export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';

@@ -4,7 +4,7 @@
  * sensitive.
  */
 import { EngineError } from '../../base/interfaces/index.ts';
-import { redactUrl } from '../../base/lib/index.ts';
+import { type DeployedContainer, redactUrl } from '../../base/lib/index.ts';
 import type { ContainerExit } from '../../base/model/index.ts';
 import type {
   ContainerExplanation,
@@ -28,6 +28,8 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
   readonly engines: readonly EngineView[];
   /** The recent exits of containers that had services. Earlier versions omit the field. */
   readonly exits?: readonly ContainerExit[];
+  /** The state of the containers that `portolan deploy` has created. Omitted if there are none. */
+  readonly deployed?: readonly DeployedContainer[];
 }
 
 interface EngineView {
@@ -50,10 +52,14 @@ export function agentRegistratorEndpoints(api: EndpointContext): readonly Endpoi
 async function readRegistrator(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { registrator } = api.agent;
   if (registrator === undefined) throw new HttpError(404, 'This agent cannot register containers');
-  const { engines, exits } = registrator;
+  const { engines, exits, deployed } = registrator;
   const settings = { ...registrator.settings, dockerHosts: registrator.settings.dockerHosts.map(redactUrl) };
   // Read the index first, so that the next response reports any change made while the containers are inspected.
-  const index = await waitForLocalIndex(api, request, exits === undefined ? engines : [...engines, exits]);
+  const index = await waitForLocalIndex(
+    api,
+    request,
+    [...engines, exits, deployed].filter((each) => each !== undefined),
+  );
   const name = request.name;
   const countsConnections = request.query.has('connections');
   const views = await Promise.all(
@@ -61,12 +67,15 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
   );
   const found = views.filter((view) => view !== undefined);
   if (found.length === 0 && name !== '') throw new HttpError(404, `No such container: ${name}`);
+  const isComplete = name === '' && found.every(({ error }) => error === undefined);
+  const assessed = deployed && isComplete ? await deployed.update(found.flatMap(({ containers }) => containers)) : [];
   const { ipv4, ipv6, source, reach, missing } = registrator.hostAddress();
   const view: RegistratorView = {
     settings,
     hostAddress: { ipv4, ipv6, source, reach, missing },
     engines: found,
     ...(name === '' && exits && { exits: exits.current }),
+    ...(assessed.length > 0 && { deployed: assessed }),
   };
   return json(request, view, [index]);
 }

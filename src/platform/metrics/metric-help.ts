@@ -30,6 +30,18 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     'agent.problems': gauge('problems', 'Number of current problems of this agent.', 'code', 'severity'),
     'agent.services': gauge('services', 'Number of services that are registered with this agent.'),
     'agent.checks': gauge('checks', 'Number of health checks of this agent.', 'status'),
+    'agent.deployed.failing': gauge(
+      'containers',
+      'Containers of a deployed service on this host that are down, restart in a loop or fail a check.',
+      'project',
+      'service',
+    ),
+    'agent.deployed.stopped': gauge(
+      'containers',
+      'Containers of a deployed service on this host that a user has stopped or paused.',
+      'project',
+      'service',
+    ),
     'agent.memory.used_bytes': gauge('bytes', 'Memory that counts towards the budget. Below 80%, it includes garbage.'),
     'agent.memory.budget_bytes': gauge(
       'bytes',

@@ -6,8 +6,8 @@ import { mayBelongTo } from '../../base/lib/index.ts';
 import type { ReceivedHostReport, ReportedContainer } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
-import { notRegisteredFinding, startErrorFinding, subjectOf } from './container-findings.ts';
-import { ago, describeReportAge, type Finding, logsCommand } from './finding.ts';
+import { notRegisteredFinding, startErrorFinding } from './container-findings.ts';
+import { ago, describeReportAge, type Finding, logsCommand, subjectOf } from './finding.ts';
 
 /**
  * @param reports The parts of the reports that concern the name.

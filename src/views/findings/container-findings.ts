@@ -3,9 +3,10 @@ import { suggestsNameLabel } from '../../base/lib/index.ts';
 import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../base/model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
-import { ago, type ContainerFinding, logsCommand } from './finding.ts';
+import { deployedFinding } from './deployed-findings.ts';
+import { ago, type ContainerFinding, describeLastExit, logsCommand, subjectOf } from './finding.ts';
 
-type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits'>;
+type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits' | 'deployed'>;
 
 /** The number of crashes within an hour from which they are reported, even if the container runs again. */
 const repeatedCrashesMin = 3;
@@ -26,24 +27,49 @@ export function containerFindings(report: ReceivedHostReport, nowMs: number): re
   const explained = new Set(
     failed.filter(({ code }) => code !== 'container_crashes_repeatedly').map(({ container }) => container),
   );
+  // Whether the restart of a deployed container is a fault has been decided by its agent.
+  for (const { name, state } of report.deployed ?? []) if (state === 'restarting') explained.add(name);
   const others = report.containers.filter(({ name }) => !explained.has(name));
   return [...failed, ...others.flatMap((container) => registrationFinding(report.node, container) ?? [])];
 }
 
 /** Returns a finding for each container that cannot start, has failed and is not running again, or keeps crashing. */
-export function exitFindings({ node, containers, exits }: Report, nowMs: number): readonly ContainerFinding[] {
+export function exitFindings(report: Report, nowMs: number): readonly ContainerFinding[] {
+  const { node, containers, exits, deployed = [] } = report;
+  const ofDeployed = deployed.flatMap((each) => {
+    const exit = exits.find(({ id }) => id === each.id);
+    const unstarted = each.fault === 'start-failed' ? containers.find(({ id }) => id === each.id) : undefined;
+    const finding = deployedFinding(node, each, exit, nowMs);
+    const startError = unstarted && startErrorFinding(node, unstarted);
+    if (finding !== undefined)
+      return startError ? { ...startError, services: finding.services, isDeployed: true as const } : finding;
+    return exit?.hasRestarted === true && hasCrashedRepeatedly(exit, nowMs)
+      ? repeatedCrashFinding(node, exit, nowMs)
+      : [];
+  });
+  const deployedIds = new Set(deployed.map(({ id }) => id));
+  const isOther = ({ id }: { readonly id: string }): boolean => !deployedIds.has(id);
+  const others = { node, containers: containers.filter(isOther), exits: exits.filter(isOther) };
+  return [...ofDeployed, ...findingsOfExits(others, nowMs)];
+}
+
+const hasCrashedRepeatedly = ({ crashes = 0, at }: ContainerExit, nowMs: number): boolean =>
+  crashes >= repeatedCrashesMin && nowMs - at < repeatedCrashesMs;
+
+/** Nothing says that a container that was not deployed should run, so only an unintended exit counts. */
+function findingsOfExits({ node, containers, exits }: Report, nowMs: number): readonly ContainerFinding[] {
   const unstarted = containers.flatMap((container) => {
     const isService = container.services.length > 0 || container.skipped.some(({ meant }) => !meant);
     return (isService && startErrorFinding(node, container)) || [];
   });
   const restarting = new Set(containers.filter(({ state }) => state === 'restarting').map(({ id }) => id));
   const exited = exits.toReversed().flatMap((exit): ContainerFinding[] => {
-    const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved, crashes = 0 } = exit;
+    const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved } = exit;
     if (unstarted.some((finding) => finding.container === container)) return [];
     if (restarting.has(id)) return [restartLoopFinding(node, container, services, exit, nowMs)];
     const [code, label] = failures.get(cause) ?? [];
-    const isRepeated = crashes >= repeatedCrashesMin && nowMs - at < repeatedCrashesMs;
-    if (isRepeated && (hasRestarted || code !== undefined)) return [repeatedCrashFinding(node, exit, nowMs)];
+    if (hasCrashedRepeatedly(exit, nowMs) && (hasRestarted || code !== undefined))
+      return [repeatedCrashFinding(node, exit, nowMs)];
     if (code === undefined || label === undefined || hasRestarted) return [];
     const remedy =
       cause === 'out-of-memory'
@@ -94,10 +120,6 @@ function repeatedCrashFinding(node: string, exit: ContainerExit, nowMs: number):
         }
       : { remedy: `Read its logs on ${node}:`, command: logsCommand(container) }),
   };
-}
-
-function describeLastExit({ cause, at, exitCode }: ContainerExit, nowMs: number): string {
-  return `It last ${cause === 'out-of-memory' ? 'ran out of memory' : 'exited'} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
 }
 
 export function restartLoopFinding(
@@ -171,10 +193,4 @@ export function notRegisteredFinding(
     remedy: `${asSentence(hint)} For details, run:`,
     command: `portolan ps ${shellQuote(name)}`,
   };
-}
-
-/** Names a container and its host, and its services unless they have the container's name. */
-export function subjectOf(node: string, container: string, services: readonly string[]): string {
-  const owner = services.every((name) => name === container) ? '' : ` of ${formatList(services)}`;
-  return `The container ${container}${owner} on ${node}`;
 }

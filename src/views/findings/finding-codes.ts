@@ -19,6 +19,7 @@ export const findingCodes = [
   'connection_refused',
   'container_crashed',
   'container_crashes_repeatedly',
+  'container_down',
   'container_killed',
   'container_misconfigured',
   'container_not_registered',

@@ -1,6 +1,6 @@
 /** A finding explains a failure anywhere in the datacenter, and says what to do next. */
-import type { ReceivedHostReport } from '../../base/model/index.ts';
-import { formatDuration } from '../format.ts';
+import type { ContainerExit, ReceivedHostReport } from '../../base/model/index.ts';
+import { formatDuration, formatList } from '../format.ts';
 import { type DisplayedProblem, problemHeading } from '../problem-text.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import type { FindingCode } from './finding-codes.ts';
@@ -19,6 +19,8 @@ export interface Finding {
   /** A sentence, which ends with a colon if there is a command. */
   readonly remedy: string;
   readonly command?: string;
+  /** Set if the container is expected to run until it is removed, whatever other containers its service has. */
+  readonly isDeployed?: true;
 }
 
 /** A finding about a container. */
@@ -43,4 +45,17 @@ export const ago = (atMs: number, nowMs: number): string => `${formatDuration(no
 
 export function describeReportAge({ status, ageMs }: Pick<ReceivedHostReport, 'status' | 'ageMs'>): string {
   return `${status === 'alive' ? 'reported' : 'last reported'} ${formatDuration(ageMs)} ago`;
+}
+
+export function describeLastExit(
+  { cause, at, exitCode }: Pick<ContainerExit, 'cause' | 'at' | 'exitCode'>,
+  nowMs: number,
+): string {
+  return `It last ${cause === 'out-of-memory' ? 'ran out of memory' : 'exited'} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
+}
+
+/** Names a container and its host, and its services unless they have the container's name. */
+export function subjectOf(node: string, container: string, services: readonly string[]): string {
+  const owner = services.every((name) => name === container) ? '' : ` of ${formatList(services)}`;
+  return `The container ${container}${owner} on ${node}`;
 }

@@ -31,7 +31,7 @@ export function findingsOf(
   /** Returns whether each service of a failed container has got a new container since, perhaps on another host. */
   const isReplaced = (finding: Finding): boolean => {
     const exit = reportOf.get(finding.node)?.exits.findLast(({ container }) => container === finding.container);
-    if (exit === undefined || exit.hasRestarted || repeatedCodes.has(finding.code)) return false;
+    if (exit === undefined || exit.hasRestarted || finding.isDeployed || repeatedCodes.has(finding.code)) return false;
     return isCovered(finding) && exit.services.every((name) => (newestStarts.get(name) ?? 0) > exit.at);
   };
   const ofContainers = reports.flatMap((report) => containerFindings(report, nowMs)).filter((it) => !isReplaced(it));

@@ -242,6 +242,16 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       await fails('upgrade', `cannot run 'docker compose' on ${a} over SSH`);
     });
 
+    test('an upgrade continues past calls to a broken service, but not past a problem of the agent', async () => {
+      fake.addCluster({ [a]: 'server' });
+      const report = (...codes: string[]) =>
+        JSON.stringify({ agent: { state: 'read' }, problems: codes.map((code) => ({ code })) }, null, 4);
+      fake.write(`${a}/problems`, report('name_without_instance', 'instance_unreachable'));
+      expect(await succeeds('upgrade')).toContain('The agents are upgraded.');
+      fake.write(`${a}/problems`, report('name_without_instance', 'docker_unreachable'));
+      await fails('upgrade', `${a} reports the problem above`);
+    });
+
     test('reports the members that an upgrade has missed', async () => {
       fake.addCluster({ [a]: 'server', [d]: 'host' });
       fake.write('cluster/hosts', `${a} server\n`);

@@ -1,5 +1,6 @@
 /** The msgpack wire shapes of host reports. Decoding also validates the types in a report from another host. */
 import { converted, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
+import type { DeployedContainer, DeployedFault } from '../../lib/index.ts';
 import type {
   ContainerExit,
   HostReport,
@@ -63,6 +64,23 @@ export const reportedContainer = record<ReportedContainer>({
   startError: optOmitEmpty(str),
 });
 
+export const deployedContainer = record<DeployedContainer>({
+  id: str,
+  name: str,
+  project: str,
+  service: str,
+  image: str,
+  imageId: str,
+  state: str,
+  startedMs: timeMs,
+  exitedMs: timeMs,
+  exitCode: int,
+  restarts: uint,
+  registeredAs: strings,
+  fault: optOmitEmpty(text<DeployedFault>()),
+  isReleasing: optOmitEmpty(bool),
+});
+
 export const hostReport = record<HostReport>({
   isRegistering: bool,
   engineErrors: strings,
@@ -82,6 +100,7 @@ export const hostReport = record<HostReport>({
       isRemoved: bool,
     }),
   ),
+  deployed: optOmitNil(fullList(deployedContainer)),
   changes: fullList(
     record<ServiceChange>({
       kind: text<ServiceChange['kind']>(),

@@ -1,6 +1,5 @@
 /** Formats the output of `app ps`. */
-import type { ApplicationRow } from '../../../deployment/index.ts';
-import { formatDuration } from '../../../views/index.ts';
+import { type ApplicationRow, describeImage, formatDuration } from '../../../views/index.ts';
 import { escapeControls, formatTable } from '../../text-formatting.ts';
 
 export function formatApplicationTable(rows: readonly ApplicationRow[], nowMs: number): string {
@@ -8,7 +7,7 @@ export function formatApplicationTable(rows: readonly ApplicationRow[], nowMs: n
     service,
     host ?? '-',
     container ?? '-',
-    imageId === null ? image : image.startsWith('sha256:') ? imageId : `${image} (${imageId})`,
+    describeImage({ image, imageId }),
     startedAt === null ? '-' : `${formatDuration(nowMs - Date.parse(startedAt))} ago`,
     notes.length === 0 ? state : `${state} (${notes.join(', ')})`,
   ];

@@ -177,6 +177,7 @@ export class AgentProcess {
       ...assembleConnectByName(context, cluster, local, dns),
       addresses,
       joins: [],
+      deployed: absent,
       hostReporter: absent,
       signals: { isLeaving: false },
       readiness: { startDeadline: nothing, reportWhenJoined: nothing },

@@ -1,0 +1,31 @@
+/** Creates the component that assesses the containers of deployed applications. */
+import type { Registrator } from '../../host/registrator/index.ts';
+import { DeployedContainers } from '../deployed/deployed-containers.ts';
+import { Endings } from '../deployed/endings.ts';
+import { ReleaseLocks } from '../deployed/release-locks.ts';
+import type { ContainerExits } from '../host-report/container-exits.ts';
+import type { LocalState } from '../local/local-state.ts';
+import type { ClusterComponents } from './cluster.ts';
+import type { AgentContext } from './context.ts';
+
+export function assembleDeployedContainers(
+  { config, clock, files, logger, metrics }: AgentContext,
+  { role, tokens }: ClusterComponents,
+  local: { readonly registrators: readonly Registrator[]; readonly exits: ContainerExits; readonly state: LocalState },
+): DeployedContainers {
+  const { registrators, exits, state } = local;
+  return new DeployedContainers({
+    list: async () => {
+      const engines = await Promise.all(registrators.map((registrator) => registrator.explain()));
+      return engines.flatMap(({ containers }) => containers);
+    },
+    tracked: () => registrators.flatMap((registrator) => registrator.trackedContainers()),
+    checksOf: (serviceId) => [...state.checkIdsOf(serviceId)].flatMap((id) => state.checks.get(id)?.check ?? []),
+    exits,
+    endings: new Endings(files, logger),
+    locks: new ReleaseLocks({ caller: role.caller, datacenter: config.datacenter, token: () => tokens.dns, clock }),
+    clock,
+    logger,
+    metrics,
+  });
+}

@@ -1,0 +1,109 @@
+/** Builds the list of the first page: one row for each service of each application, and then the other services. */
+import type { ReceivedHostReport } from '../../base/model/index.ts';
+import { type Availability, availabilityOf } from '../availability.ts';
+import { groupBy } from '../failing-checks.ts';
+import { formatList, shortImage } from '../format.ts';
+import { bySeverity, isHealthy, type State } from '../health-states.ts';
+import type { ServiceRow } from '../service-rows.ts';
+import { describeImage } from './application-row.ts';
+import { type DeployedService, deployedServicesOf, type Replica } from './deployed-services.ts';
+
+/** The label of a service whose containers were all stopped on purpose. */
+export const stoppedLabel = 'stopped';
+
+export interface OverviewRow extends ServiceRow {
+  /** Undefined for a service that was not deployed. */
+  readonly deployed?: DeployedService & {
+    /** Its services in the catalog, of which each port has one. */
+    readonly catalogNames: readonly string[];
+    /** Several images mean that its containers run different versions. */
+    readonly images: readonly string[];
+  };
+}
+
+/** Returns the rows of each application together. Those with a problem come first, and then those with mixed versions. */
+export function overviewRows(
+  catalog: readonly ServiceRow[],
+  reports: readonly ReceivedHostReport[],
+): readonly OverviewRow[] {
+  const byName = new Map(catalog.map((row) => [row.name, row]));
+  const ofApplications = deployedServicesOf(reports)
+    .toSorted((a, b) => a.project.localeCompare(b.project) || a.service.localeCompare(b.service))
+    .map((service) => {
+      const names = new Set([...service.replicas.flatMap(({ container }) => container.registeredAs), service.name]);
+      return rowOf(
+        service,
+        [...names].flatMap((name) => byName.get(name) ?? []),
+      );
+    });
+  const covered = new Set(ofApplications.flatMap(({ deployed }) => [deployed.name, ...deployed.catalogNames]));
+  // The ports of a container that has exited are known only from that exit.
+  const formerNames = new Set(
+    reports.flatMap(({ exits, deployed = [] }) =>
+      exits.filter((exit) => deployed.some(({ id }) => id === exit.id)).flatMap(({ services }) => services),
+    ),
+  );
+  const others = catalog.filter(
+    ({ name, instances }) => !covered.has(name) && (instances > 0 || !formerNames.has(name)),
+  );
+  const rows: readonly OverviewRow[] = [...ofApplications, ...others];
+  return [...groupBy(rows, ({ deployed }) => deployed?.project ?? '').values()]
+    .map((group) => group.toSorted((a, b) => bySeverity(a.state, b.state)))
+    .sort((a, b) => bySeverity(a[0]!.state, b[0]!.state) || Number(b.some(isMixed)) - Number(a.some(isMixed)))
+    .flat();
+}
+
+const isMixed = ({ deployed }: OverviewRow): boolean => deployed !== undefined && deployed.images.length > 1;
+
+function rowOf(service: DeployedService, found: readonly ServiceRow[]): Required<OverviewRow> {
+  const { name, replicas } = service;
+  const ports = found.filter(({ instances }) => instances > 0);
+  const hosts = [...groupBy(replicas, ({ report }) => report.node)];
+  const { state, label, detail, line } = healthOf(replicas, ports);
+  return {
+    state,
+    label,
+    detail,
+    line,
+    name: ports.length === 1 ? ports[0]!.name : name,
+    tags: [...new Set(ports.flatMap(({ tags }) => tags))],
+    instances: replicas.length,
+    placement: formatList(hosts.map(([host, { length }]) => (length > 1 ? `${host} ×${length}` : host))),
+    deployed: { ...service, catalogNames: ports.map((port) => port.name), images: imagesOf(replicas) },
+  };
+}
+
+/** The catalog knows the output of checks, failed calls, and the instances on hosts that send no report. */
+function healthOf(
+  replicas: readonly Replica[],
+  ports: readonly ServiceRow[],
+): Availability & { readonly line: string } {
+  const own = availabilityOfReplicas(replicas);
+  const [failed] = replicas.filter(({ problem }) => problem !== '').sort((a, b) => bySeverity(a.state, b.state));
+  const [worstPort] = ports.filter(({ state }) => !isHealthy(state)).sort((a, b) => bySeverity(a.state, b.state));
+  if (failed !== undefined) {
+    const ofCheck = failed.container.fault === 'check-failing' ? worstPort?.line : undefined;
+    return { ...own, line: ofCheck || `${failed.report.node}: ${failed.container.name} ${failed.problem}` };
+  }
+  if (replicas.some(({ container }) => container.isReleasing)) return { ...own, line: 'A release is in progress' };
+  return worstPort ?? ports.find(({ state }) => state === 'passing') ?? { ...own, line: '' };
+}
+
+function availabilityOfReplicas(replicas: readonly Replica[]): Availability {
+  const of = (wanted: State): number => replicas.filter(({ state }) => state === wanted).length;
+  const all = replicas.length;
+  if (of('warning') === all) return { state: 'warning', label: stoppedLabel, detail: '' };
+  if (replicas.every(({ row }) => row.state === 'completed'))
+    return { state: 'passing', label: 'completed', detail: '' };
+  // Unlike an instance whose check has a warning, a stopped container serves no calls.
+  const critical = of('critical') + of('warning');
+  return availabilityOf({ all, critical, warning: 0, stopping: of('stopping'), unchecked: of('unchecked') });
+}
+
+/** IDs are shown only where the names do not tell the images apart, as after a tag has moved. */
+function imagesOf(replicas: readonly Replica[]): readonly string[] {
+  return [...groupBy(replicas, ({ row }) => row.image)].flatMap(([image, own]) => {
+    const described = [...new Set(own.map(({ row }) => shortImage(describeImage(row))))];
+    return described.length > 1 || image.startsWith('sha256:') ? described : shortImage(image);
+  });
+}

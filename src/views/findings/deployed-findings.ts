@@ -1,0 +1,91 @@
+/** Explains why a container of a deployed application does not do its work. */
+import { type DeployedContainer, type DeployedFault, deployedNameOf, isDeliberate } from '../../base/lib/index.ts';
+import type { ContainerExit } from '../../base/model/index.ts';
+import { shellQuote } from '../setting-snippets.ts';
+import { ago, type ContainerFinding, describeLastExit, logsCommand, subjectOf } from './finding.ts';
+
+type Kind = readonly [code: ContainerFinding['code'], label: string];
+
+const kinds: Readonly<Record<DeployedFault, Kind>> = {
+  'restart-loop': ['restart_loop', 'is in a restart loop'],
+  'check-failing': ['check_failing', 'fails a check'],
+  unhealthy: ['check_failing', 'fails its HEALTHCHECK'],
+  'start-failed': ['container_start_failed', 'could not be started'],
+  crashed: ['container_crashed', 'crashed'],
+  'out-of-memory': ['container_out_of_memory', 'ran out of memory'],
+  killed: ['container_killed', 'was killed'],
+  exited: ['container_down', 'ended by itself'],
+  interrupted: ['container_down', 'has not started since Docker or its host restarted'],
+  stopped: ['container_stopped', 'was stopped'],
+  paused: ['container_stopped', 'is paused'],
+  'not-started': ['container_stopped', 'has never been started'],
+};
+
+/** A later version may report further faults. */
+const kindOf = (fault: DeployedFault): Kind =>
+  Object.hasOwn(kinds, fault) ? kinds[fault] : ['container_down', 'does not work'];
+
+export const faultLabelOf = (fault: DeployedFault): string => kindOf(fault)[1];
+
+/**
+ * Returns undefined if the container works, or if the finding of its instance has the output of the failing check.
+ * @param exit The last exit, if the agent has seen it. Docker discards the exit code when it restarts a container.
+ */
+export function deployedFinding(
+  node: string,
+  container: DeployedContainer,
+  exit: ContainerExit | undefined,
+  nowMs: number,
+): ContainerFinding | undefined {
+  const { name, fault, registeredAs } = container;
+  if (fault === undefined || fault === 'check-failing') return undefined;
+  const [code, label] = kindOf(fault);
+  const services = registeredAs.length > 0 ? registeredAs : (exit?.services ?? [deployedNameOf(container)]);
+  return {
+    code,
+    severity: isDeliberate(fault) ? 'warning' : 'critical',
+    node,
+    container: name,
+    services,
+    label,
+    isDeployed: true,
+    cause: `${subjectOf(node, name, [deployedNameOf(container)])} ${label}${detailsOf(container, exit, nowMs)}`,
+    ...remedyOf(node, name, fault === 'restart-loop' && exit?.cause === 'out-of-memory' ? exit.cause : fault),
+  };
+}
+
+function detailsOf(container: DeployedContainer, exit: ContainerExit | undefined, nowMs: number): string {
+  const { fault, state, exitedMs: at, exitCode } = container;
+  if (fault === 'restart-loop') return `. ${describeLastExit(exit ?? { cause: 'crashed', at, exitCode }, nowMs)}`;
+  if (state !== 'exited' || fault === 'interrupted' || fault === 'start-failed') return '.';
+  return ` ${ago(at, nowMs)}${fault === 'stopped' ? '' : `, with exit code ${exitCode}`}.`;
+}
+
+function remedyOf(node: string, name: string, fault: DeployedFault): Pick<ContainerFinding, 'remedy' | 'command'> {
+  const docker = (command: string): string => `docker ${command} ${shellQuote(name)}`;
+  switch (fault) {
+    case 'unhealthy':
+      return {
+        remedy: `Read the output of the check on ${node}:`,
+        command: docker("inspect --format '{{json .State.Health.Log}}'"),
+      };
+    case 'out-of-memory':
+      return { remedy: 'Raise its memory limit or reduce its memory use, and deploy it again.' };
+    case 'interrupted':
+      return {
+        remedy: `A service needs "restart: unless-stopped" to start with its host. To start it now, run this on ${node}:`,
+        command: docker('start'),
+      };
+    case 'stopped':
+      return {
+        remedy: `Remove the service if it is no longer needed, or start it on ${node}:`,
+        command: docker('start'),
+      };
+    case 'paused':
+      return { remedy: `Resume it on ${node}:`, command: docker('unpause') };
+    case 'not-started':
+      return { remedy: 'A deployment may have been interrupted. Run it again.' };
+    default:
+      return { remedy: `Read its logs on ${node}:`, command: logsCommand(name) };
+  }
+}

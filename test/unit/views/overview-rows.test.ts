@@ -1,0 +1,76 @@
+// Tests how the first page combines the catalog with the deployed containers of the hosts.
+import { expect, test } from 'vitest';
+import type { DeployedContainer } from '../../../src/base/lib/index.ts';
+import type { ReceivedHostReport } from '../../../src/base/model/index.ts';
+import { failingChecks, nodeRows, overviewRows, type ServiceRow } from '../../../src/views/index.ts';
+
+function report(node: string, services: Record<string, Partial<DeployedContainer>>, status = 'alive') {
+  const deployed = Object.entries(services).map(([name, fields]) => {
+    const [project, service] = name.split('-');
+    const usual = { image: 'app:1', imageId: 'a1', state: 'running', startedMs: 1, exitCode: 0, registeredAs: [] };
+    return { id: name, name: `${name}-1`, project, service, ...usual, ...fields };
+  });
+  return { node, status, exits: [], deployed } as unknown as ReceivedHostReport;
+}
+
+const inCatalog = (name: string, fields: Partial<ServiceRow> = {}): ServiceRow => {
+  return {
+    name,
+    state: 'passing',
+    label: 'available',
+    detail: '',
+    line: '',
+    tags: [],
+    instances: 1,
+    placement: '',
+    ...fields,
+  };
+};
+
+test('each service has one row, and a broken application comes first', () => {
+  const ports = ['blog-db-3306', 'blog-db-33060'];
+  const h1 = report('h1', {
+    'blog-db': { registeredAs: ports },
+    'shop-db': { state: 'exited', fault: 'stopped' },
+    'shop-migrate': { state: 'completed' },
+    'shop-worker': { state: 'restarting', fault: 'restart-loop' },
+  });
+  const rows = overviewRows(
+    [...ports, 'consul'].map((name) => inCatalog(name)),
+    [h1],
+  );
+  expect(rows.map(({ name, label, line }) => [name, label, line])).toEqual([
+    ['shop-worker', 'unavailable', 'h1: shop-worker-1 is in a restart loop'],
+    ['shop-db', 'stopped', 'h1: shop-db-1 was stopped'],
+    ['shop-migrate', 'completed', ''],
+    ['blog-db', 'available', ''],
+    ['consul', 'available', ''],
+  ]);
+});
+
+test.each([
+  [{}, ['app:1']],
+  [{ image: 'app:2', imageId: 'b2' }, ['app:1', 'app:2']],
+  [{ imageId: 'b2' }, ['app:1 (a1)', 'app:1 (b2)']],
+])('a second host with %j gives the images %j', (fields, images) => {
+  const rows = overviewRows([], [report('h1', { 'shop-web': {} }), report('h2', { 'shop-web': fields })]);
+  expect(rows).toMatchObject([{ placement: 'h1 and h2', deployed: { images } }]);
+});
+
+test('a worker on a failed host does not count as healthy', () => {
+  const rows = overviewRows([], [report('h1', { 'shop-worker': {} }), report('h2', { 'shop-worker': {} }, 'failed')]);
+  expect(rows).toMatchObject([{ label: 'degraded', detail: '1 of 2 healthy' }]);
+});
+
+test('a failure that only the catalog knows is kept', () => {
+  const failure = { state: 'warning', label: 'degraded', line: 'h2: refused' } as const;
+  const rows = overviewRows([inCatalog('site', failure)], [report('h1', { 'shop-web': { registeredAs: ['site'] } })]);
+  expect(rows).toMatchObject([{ name: 'site', ...failure }]);
+});
+
+test('the list of nodes counts a failing worker', () => {
+  const nodes = [{ Node: 'h1', Instances: 1, Services: [] }] as never;
+  const reports = [report('h1', { 'shop-worker': { fault: 'unhealthy' } })];
+  const [row] = nodeRows({ nodes, members: undefined, failing: failingChecks([]), leader: '', reports });
+  expect(row!.serviceHealth).toMatchObject({ state: 'critical', line: 'shop-worker-1' });
+});
