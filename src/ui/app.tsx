@@ -2,6 +2,7 @@
 import { Fragment, type JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
+import type { RegistratorView } from '../http/index.ts';
 import type { Member } from '../base/model/index.ts';
 import { Dialogs } from './components/app-dialogs.tsx';
 import { Loading } from './components/data-states.tsx';
@@ -59,7 +60,9 @@ function navigation(self: string): readonly (readonly [string, string, string])[
 function useIsAlone(): boolean | undefined {
   const isStartPage = pathSegments.value.length < 2 && datacenter.value === settings.datacenter;
   const { data, error, stale } = useLive<readonly Member[]>(isStartPage ? '/v1/agent/members' : undefined);
-  if (!isStartPage) return false;
+  const host = useLive<RegistratorView>(isStartPage && data?.length === 1 ? '/v1/agent/registrator' : undefined);
+  // A single host that runs deployed applications starts with their list, as a cluster does.
+  if (!isStartPage || (host.data?.deployed !== undefined && !isRecoveryToken())) return false;
   if (data !== undefined) return data.length === 1 || isRecoveryToken();
   return (error ?? stale) === undefined ? undefined : true;
 }

@@ -35,6 +35,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'unit/cluster/rpc/hostile-peers.',
     'unit/cluster/server/ca/',
     // These represent the suites that belong to the release tier.
+    'browser/applications.',
     'browser/host.',
     'browser/pages.',
     'interop/auto-encrypt.',

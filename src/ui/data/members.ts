@@ -5,6 +5,7 @@ import { type NodeRow, nodeRows } from '../../views/index.ts';
 import { settings } from '../embedded-settings.ts';
 import { datacenter, inDatacenter } from '../router.ts';
 import { useFailingChecks } from './catalog-summary.ts';
+import { useHostReports } from './host-reports.ts';
 import { useLive } from './live-query.ts';
 
 /** The result has no data for another datacenter, whose members this agent does not know. */
@@ -21,6 +22,7 @@ export function useNodeList(nodes: readonly NodeSummary[]): NodeList {
   const members = useMembers();
   const leader = useLive<string>(inDatacenter('/v1/status/leader'));
   const failing = useFailingChecks();
+  const { reports } = useHostReports(['problems', ''], undefined);
   // The member list and the leader are only polled. They are refreshed before their next poll when the catalog shows
   // that a node has changed.
   useEffect(() => {
@@ -31,8 +33,8 @@ export function useNodeList(nodes: readonly NodeSummary[]): NodeList {
   // leader".
   const leaderAddress = leader.stale?.cause === 'leader' ? '' : leader.data;
   const rows = useMemo(
-    () => nodeRows({ nodes, members: members.data, failing, leader: leaderAddress ?? '' }),
-    [nodes, members.data, failing, leaderAddress],
+    () => nodeRows({ nodes, members: members.data, failing, reports, leader: leaderAddress ?? '' }),
+    [nodes, members.data, failing, reports, leaderAddress],
   );
   return { rows, hasNoLeader: leaderAddress === '' };
 }

@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { nameWidthPx } from '../../components/name-width.ts';
 import { type Cell, SplitTable } from '../../components/split-table.tsx';
+import { headingPx, type RowGroups, withHeadings } from './row-groups.tsx';
 import type { HeldRow } from './stable-row-order.ts';
 import { useHeldRows } from './use-stable-rows.ts';
 import { twoLineRowPx, VirtualRows } from './shared-row-components.tsx';
@@ -21,11 +22,13 @@ export function HeldTable<T>(props: {
   readonly rowPx?: number;
   /** The content to show if there are no rows. */
   readonly empty?: ComponentChildren;
+  readonly groups?: RowGroups<T> | undefined;
   readonly children: (row: HeldRow<T>, rowIndex: number) => JSX.Element;
 }): JSX.Element {
-  const { rowPx = twoLineRowPx } = props;
+  const { rowPx = twoLineRowPx, groups } = props;
   const { rows, containerProps } = useHeldRows(props.items, props.keyOf, props.unfiltered);
-  const heights = useMemo(() => rows.map(() => rowPx), [rows, rowPx]);
+  const entries = useMemo(() => (groups ? withHeadings(rows, groups.nameOf) : rows), [rows, groups]);
+  const heights = useMemo(() => entries.map((entry) => ('items' in entry ? headingPx : rowPx)), [entries, rowPx]);
   const all = props.unfiltered ?? props.items;
   const widthPx = useMemo(() => {
     const texts = all.map(props.namesOf);
@@ -40,11 +43,11 @@ export function HeldTable<T>(props: {
         kind={`named ${props.kind}`}
         nameWidthPx={widthPx}
         label={props.label}
-        count={rows.length + 1}
+        count={entries.length + 1}
         head={props.head}
       >
-        <VirtualRows rows={rows} heights={heights}>
-          {props.children}
+        <VirtualRows rows={entries} heights={heights}>
+          {(entry, index) => ('items' in entry ? groups!.heading(entry, index) : props.children(entry, index))}
         </VirtualRows>
         {rows.length === 0 && props.empty}
       </SplitTable>

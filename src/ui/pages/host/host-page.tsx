@@ -63,6 +63,7 @@ function useHost(): Live<Host> {
     const containers = engines.flatMap((engine) => engine.containers);
     const view = hostView({
       containers,
+      deployed: registrator.data.deployed,
       services: currentServices(Object.values(services.data), engines),
       checks: Object.values(checks.data),
       events,
@@ -105,5 +106,6 @@ function Failures({
   readonly registrator: RegistratorView;
 }): JSX.Element {
   const containers = registrator.engines.flatMap((engine) => engine.containers);
-  return <FindingList findings={exitFindings({ node, containers, exits: registrator.exits ?? [] }, now.value)} />;
+  const { exits = [], deployed = [] } = registrator;
+  return <FindingList findings={exitFindings({ node, containers, exits, deployed }, now.value)} />;
 }

@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks';
 import {
   capitalize,
   count,
+  describeDeployed,
   formatList,
   hostPort,
   type HostRow,
@@ -19,38 +20,16 @@ import { navigate, pageUrl } from '../../router.ts';
 import { removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import { DirectAddress } from '../catalog/private-ports.tsx';
+import { type Heading, headingPx, HeadingRow, withHeadings } from '../catalog/row-groups.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { NoMatchRow, twoLineRowPx, VirtualRows, WideRow } from '../catalog/shared-row-components.tsx';
 import { TagSummary } from '../catalog/tags-and-metadata.tsx';
-import { type Group, groupKey, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
+import { groupKey, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
 
 export const hostColumns = namedCells('Service and container', 'Health', 'Address', 'Image and tags');
 
-const headingPx = 33;
 /** At this width, the stylesheet shows the panel beside the table instead of replacing it. */
 const sideBySide = matchMedia('(width > 60rem)');
-
-interface Heading {
-  readonly key: string;
-  readonly group: Group | undefined;
-  readonly items: HostItem[];
-}
-
-/** Inserts a heading wherever the group changes. Ungrouped rows at the top need none. */
-function withHeadings(rows: readonly HeldRow<HostItem>[]): readonly (Heading | HeldRow<HostItem>)[] {
-  const entries: (Heading | HeldRow<HostItem>)[] = [];
-  let heading: Heading | undefined;
-  for (const row of rows) {
-    const { group } = row.item;
-    if (groupKey(group) !== groupKey(heading?.group)) {
-      heading = { key: `heading ${row.key}`, group, items: [] };
-      entries.push(heading);
-    }
-    if (!row.isRemoved) heading?.items.push(row.item);
-    entries.push(row);
-  }
-  return entries;
-}
 
 export function HostTable(props: {
   readonly node: string;
@@ -59,7 +38,7 @@ export function HostTable(props: {
   readonly view: HostView;
 }): JSX.Element {
   const { node, rows, selectedKey, view } = props;
-  const entries = useMemo(() => withHeadings(rows), [rows]);
+  const entries = useMemo(() => withHeadings(rows, ({ group }) => groupKey(group)), [rows]);
   const heights = useMemo(() => entries.map((entry) => ('items' in entry ? headingPx : twoLineRowPx)), [entries]);
   const widthPx = useMemo(
     () =>
@@ -79,7 +58,7 @@ export function HostTable(props: {
       <VirtualRows rows={entries} heights={heights}>
         {(entry) =>
           'items' in entry ? (
-            <HeadingRow key={entry.key} heading={entry} />
+            <GroupRow key={entry.key} heading={entry} />
           ) : (
             <ItemRow key={entry.key} row={entry} node={node} isSelected={entry.key === selectedKey} />
           )
@@ -91,34 +70,25 @@ export function HostTable(props: {
   );
 }
 
-function HeadingRow({ heading: { group, items } }: { readonly heading: Heading }): JSX.Element {
+function GroupRow({ heading: { first, items } }: { readonly heading: Heading<HostItem> }): JSX.Element {
+  const { group } = first;
   const critical = items.filter(({ state }) => state === 'critical').length;
   const containers = new Set(items.flatMap(({ container }) => container?.name ?? [])).size;
   const facts = [group?.kind, containers > 0 && count(containers, 'container')].filter(Boolean).join(', ');
   return (
-    <Row
-      kind="group"
-      cells={[
-        { place: 'source', children: <h2 title={group?.name}>{group?.name ?? 'Other'}</h2> },
-        { place: 'port' },
-        {
-          place: 'name wide last',
-          children: (
-            <small>
-              {facts} {critical > 0 && <b class="crit">{critical} critical</b>}
-            </small>
-          ),
-        },
-      ]}
-    />
+    <HeadingRow title={group?.name ?? 'Other'}>
+      {facts} {critical > 0 && <b class="crit">{critical} critical</b>}
+    </HeadingRow>
   );
 }
 
-function OtherContainers({ view: { excluded, stoppedCount } }: { readonly view: HostView }): JSX.Element | null {
-  if (excluded.length === 0 && stoppedCount === 0) return null;
+function OtherContainers({ view }: { readonly view: HostView }): JSX.Element | null {
+  const { excluded, deployed, stoppedCount } = view;
+  if (excluded.length === 0 && deployed.length === 0 && stoppedCount === 0) return null;
   return (
     <WideRow>
       <div class="muted">
+        {deployed.length > 0 && <p>Also deployed: {describeDeployed(view)}</p>}
         {excluded.length > 0 && (
           <details>
             <summary>Ignored containers: {formatList(excluded.map(({ name }) => name))}</summary>

@@ -7,6 +7,7 @@ import {
   availabilityOfInstances,
   containerOfInstance,
   degradedByCalls,
+  deployedServicesOf,
   failedCallsText,
   findingsOf,
   shortImage,
@@ -39,6 +40,7 @@ import { DirectAddress, PermittedCallers } from '../catalog/private-ports.tsx';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { ConnectByName } from './connect-by-name.tsx';
+import { DeployedServicePage } from './deployed-service-page.tsx';
 import { StateChangeTimes } from './state-change-times.ts';
 
 interface Instance extends CheckServiceNode {
@@ -83,6 +85,8 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
 function NoInstances({ name, hosts }: { readonly name: string; readonly hosts: HostReports }): JSX.Element {
   const { reports, isLoading, gap } = hosts;
   const failures = findingsOf([], reports, now.value);
+  const deployed = deployedServicesOf(reports).find((service) => service.name === name);
+  if (deployed !== undefined) return <DeployedServicePage service={deployed} findings={failures} />;
   const findings = [...failures, ...absenceFindings(name, reports, failures, now.value)];
   return (
     <>

@@ -6,7 +6,16 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../../http/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
-import { availabilityNames, count, type ServiceRow, serviceRows, type State } from '../../../views/index.ts';
+import {
+  availabilityNames,
+  count,
+  type OverviewRow,
+  overviewRows,
+  type ServiceRow,
+  serviceRows,
+  type State,
+  stoppedLabel,
+} from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { announceThrottled } from '../../components/live-region.tsx';
 import { Loaded } from '../../components/loaded.tsx';
@@ -15,7 +24,7 @@ import { useServicesWithFailedCalls } from '../../data/failed-calls.ts';
 import { useHostReports } from '../../data/host-reports.ts';
 import { usePolled } from '../../data/live-query.ts';
 import { useNodeList } from '../../data/members.ts';
-import { datacenter, inDatacenter, pageUrl } from '../../router.ts';
+import { datacenter, inDatacenter } from '../../router.ts';
 import { Clauses } from '../catalog/count-summary.tsx';
 import {
   FilterBar,
@@ -25,24 +34,15 @@ import {
   type StateFilters,
   termsOf,
 } from '../catalog/filter-bar.tsx';
-import { removedHealth } from '../catalog/health-cell.tsx';
-import { namedCells, NamedRow } from '../catalog/named-row.tsx';
-import type { HeldRow } from '../catalog/stable-row-order.ts';
-import { HeldTable } from '../catalog/stable-order-table.tsx';
-import { NoMatchRow } from '../catalog/shared-row-components.tsx';
-import { TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { NodesPanel } from '../nodes/nodes-panel.tsx';
 import { ClusterChart } from './cluster-chart.tsx';
+import { ServiceTable } from './service-table.tsx';
 
-/** The minimum number of services for the chart. With fewer, it adds nothing to the list. */
+/** The minimum number of services for the chart. With fewer, or beside applications, it adds nothing to the list. */
 const chartServicesMin = 25;
-/**
- * The height of a row, in px. Every row has a single line, so that a change of health does not move the rows below it.
- */
-const rowPx = 37;
 
-const states: StateFilters<ServiceRow> = Object.fromEntries(
-  Object.values(availabilityNames).map((name) => [name, ({ label }: ServiceRow) => label === name]),
+const states: StateFilters<OverviewRow> = Object.fromEntries(
+  Object.entries(availabilityNames).map(([state, name]) => [name, (row: OverviewRow) => row.state === state]),
 );
 
 export function ServicesPage(): JSX.Element {
@@ -78,16 +78,18 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
   const { reports, gap } = useHostReports(['problems', ''], data);
   const withFailedCalls = useServicesWithFailedCalls();
   const services = useMemo(
-    () => serviceRows(data.Services, failing, reports, withFailedCalls),
+    () => overviewRows(serviceRows(data.Services, failing, reports, withFailedCalls), reports),
     [data, failing, reports, withFailedCalls],
   );
   const filter = filterText();
   const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
   const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
   const rows = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
-  const nodes = data.Nodes.filter(({ Instances }) => Instances > 0).length;
+  const withDeployed = new Set(reports.filter(({ deployed }) => deployed !== undefined).map(({ node }) => node));
+  const nodes = data.Nodes.filter(({ Node, Instances }) => Instances > 0 || withDeployed.has(Node)).length;
   const instances = services.reduce((sum, each) => sum + each.instances, 0);
-  const hasChart = services.length >= chartServicesMin;
+  const applications = new Set(services.flatMap(({ deployed }) => deployed?.project ?? [])).size;
+  const hasChart = services.length >= chartServicesMin && applications === 0;
   if (services.length === 0) {
     return (
       <div class="title">
@@ -103,6 +105,7 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
         <Summary services={services} />
         <p class="facts">
           <span>
+            {applications > 0 && `${count(applications, 'application')}, `}
             {count(instances, 'instance')} on {count(nodes, 'node')}
             {hasChart && '. The chart shows the number of instances of each service, from A to Z.'}
           </span>
@@ -123,7 +126,8 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
 
 function Summary({ services }: { readonly services: readonly ServiceRow[] }): JSX.Element {
   const of = (wanted: State): number => services.filter(({ state }) => state === wanted).length;
-  const [unavailable, degraded, available] = [of('critical'), of('warning'), of('passing')];
+  const stopped = services.filter(({ label }) => label === stoppedLabel).length;
+  const [unavailable, degraded, available] = [of('critical'), of('warning') - stopped, of('passing')];
   useEffect(
     () => announceThrottled(`${unavailable} unavailable, ${degraded} degraded, ${available} available`),
     [unavailable, degraded, available],
@@ -137,6 +141,7 @@ function Summary({ services }: { readonly services: readonly ServiceRow[] }): JS
           clauses={[
             { number: unavailable, one: 'service is unavailable', many: 'services are unavailable', tone: 'crit' },
             { number: degraded, one: 'service is degraded', many: 'services are degraded', tone: 'warn' },
+            { number: stopped, one: 'service is stopped', many: 'services are stopped', tone: 'warn' },
             { number: of('stopping'), one: 'service is in maintenance', many: 'services are in maintenance' },
             { number: available, one: 'service is available', many: 'services are available' },
             { number: of('unchecked'), one: 'service has no check', many: 'services have no check' },
@@ -147,45 +152,6 @@ function Summary({ services }: { readonly services: readonly ServiceRow[] }): JS
   );
 }
 
-function ServiceTable(props: {
-  readonly shown: readonly ServiceRow[];
-  readonly all: readonly ServiceRow[];
-}): JSX.Element {
-  return (
-    <HeldTable
-      kind="services single-line"
-      label="Services, sorted by health"
-      head={namedCells('Service', 'Health', 'Instances', 'Tags')}
-      items={props.shown}
-      unfiltered={props.all}
-      keyOf={({ name }) => name}
-      namesOf={({ name }) => [name]}
-      rowPx={rowPx}
-      empty={<NoMatchRow what="services" />}
-    >
-      {(row, index) => <ServiceTableRow key={row.key} row={row} index={index} />}
-    </HeldTable>
-  );
-}
-
-function ServiceTableRow({ row, index }: { readonly row: HeldRow<ServiceRow>; readonly index: number }): JSX.Element {
-  const { name, detail, placement, tags } = row.item;
-  return (
-    <NamedRow
-      index={index}
-      name={
-        <a class="go" href={pageUrl('services', name)} title={name}>
-          {name}
-        </a>
-      }
-      health={row.isRemoved ? removedHealth : row.item}
-      detail={row.isRemoved ? '' : detail}
-      third={placement}
-      last={<TagSummary tags={tags} />}
-    />
-  );
-}
-
 /** Returns the names of a node's services, or an empty set until they are loaded. */
 function useServicesOf(node: string | undefined): ReadonlySet<string> {
   const path = inDatacenter(`/v1/catalog/node/${encodeURIComponent(node ?? '')}`);
@@ -193,14 +159,22 @@ function useServicesOf(node: string | undefined): ReadonlySet<string> {
   return useMemo(() => new Set(Object.values(data?.Services ?? {}).map(({ Service }) => Service)), [data]);
 }
 
-/** Filters by name substrings and by `tag:` and `node:` terms. All terms must match. */
-function filtered(services: readonly ServiceRow[], filter: string, onNode: ReadonlySet<string>): readonly ServiceRow[] {
+/** Filters by substrings of names and images, and by `tag:` and `node:` terms. All terms must match. */
+function filtered(
+  services: readonly OverviewRow[],
+  filter: string,
+  onNode: ReadonlySet<string>,
+): readonly OverviewRow[] {
   const terms = termsOf(filter);
-  return services.filter(({ name, tags }) =>
+  return services.filter(({ name, tags, deployed }) =>
     terms.every((term) => {
       if (term.startsWith('tag:')) return tags.some((tag) => tag.toLowerCase().startsWith(term.slice('tag:'.length)));
-      if (term.startsWith('node:')) return onNode.has(name);
-      return name.toLowerCase().includes(term);
+      if (term.startsWith('node:'))
+        return (
+          onNode.has(name) || deployed?.replicas.some(({ report }) => `node:${report.node.toLowerCase()}` === term)
+        );
+      const texts = deployed ? [deployed.name, ...deployed.catalogNames, ...deployed.images] : [name];
+      return texts.some((text) => text.toLowerCase().includes(term));
     }),
   );
 }
