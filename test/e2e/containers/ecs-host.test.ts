@@ -94,6 +94,22 @@ test('service names get the container name as a suffix once a second container o
   expect(await names()).toEqual(['blog-admin', 'blog-web']);
 });
 
+test('the family leads to the awsvpc container with port mappings, also after a restart while the ECS agent is down', async () => {
+  const pause = run('store', '~internal~ecs~pause', { network: 'none', image: 'amazon/amazon-ecs-pause:0.1.0' });
+  const inspect = { HostConfig: { NetworkMode: `container:${pause}` } };
+  const traces = run('store', 'traces', { labels: { SERVICE_PORT: '4317' }, inspect });
+  const web = run('store', 'web', { labels: { SERVICE_PORT: '80' }, inspect });
+  ecs.tasks.push({ containerIds: [pause, traces, web], address: '10.0.4.9', mapped: { [web]: 'web' } });
+  await waitForPassing('store-traces', '10.0.4.9:4317');
+  await waitForPassing('store', '10.0.4.9:80');
+
+  ecs.isDown = true;
+  await host.agent.restart();
+  await host.settle();
+  await waitForPassing('store', '10.0.4.9:80');
+  expect((await host.explain('ecs-store-web')).services).toMatchObject([{ name: 'store-web' }, { name: 'store' }]);
+});
+
 test('the hint for an awsvpc container without ports names SERVICE_PORT and dockerLabels', async () => {
   runAwsvpc('bare', '10.0.4.5', {});
   expect((await host.explain('ecs-bare-web')).skipped).toMatchObject([

@@ -10,6 +10,8 @@ export interface MockTask {
   readonly containerIds: readonly string[];
   /** The address of an awsvpc task. */
   readonly address?: string;
+  /** The names of the containers that have a port mapping, by ID. */
+  readonly mapped?: Readonly<Record<string, string>>;
   isStopping?: boolean;
 }
 
@@ -46,11 +48,18 @@ export class MockEcsAgent {
   }
 }
 
-function taskDocument({ containerIds, address, isStopping }: MockTask): object {
+function taskDocument({ containerIds, address, mapped = {}, isStopping }: MockTask): object {
   const Networks = address === undefined ? undefined : [{ NetworkMode: 'awsvpc', IPv4Addresses: [address] }];
   return {
     DesiredStatus: isStopping === true ? 'STOPPED' : 'RUNNING',
     KnownStatus: 'RUNNING',
-    Containers: containerIds.map((DockerId) => ({ DockerId, Networks })),
+    Containers: containerIds.map((DockerId) => ({
+      DockerId,
+      Networks,
+      ...(DockerId in mapped && {
+        Name: mapped[DockerId],
+        Ports: [{ ContainerPort: 80, Protocol: 'tcp', HostPort: 80 }],
+      }),
+    })),
   };
 }

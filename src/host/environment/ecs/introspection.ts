@@ -2,8 +2,8 @@
 import type { Clock, EcsAgent, TaskAddress } from '../../../base/interfaces/index.ts';
 import { trimTrailing } from '../../../base/lib/index.ts';
 import { type HttpRequest, withProbeTimeout } from '../probe-dependencies.ts';
-import { addressOf, type JsonObject, objectsOf, parseObject, textOf } from './json-fields.ts';
-import { TaskAddressCache, type TaskAddressStorage } from './task-address-cache.ts';
+import { addressOf, isObject, type JsonObject, objectsOf, parseObject, textOf } from './json-fields.ts';
+import { TaskCache, type TaskStorage } from './task-cache.ts';
 
 const introspectionPort = 51_678;
 /** The request timeout, in ms. The ECS agent is local and responds from memory. */
@@ -13,8 +13,8 @@ interface IntrospectionDeps {
   readonly clock: Clock;
   readonly http: HttpRequest;
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** The data directory, in which task addresses are kept across restarts. */
-  readonly storage?: TaskAddressStorage;
+  /** The data directory, in which the addresses and port mappings of tasks are kept across restarts. */
+  readonly storage?: TaskStorage;
   /**
    * Returns the host's address. When Portolan runs in a container, it needs this address because it cannot reach the
    * ECS agent on loopback.
@@ -24,13 +24,24 @@ interface IntrospectionDeps {
 
 export class EcsIntrospection implements EcsAgent {
   readonly #deps: IntrospectionDeps;
-  readonly #addresses: TaskAddressCache;
+  readonly #addresses: TaskCache<TaskAddress>;
+  readonly #mappedContainers: TaskCache<readonly string[]>;
   /** The URL that last gave a valid response. It is tried first. */
   #lastUrl: string | undefined;
 
   constructor(deps: IntrospectionDeps) {
     this.#deps = deps;
-    this.#addresses = new TaskAddressCache(deps.storage);
+    this.#addresses = new TaskCache(deps.storage, {
+      path: 'ecs-task-addresses.json',
+      what: 'addresses',
+      decode: (entry) =>
+        isObject(entry) ? addressOf([{ IPv4Addresses: entry['ipv4'], IPv6Addresses: entry['ipv6'] }]) : undefined,
+    });
+    this.#mappedContainers = new TaskCache<readonly string[]>(deps.storage, {
+      path: 'ecs-port-mappings.json',
+      what: 'port mappings',
+      decode: (entry) => (Array.isArray(entry) ? entry.flatMap((name) => textOf(name) ?? []) : undefined),
+    });
   }
 
   /**
@@ -46,6 +57,19 @@ export class EcsIntrospection implements EcsAgent {
     }).catch(() => undefined);
     if (address !== undefined) await this.#addresses.set(containerId, address);
     return address;
+  }
+
+  /** The list grows while ECS creates the task's containers, so the cache is used only if the request fails. */
+  async containersWithPortMappings(containerId: string, signal: AbortSignal): Promise<readonly string[] | undefined> {
+    const cached = await this.#mappedContainers.get(containerId);
+    const names = await this.#get(`/v1/tasks?dockerid=${containerId}`, signal, ({ Containers }) => {
+      if (!Array.isArray(Containers)) return undefined;
+      const mapped = objectsOf(Containers).filter(({ Ports }) => objectsOf(Ports).length > 0);
+      return mapped.flatMap(({ Name }) => textOf(Name) ?? []).sort();
+    }).catch(() => cached);
+    if (names !== undefined && names.join() !== (cached ?? []).join())
+      await this.#mappedContainers.set(containerId, names);
+    return names;
   }
 
   stoppingContainers(signal: AbortSignal): Promise<ReadonlySet<string>> {

@@ -28,6 +28,8 @@ export interface ContainerFacts {
   readonly task?: TaskAddress;
   /** The other containers of its ECS task, without their state. They are read only for `name_from = "ecs-family"`. */
   readonly siblings?: readonly ContainerInspect[];
+  /** The names of the task's containers that have port mappings. They are read if Docker does not show the mappings. */
+  readonly containersWithPortMappings?: readonly string[];
   /** The subnets of the engine's bridge networks. They are read if a deployed container publishes a port on one address. */
   readonly bridgeSubnets?: readonly string[];
   /** The repository tags of the image. They are fetched if the container was started by image ID. */

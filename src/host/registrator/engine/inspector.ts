@@ -23,7 +23,14 @@ import { portOriginOf } from '../mapping/ports/derived-ports.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
-import { composeLabels, type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from './container-facts.ts';
+import {
+  composeLabels,
+  type ContainerFacts,
+  ecsLabels,
+  labelsOf,
+  networkModeOf,
+  networkOwnerOf,
+} from './container-facts.ts';
 import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
 import { withRestoredHealth } from './inferred-state.ts';
 import { SwarmServices } from './swarm-services.ts';
@@ -196,6 +203,10 @@ export class EngineInspector {
     const isIsolated = this.#isolatesHostNetwork && networkModeOf(owner ?? inspect) === 'host';
     const task = isAwsvpcPause(owner) ? await this.#ecsAgent?.taskAddress(inspect.Id, this.#stopping) : undefined;
     const siblings = this.#options.nameFrom.includes('ecs-family') ? await this.#taskSiblings.of(inspect) : [];
+    const mapped =
+      task !== undefined || networkModeOf(inspect) === 'host'
+        ? await this.#containersWithPortMappings(inspect)
+        : undefined;
     const bridgeSubnets = needsBridgeSubnets(inspect) ? await this.#bridgeSubnets() : undefined;
     return {
       inspect,
@@ -206,10 +217,18 @@ export class EngineInspector {
       ...(isIsolated ? { hasIsolatedHostNetwork: true } : {}),
       ...(task === undefined ? {} : { task }),
       ...(siblings.length === 0 ? {} : { siblings }),
+      ...(mapped === undefined ? {} : { containersWithPortMappings: mapped }),
       ...(bridgeSubnets === undefined ? {} : { bridgeSubnets }),
       ...(imageTags === undefined ? {} : { imageTags }),
       ...(note === undefined ? {} : { note }),
     };
+  }
+
+  async #containersWithPortMappings(inspect: ContainerInspect): Promise<readonly string[] | undefined> {
+    const usesFamily = this.#options.nameFrom.includes('ecs-family') && ecsLabels.task in labelsOf(inspect);
+    // A task sidecar has no ECS agent to ask.
+    if (!usesFamily || this.#engine.ecsTask !== undefined) return undefined;
+    return await this.#ecsAgent?.containersWithPortMappings(inspect.Id, this.#stopping);
   }
 
   async #bridgeSubnets(): Promise<readonly string[] | undefined> {

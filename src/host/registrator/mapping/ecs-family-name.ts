@@ -2,62 +2,73 @@
  * Derives a service name from the family of an ECS task definition. The name depends only on the configuration of the
  * task's containers and not on their state, so it stays the same while they restart or stop.
  */
-import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { runSync } from '../../../base/lib/index.ts';
-import { type ContainerFacts, ecsLabels, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
-import { type EffectiveVariables, readVariablesSliced } from '../labels/parse.ts';
-import { portsMax } from '../per-container-limits.ts';
+import { type ContainerFacts, ecsLabels, labelsOf } from '../engine/container-facts.ts';
 import type { Settings } from '../option-validation.ts';
-import { internalOf } from './addresses/address-selection.ts';
-import { containerSkipReason, isIgnored } from './container-filter.ts';
-import { ContainerNotes } from './container-notes.ts';
-import { parsePortList } from './ports/container-port.ts';
+import { type TaskContainer, taskContainerOf } from './ecs-task-container.ts';
+import { isPauseOf } from './ports/unpublished-reasons.ts';
 
-/**
- * Caches the result of `usesDefaultName` for each container, because it is needed for every port of every other
- * container in the task.
- */
-const defaultNameUsers = new WeakMap<ContainerInspect, boolean>();
-
-/**
- * Returns the default service name of an ECS container, which is the task definition's family in lower case. If another
- * container of the task also uses the default name, the result is `<family>-<container>`.
- */
-export function ecsFamilyName(
-  { inspect, siblings = [] }: ContainerFacts,
-  settings: Settings,
-): { readonly name: string; readonly because: string } | undefined {
-  const { [ecsLabels.family]: family, [ecsLabels.container]: container } = labelsOf(inspect);
-  if (!family) return undefined;
-  const isShared = siblings.some((sibling) => {
-    if (!defaultNameUsers.has(sibling)) defaultNameUsers.set(sibling, usesDefaultName(sibling, settings));
-    return defaultNameUsers.get(sibling);
-  });
-  if (!container || !isShared) return { name: family.toLowerCase(), because: 'family of the ECS task definition' };
-  return {
-    name: `${family}-${container}`.toLowerCase(),
-    because: 'ECS family and container name, because several containers of the task register without SERVICE_NAME',
-  };
+export interface DefaultName {
+  readonly name: string;
+  readonly because: string;
+  /** The task's family, if it is an alias of this name. */
+  readonly familyAlias?: string;
+  readonly warning?: string;
 }
 
 /**
- * Returns whether the container is configured to register a service under the default name. A service gets the default
- * name if no label names it.
+ * Returns the default service name of an ECS container, which is the task definition's family in lower case. If several
+ * containers use the default name, each is `<family>-<container>`, and the family is an alias of the main one.
+ * @param hasSuffix Whether the name gets a port as its suffix, so that it cannot equal the family.
  */
-function usesDefaultName(inspect: ContainerInspect, settings: Settings): boolean {
-  if (containerSkipReason(inspect, settings) !== undefined) return false;
-  const variables = runSync(readVariablesSliced(inspect, settings.labelNamespace, new ContainerNotes()));
-  const general = variables.for(undefined);
-  const isUnnamed = (applied: EffectiveVariables): boolean =>
-    !isIgnored(applied) && applied.nonEmpty('name') === undefined;
+export function ecsFamilyName(facts: ContainerFacts, settings: Settings, hasSuffix: boolean): DefaultName | undefined {
+  const family = labelsOf(facts.inspect)[ecsLabels.family]?.toLowerCase();
+  if (!family) return undefined;
+  const own = taskContainerOf(facts.inspect, settings);
+  const plain = { name: family, because: 'family of the ECS task definition' };
+  if (own.name === '') return plain;
+  const qualified = (reason: string): DefaultName => ({
+    name: `${family}-${own.name.toLowerCase()}`,
+    because: `ECS family and container name, because ${reason}`,
+  });
+  const others = (facts.siblings ?? []).map((each) => taskContainerOf(each, settings));
+  const unnamed = others.filter(({ usesDefaultName }) => usesDefaultName);
+  const labelled = others.find(({ givenNames }) => givenNames.includes(family));
+  const requestsPort = own.declaresPort || hasPortMappings(own, facts);
 
-  const mapped = Object.keys(inspect.HostConfig?.PortBindings ?? {});
-  const declared = general.nonEmpty('port')?.value.split(',');
-  const usesExposedPorts =
-    networkModeOf(inspect) === 'host' || networkOwnerOf(inspect) !== undefined || internalOf(general, settings).value;
-  const exposed = usesExposedPorts ? Object.keys(inspect.Config?.ExposedPorts ?? {}) : [];
-  if (settings.explicit && (mapped.length > 0 || declared === undefined)) return false;
-  const ports = parsePortList(mapped.length > 0 ? mapped : (declared ?? exposed), portsMax);
-  if (ports.length > 0) return ports.some((port) => isUnnamed(variables.for(port)));
-  return (declared !== undefined || general.flag('register')?.value === true) && isUnnamed(general);
+  // A task whose only service is Fluent Bit collects the logs of other tasks.
+  if (own.isFireLens || (own.resemblesLogRouter && (!requestsPort || unnamed.length > 0))) {
+    return qualified('it is a log router');
+  }
+  if (labelled !== undefined && (!hasSuffix || unnamed.length > 0)) {
+    return qualified(`a label gives the family's name to the container ${labelled.name}`);
+  }
+  const pending = facts.containersWithPortMappings?.find((name) => !others.some((other) => other.name === name));
+  if (!requestsPort && pending !== undefined) return qualified(`the container ${pending} has port mappings`);
+  if (unnamed.length === 0) return plain;
+
+  const shared = qualified('several containers of the task register without SERVICE_NAME');
+  const main = mainContainers([own, ...unnamed], facts);
+  if (!main.includes(own) || own.givenNames.includes(family)) return shared;
+  if (main.length === 1) return { ...shared, familyAlias: family };
+  // The other container does not count this one, and has the family's name itself.
+  if (!own.usesDefaultName && unnamed.length === 1) return shared;
+  const names = main.map(({ name }) => name).sort();
+  return {
+    ...shared,
+    warning: `no container of this task is named "${family}", because several have ports (${names.join(', ')}); set SERVICE_ALIAS=${family} in the dockerLabels of the main one`,
+  };
+}
+
+/** Prefers what the task definition says to what an image exposes. */
+function mainContainers(containers: readonly TaskContainer[], facts: ContainerFacts): readonly TaskContainer[] {
+  const eligible = containers.filter(({ isFireLens, resemblesLogRouter }) => !isFireLens && !resemblesLogRouter);
+  const mapped = eligible.filter((each) => hasPortMappings(each, facts));
+  const declared = eligible.filter(({ declaresPort }) => declaresPort);
+  return [mapped, declared].find(({ length }) => length > 0) ?? eligible;
+}
+
+function hasPortMappings({ inspect, name }: TaskContainer, facts: ContainerFacts): boolean {
+  const { siblings = [], containersWithPortMappings = [] } = facts;
+  const publisher = siblings.find((sibling) => isPauseOf(sibling, inspect)) ?? inspect;
+  return containersWithPortMappings.includes(name) || Object.keys(publisher.HostConfig?.PortBindings ?? {}).length > 0;
 }

@@ -15,7 +15,7 @@ import {
 import { type EffectiveVariables, isPortSpecific } from '../labels/parse.ts';
 import type { NameSource, NamingPolicy } from '../options.ts';
 import type { Settings } from '../option-validation.ts';
-import { ecsFamilyName } from './ecs-family-name.ts';
+import { type DefaultName, ecsFamilyName } from './ecs-family-name.ts';
 import type { Candidate } from './ports/service-candidate.ts';
 
 export interface ChosenName {
@@ -27,6 +27,9 @@ export interface ChosenName {
   /** The short name that the service would have if no label replaced the default name. */
   readonly lostShortName: string | undefined;
   readonly because: string;
+  /** The family of the container's ECS task with the port suffix, if it is an alias of the name. */
+  readonly familyAlias: string | undefined;
+  readonly warning: string | undefined;
 }
 
 /** The label that provides the default name for each orchestrator. */
@@ -37,7 +40,7 @@ const nameLabels = {
 } as const;
 
 /** Returns the name that is used if no variable sets one. */
-function defaultName(facts: ContainerFacts, settings: Settings): { readonly name: string; readonly because: string } {
+function defaultName(facts: ContainerFacts, settings: Settings, hasSuffix: boolean): DefaultName {
   const labels = labelsOf(facts.inspect);
   for (const source of settings.nameFrom) {
     if (source === 'image') return imageName(facts);
@@ -48,7 +51,7 @@ function defaultName(facts: ContainerFacts, settings: Settings): { readonly name
       return { name: `${project}-${service}`, because: `label ${composeLabels.project} and ${composeLabels.service}` };
     }
     if (source === 'ecs-family') {
-      const chosen = ecsFamilyName(facts, settings);
+      const chosen = ecsFamilyName(facts, settings, hasSuffix);
       if (chosen === undefined) continue;
       return chosen;
     }
@@ -122,19 +125,22 @@ export function namesFor(
     .map((name) => name.trim())
     .filter((name) => name !== '');
   const inProject = projectName(facts, applied);
-  const fallback = inProject ?? defaultName(facts, settings);
+  const fallback: DefaultName = inProject ?? defaultName(facts, settings, hasSuffix);
   const isDefault = given === undefined || given.length === 0;
   const names = isDefault ? [fallback.name] : [...new Set(given)];
   const [shortName, lostShortName] = isDefault ? [inProject?.shortName] : [undefined, inProject?.shortName];
+  const { familyAlias, warning }: Partial<DefaultName> = isDefault ? fallback : {};
   const because = variable?.source ?? `${fallback.because}${lacksServiceLabels(facts) ? workerHint : ''}`;
   if (candidate === undefined || !hasSuffix || (variable !== undefined && isPortSpecific(variable.scope))) {
-    return { names, suffix: '', shortName, lostShortName, because };
+    return { names, suffix: '', shortName, lostShortName, because, familyAlias, warning };
   }
   return {
     names: names.map((name) => `${name}-${candidate.port}`),
     suffix: `-${candidate.port}`,
     shortName,
     lostShortName,
+    familyAlias: familyAlias && `${familyAlias}-${candidate.port}`,
+    warning,
     because: `${because}; "-${candidate.port}" because ${suffixReasons[settings.naming]}`,
   };
 }

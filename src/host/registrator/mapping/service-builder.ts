@@ -144,6 +144,7 @@ export class ServiceBuilder {
   ): Generator<void, void> {
     const { candidate } = origin;
     this.#notes.addAll(located.notes);
+    if (chosen.warning !== undefined) this.#notes.add(chosen.warning);
     // Builds a label that the explanation suggests to the user. If the container has several ports, the label includes
     // the port (`SERVICE_80_NAME`). A plain `SERVICE_NAME` would apply to every port, and the resulting name would get
     // a port suffix.
@@ -182,6 +183,7 @@ export class ServiceBuilder {
         applied,
         decisions,
         aliasOf: alias?.of,
+        isFamilyAlias: name === chosen.familyAlias,
       });
     };
     const alias = applied.nonEmpty('alias');
@@ -200,6 +202,14 @@ export class ServiceBuilder {
       else push(name, `${id.id}:${name}`, `${portKey}#${name}`, { of: id.id, because: alias!.source, suffix });
       yield;
     }
+    const { familyAlias } = chosen;
+    if (familyAlias === undefined || names.includes(familyAlias) || !this.#builtIds.has(id.id)) return;
+    const because = 'family of the ECS task definition, whose main container this is';
+    push(familyAlias, `${id.id}:${familyAlias}`, `${portKey}#${familyAlias}`, {
+      of: id.id,
+      because,
+      suffix: chosen.suffix,
+    });
   }
 
   #nameSettings(

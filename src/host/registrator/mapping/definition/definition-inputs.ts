@@ -38,6 +38,8 @@ export interface ServiceDraft extends Origin {
   readonly decisions: readonly Decision[];
   /** The ID of the main service, if this service is an alias. */
   readonly aliasOf: string | undefined;
+  /** Whether it is the alias that the main container of an ECS task gets without a label. */
+  readonly isFamilyAlias: boolean;
 }
 
 /** A service without a port counts as TCP. */

@@ -65,7 +65,7 @@ function serviceChecks(
   const { id, located, applied, candidate, binding, aliasOf } = draft;
   if (aliasOf !== undefined) {
     const checkId = `service:${id}`;
-    const because = applied.nonEmpty('alias')!.source;
+    const { because } = draft.decisions.find(({ what }) => what === 'name')!;
     return {
       checks: [{ id: checkId, name: `Alias of ${aliasOf}`, aliasService: aliasOf }],
       managed: [],

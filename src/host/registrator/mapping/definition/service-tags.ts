@@ -31,11 +31,12 @@ export function serviceTags(
     notes.addImportant(`a service may have at most ${tagsPerServiceMax} tags; the others are dropped`);
   }
   const copied = labelTags.take(draft);
-  const tags = unique([
+  const all = unique([
     ...fromLabels.slice(0, tagsPerServiceMax),
     ...fromSettings.slice(0, tagsPerServiceMax),
     ...copied,
   ]);
+  const tags = draft.isFamilyAlias ? withoutTraefikRoutes(all) : all;
   for (const tag of tags) {
     const problem = serviceTagDnsProblem(tag);
     if (problem !== undefined) {
@@ -68,4 +69,10 @@ export function serviceTags(
     ],
   };
   return { tags, decision };
+}
+
+/** Traefik drops a router that two services define differently, so an alias that no label requests must define none. */
+function withoutTraefikRoutes(tags: readonly string[]): string[] {
+  const others = tags.filter((tag) => !tag.startsWith('traefik.'));
+  return others.length === tags.length ? others : [...others, 'traefik.enable=false'];
 }

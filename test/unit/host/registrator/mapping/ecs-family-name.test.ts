@@ -1,0 +1,106 @@
+// Tests which container of an ECS task is named after the task's family.
+import { expect, test } from 'vitest';
+import type { ContainerInspect } from '../../../../../src/base/interfaces/index.ts';
+import { mapContainer, type Mapping, settingsOf } from '../../../../../src/host/registrator/index.ts';
+import { type ContainerSpec, idOf, inspectOf, optionsOf } from '../../../../helpers/components/registrator.ts';
+
+function container(name: string, spec: ContainerSpec): ContainerInspect {
+  const labels = {
+    'com.amazonaws.ecs.task-arn': 'arn:task',
+    'com.amazonaws.ecs.task-definition-family': 'Shop',
+    'com.amazonaws.ecs.container-name': name,
+    ...spec.labels,
+  };
+  return inspectOf({ ...spec, name, labels });
+}
+
+/** @param containersWithPortMappings What the ECS agent reports. */
+function mapTask(task: readonly ContainerInspect[], containersWithPortMappings: readonly string[] = []): Mapping[] {
+  const settings = settingsOf(optionsOf({ nameFrom: ['ecs-family'] }), { id: 'E', name: 'reghost', podman: false });
+  return task.map((inspect) => {
+    const siblings = task.filter((each) => each !== inspect);
+    const owner = task.find(({ Id }) => inspect.HostConfig?.NetworkMode === `container:${Id}`);
+    return mapContainer({ inspect, siblings, containersWithPortMappings, ...(owner && { owner }) }, settings);
+  });
+}
+
+const namesOf = (mappings: readonly Mapping[]): string[] =>
+  mappings.map(({ services }) => services.map(({ definition }) => definition.name).join(' '));
+
+const mapped = (name: string, spec: ContainerSpec = {}): ContainerInspect =>
+  container(name, { publish: { 80: ['32768'] }, ...spec });
+const exposed = (name: string, spec: ContainerSpec = {}): ContainerInspect =>
+  container(name, { mode: 'host', expose: ['80'], ...spec });
+const fireLens = { ...mapped('logs'), Mounts: [{ Source: '/var/lib/ecs/data/firelens/1f/socket' }] };
+const image = 'amazon/aws-for-fluent-bit:stable';
+const declared = { labels: { SERVICE_PORT: '80' } };
+
+test.each<[string, ContainerInspect[], string[], string[]?]>([
+  ['only an exposed port', [exposed('web')], ['shop']],
+  ['FireLens before the application exists', [fireLens], ['shop-logs']],
+  ["AWS's log router before the application exists", [exposed('logs', { image })], ['shop-logs']],
+  ['FireLens with a port mapping', [fireLens, mapped('web')], ['shop-logs', 'shop-web shop']],
+  ['Fluent Bit as its only service', [mapped('logs', { image })], ['shop']],
+  [
+    'a log router with SERVICE_PORT',
+    [exposed('log_router', declared), exposed('web', declared)],
+    ['shop-log_router', 'shop-web shop'],
+  ],
+  ['a mapping on the host network', [exposed('apm'), mapped('web', { mode: 'host' })], ['shop-apm', 'shop-web shop']],
+  ['a mapping that only ECS reports', [exposed('apm'), exposed('web')], ['shop-apm', 'shop-web shop'], ['web']],
+  ['a mapping of a container that is being created', [exposed('apm')], ['shop-apm'], ['web']],
+  ['SERVICE_PORT and no mapping', [exposed('apm'), exposed('web', declared)], ['shop-apm', 'shop-web shop']],
+  [
+    'two ports',
+    [fireLens, exposed('web', { expose: ['80', '81'] })],
+    ['shop-logs', 'shop-web-80 shop-80 shop-web-81 shop-81'],
+  ],
+  [
+    'the family in SERVICE_NAME',
+    [mapped('apm'), mapped('web', { labels: { SERVICE_NAME: 'shop' } })],
+    ['shop-apm', 'shop'],
+  ],
+  [
+    'the family in SERVICE_ALIAS',
+    [mapped('apm'), mapped('web', { labels: { SERVICE_ALIAS: 'shop' } })],
+    ['shop-apm', 'shop-web shop'],
+  ],
+  [
+    'the family in a container without a port',
+    [container('apm', { env: ['SERVICE_NAME=shop'] }), mapped('web')],
+    ['', 'shop'],
+  ],
+])('the names of a task with %s', (_title, task, names, reported = []) => {
+  const mappings = mapTask(task, reported);
+  expect(namesOf(mappings)).toEqual(names);
+  expect(mappings.flatMap(({ warnings }) => warnings).join()).not.toContain('SERVICE_ALIAS');
+});
+
+test('with Service Connect, the mappings of a pause container count for its application', () => {
+  const pause = { image: 'amazon/amazon-ecs-pause:0.1.0' };
+  const behindPause = (name: string): ContainerInspect =>
+    exposed(name, { mode: `container:${idOf(`~internal~ecs~pause-${name}`)}` });
+  const task = [
+    behindPause('web'),
+    behindPause('apm'),
+    mapped('~internal~ecs~pause-web', pause),
+    container('~internal~ecs~pause-apm', pause),
+    mapped('ecs-service-connect-1', { image: 'ecs-service-connect-agent:interface-v1' }),
+  ];
+  expect(namesOf(mapTask(task))).toEqual(['shop-web shop', '', '', '', '']);
+});
+
+test('two containers with port mappings get a warning that names the label to set', () => {
+  const mappings = mapTask([mapped('web'), mapped('metrics')]);
+  expect(namesOf(mappings)).toEqual(['shop-web', 'shop-metrics']);
+  expect(mappings[0]!.warnings).toEqual([expect.stringMatching(/\(metrics, web\); set SERVICE_ALIAS=shop /)]);
+});
+
+test("the family's alias leaves the ID, the checks and the Traefik routes to the main service", () => {
+  const labels = { SERVICE_CHECK_TTL: '30s', SERVICE_TAGS: 'blue,traefik.enable=true' };
+  const [web] = mapTask([mapped('web', { labels }), fireLens]);
+  expect(web!.services.map(({ definition }) => definition)).toMatchObject([
+    { id: 'reghost:web:80', name: 'shop-web', tags: ['blue', 'traefik.enable=true'] },
+    { id: 'reghost:web:80:shop', tags: ['blue', 'traefik.enable=false'], checks: [{ aliasService: 'reghost:web:80' }] },
+  ]);
+});
