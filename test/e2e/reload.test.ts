@@ -35,6 +35,26 @@ describe('failed reloads', () => {
     expect((await agent.get('/v1/agent/self')).json).not.toMatchObject({ Meta: { version: '2' } });
   });
 
+  test.each<[string, object, object]>([
+    ['enable_local_script_checks', { checks: [{ name: 'script', ...script }] }, { enable_local_script_checks: true }],
+    [
+      'sidecar_max_port',
+      { services: [withSidecar('a'), withSidecar('b')] },
+      { ports: { ...ports, sidecar_max_port: 21_001 } },
+    ],
+  ])('a reload that needs a new value of %s advises a restart once it is set', async (_, definitions, setting) => {
+    agent.configure({ ports, ...definitions });
+    expect(await agent.put('/v1/agent/reload')).toMatchObject({
+      status: 500,
+      text: expect.not.stringContaining('restart'),
+    });
+    agent.configure({ ports, ...definitions, ...setting });
+    expect(await agent.put('/v1/agent/reload')).toMatchObject({
+      status: 500,
+      text: expect.stringContaining('restart the agent'),
+    });
+  });
+
   test('a failed reload is a problem until a reload succeeds', async () => {
     agent.configure({ ports, encrypt: 'AAAA' });
     await agent.put('/v1/agent/reload');

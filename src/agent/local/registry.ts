@@ -533,23 +533,31 @@ export class Registry {
       await this.#readStates();
       if (nextStart !== undefined) await this.#plan(services, checks, { ...nextStart, keepsPorts: false });
       const { scripts, sidecarPorts } = this.#options;
-      const plan = await this.#plan(services, checks, { scripts: scripts.fromFiles, sidecarPorts, keepsPorts: true });
+      const plan = await this.#plan(
+        services,
+        checks,
+        { scripts: scripts.fromFiles, sidecarPorts, keepsPorts: true },
+        nextStart !== undefined,
+      );
       await this.#applyFileDefinitions(services, checks, plan);
     };
     this.#replacement = this.#replacement.then(replace, replace);
     return this.#replacement;
   }
 
+  /** @param isValidAfterRestart Whether only the settings of the running agent can be the cause of a problem. */
   async #plan(
     services: readonly ServiceDefinition[],
     checks: readonly CheckDefinition[],
     rules: FileRules & { readonly keepsPorts: boolean },
+    isValidAfterRestart = false,
   ): Promise<FilePlan> {
     const isExpected = (id: string): boolean => this.#foreignServiceIds.has(id);
     const context = { ...rules, registered: this.#state.services, isExpected };
     const plan = await runSliced(this.#clock, planFileDefinitions(services, checks, context));
-    if ('text' in plan) throw new AgentRequestError(500, plan.text);
-    return plan;
+    if (!('text' in plan)) return plan;
+    const advice = '. The files are valid, but a reload cannot apply the settings that they need: restart the agent';
+    throw new AgentRequestError(500, `${plan.text}${isValidAfterRestart ? advice : ''}`);
   }
 
   /** Applies a validated plan. No step may fail, because the earlier steps would not be rolled back. */

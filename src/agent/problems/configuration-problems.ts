@@ -14,7 +14,8 @@ export async function withReloadProblem<T>(problems: ProblemReporter, reload: Pr
     problems.raise({
       code: 'reload_failed',
       cause: `The agent keeps its previous configuration, and its next start may fail. The error was: ${reason}`,
-      remedy: 'Correct the configuration, check it with "portolan validate", and reload again.',
+      remedy:
+        'Correct the configuration, check it with "portolan validate", and reload again. If it is already valid, restart the agent.',
     });
     throw error;
   }

@@ -337,7 +337,7 @@ function buildCheck(
     case 'script': {
       if (!settings.scriptChecks) {
         return {
-          withheld: `${variable.source}: the check does not run because script checks are disabled; set enable_script_checks = true on the agent (a standalone registrator also needs a restart, or -script-checks)`,
+          withheld: `${variable.source}: the check does not run because script checks are disabled; set enable_script_checks = true on the agent and restart it (a standalone registrator also needs a restart, or -script-checks)`,
         };
       }
       const command = placeholders(variable, subject);
