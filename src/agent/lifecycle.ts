@@ -28,6 +28,7 @@ import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
 import type { RestoredContainers } from './local/restored-containers.ts';
 import type { AddressMonitor } from './problems/address-monitor.ts';
+import type { ReachabilityMonitor } from './problems/reachability-monitor.ts';
 import type { Readiness } from './readiness.ts';
 import { tokensOf } from './security/acl-settings.ts';
 import type { CertificateMonitor } from './security/certificate-monitor.ts';
@@ -48,6 +49,7 @@ const firstScanTimeoutMs = 3000;
 export interface Components {
   readonly addresses: Addresses;
   readonly reachabilityWarning: ReachabilityWarning;
+  readonly reachabilityMonitor: ReachabilityMonitor;
   readonly addressMonitor: AddressMonitor;
   readonly telemetry: { stop(): void };
   readonly cacheGeneration: Pick<CacheGeneration, 'allChanged'>;
@@ -195,6 +197,7 @@ export class AgentLifecycle {
       () => components.certificates.check(),
       () => components.tokenMonitor.start(),
       () => components.addressMonitor.start(),
+      () => components.reachabilityMonitor.start(),
       () => role.prepare(),
       () => components.restoredContainers.prepare(),
       async () => {
@@ -287,6 +290,7 @@ export class AgentLifecycle {
     components.certificates.stop();
     components.tokenMonitor.stop();
     components.addressMonitor.stop();
+    components.reachabilityMonitor.stop();
     await role.stop();
     await components.containerDns?.stop();
     this.#logger.info('shutdown complete');

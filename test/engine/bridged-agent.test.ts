@@ -86,6 +86,30 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     expect(report).toMatch(new RegExp(`Role +${role},[^]*\nAdvertise address: ${hostAddress}\n[^]*?-> ${source} `));
   });
 
+  test(
+    "an agent that advertises its container's address has a problem until the other host reaches it",
+    { tags: 'release' },
+    async () => {
+      await startOther('-server -bootstrap-expect=1');
+      await machine.sh(documented.replaceAll(`${hostAddress}:`, ''));
+      const hasProblem = async (): Promise<boolean> =>
+        (await askOther('internal/ui/hosts')).includes('address_unreachable');
+      await pollCommand('the problem in the host report', hasProblem);
+      const local = await machine.sh('docker exec portolan portolan doctor -metadata=never || echo "code $?"');
+      const remote = await lan.sh(
+        `${process.execPath} ${repository}/dist/portolan.js doctor -cluster || echo "code $?"`,
+      );
+      for (const report of [local, remote])
+        expect(report).toMatch(/Other hosts cannot reach the agent[^]*-advertise[^]*code 1$/);
+      expect(remote).not.toContain('force-leave');
+
+      // Docker 28 drops routed packets for containers in this chain.
+      await machine.sh('iptables -t raw -F PREROUTING');
+      await lan.sh(`ip route add 172.17.0.0/16 via ${hostAddress}`);
+      await pollCommand('the end of the problem', async () => !(await hasProblem()));
+    },
+  );
+
   test("doctor dials the typed port of a name that Docker's own DNS resolves", async () => {
     await startOther('-server -bootstrap-expect=1');
     await machine.sh(documented);

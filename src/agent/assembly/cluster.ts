@@ -23,6 +23,7 @@ import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
 import { AddressMonitor } from '../problems/address-monitor.ts';
 import { withJoinDiagnosis } from '../problems/join-diagnosis.ts';
+import { ReachabilityMonitor } from '../problems/reachability-monitor.ts';
 import { localSource, ReadStore } from '../read-store/read-store.ts';
 import { tokensBySetting, tokensOf } from '../security/acl-settings.ts';
 import { AutoEncrypt } from '../security/auto-encrypt.ts';
@@ -47,6 +48,7 @@ interface ClusterHooks {
 
 export interface ClusterComponents {
   readonly reachabilityWarning: ReachabilityWarning;
+  readonly reachabilityMonitor: ReachabilityMonitor;
   readonly addressMonitor: AddressMonitor;
   readonly nodeMeta: NodeMeta;
   readonly cacheGeneration: CacheGeneration;
@@ -69,6 +71,14 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const { config, settings, clock, random, log, logger, metrics, problems, files, nodeId, probes, addresses } = context;
   const { nodeAddress } = addresses;
   const reachabilityWarning = new ReachabilityWarning(addresses, registersPorts(config), logger);
+  const reachabilityMonitor: ReachabilityMonitor = new ReachabilityMonitor({
+    addresses,
+    gossipPort: addresses.advertisedPorts.lan.serfLan,
+    probeIntervalMs: config.gossip.lan.probeIntervalMs,
+    members: () => membership.members({ wan: false }),
+    clock,
+    problems,
+  });
 
   const nodeMeta = new NodeMeta({
     configured: () => settings.config.nodeMeta,
@@ -158,6 +168,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
         if (pool === 'lan') nodeMeta.membersChanged(event.members);
         reachabilityWarning.membersChanged(event);
       },
+      onPinged: (sender) => reachabilityMonitor.probedBy(sender),
       onUserEvent: hooks.onUserEvent,
       onQuery: hooks.onQuery,
       nodeIdGuard,
@@ -231,6 +242,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const joins = createRetryJoins(context, { membership, role, knownServers }, discover);
   return {
     reachabilityWarning,
+    reachabilityMonitor,
     addressMonitor,
     nodeMeta,
     cacheGeneration,

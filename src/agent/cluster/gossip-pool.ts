@@ -61,7 +61,7 @@ export interface PoolIdentity {
 
 export interface PoolHooks extends Pick<
   SerfOptions,
-  'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict'
+  'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict' | 'onPinged'
 > {
   /** Receives the keys at the start and after each change, which is confirmed only when it has resolved. */
   readonly onKeys?: (keys: readonly Uint8Array[]) => Promise<void>;

@@ -53,6 +53,8 @@ export interface MembershipHooks {
   readonly onUserEvent: (event: UserEventMessage) => void;
   /** Called for a query of the LAN pool that selects this agent. */
   readonly onQuery?: (query: QueryEvent) => void;
+  /** Called with the name of a member of the LAN pool whose probe has reached this agent. */
+  readonly onPinged?: (sender: string) => void;
   /** Called when the datacenter has elected a new leader. */
   readonly onNewLeader: (nodeName: string) => void;
   /** Called with the address of a member of the LAN pool that claims this agent's name. */
@@ -148,6 +150,7 @@ export class Membership {
     const { nodeIdGuard } = hooks;
     const lanKeys = new GossipKeys();
     const lanHooks: PoolHooks = {
+      onPinged: (sender) => hooks.onPinged?.(sender),
       onKeys: (keys) => lanKeys.replace(keys),
       validateMerge: (members) => {
         nodeIdGuard.inspect(members);

@@ -30,6 +30,8 @@ const kinds = {
     affectsCalls: 'all',
     leader: 'lacks',
   },
+  /** The probes of other hosts do not reach an agent on a bridge. */
+  address_unreachable: { title: 'Other hosts cannot reach the agent', severity: 'critical', affectsCalls: 'instances' },
   /** The subject is the certificate. */
   certificate_expired: {
     title: 'TLS certificate has expired',

@@ -33,7 +33,7 @@ export {
   type NetworkHistory,
 } from './address/network-choice.ts';
 export { NetworkFollower } from './address/network-follower.ts';
-export { detectNetworkMode } from './network-mode.ts';
+export { detectNetworkMode, isBehindNat } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
 export { type AgentPorts, checkPublishedPorts } from './address/published-port-validation.ts';
 export { collectFacts, type CollectOptions, probesTotalMs } from './probes.ts';

@@ -482,6 +482,7 @@ class MemberlistNode implements Memberlist {
           this.#options.logger.warn('got a ping for another node', { node: Node, from: remote.address });
           return { reply: null };
         }
+        this.#delegate.notifyPinged?.(request.ping.SourceNode);
         return { reply: encodeMessage(messageType.ack, ack, { SeqNo, Payload: null }) };
       }
       case 'user':

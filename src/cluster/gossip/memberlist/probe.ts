@@ -212,6 +212,7 @@ export class Prober {
       logger.warn('got a ping for another node', { node: request.Node, from: from.address });
       return;
     }
+    delegate.notifyPinged?.(request.SourceNode);
     const payload = delegate.ackPayload?.();
     const message = encodeMessage(messageType.ack, ack, {
       SeqNo: request.SeqNo,

@@ -85,6 +85,8 @@ export interface MemberlistDelegate {
    * @param payload The peer's `ackPayload`.
    */
   notifyPingComplete(other: MemberlistMember, rttMs: number, payload: Uint8Array): void;
+  /** Called for each ping that this node answers. The sender's name is "" if the ping does not state it. */
+  notifyPinged(sender: string): void;
 }
 
 export interface MemberlistOptions {

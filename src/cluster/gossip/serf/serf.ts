@@ -70,6 +70,8 @@ export interface SerfOptions {
   readonly verifyOutgoing?: boolean;
   /** The CIDR ranges that members must be in. An empty or missing list allows all addresses. */
   readonly allowedNetworks?: readonly string[];
+  /** Called with the sender's name for each ping that this node answers. */
+  readonly onPinged?: (sender: string) => void;
   /** Looks up a host name for `join`. */
   readonly resolve?: (host: string) => Promise<readonly string[]>;
   /** Persists the known members across restarts. */
@@ -480,6 +482,7 @@ class SerfNode implements Serf {
               return validateMerge([member]) ?? validateMember?.(member) ?? null;
             },
           }),
+      notifyPinged: (sender) => this.#options.onPinged?.(sender),
       ...(pings === undefined
         ? {}
         : {
