@@ -54,7 +54,12 @@ export {
   routeOf,
   routesByPort,
 } from './containers/call-selection.ts';
-export { labelSuggestion, stateNotePrefixes, suggestsNameLabel } from './containers/registrator-notes.ts';
+export {
+  labelSuggestion,
+  separateNetworkNotePrefix,
+  stateNotePrefixes,
+  suggestsNameLabel,
+} from './containers/registrator-notes.ts';
 export { Backoff, backoffMs } from './async/backoff.ts';
 export { CertificateDeadlines } from './certificates/certificate-deadlines.ts';
 export { followQuery } from './async/follow-query.ts';

@@ -1,5 +1,5 @@
 /** Explains why an instance in the catalog gets no calls. The host's report adds details, but is not required. */
-import { readServiceMeta, stateNotePrefixes } from '../../base/lib/index.ts';
+import { readServiceMeta, separateNetworkNotePrefix, stateNotePrefixes } from '../../base/lib/index.ts';
 import type {
   CheckServiceNode,
   HealthCheck,
@@ -135,7 +135,7 @@ function checkFinding(
   const remedy =
     container === undefined
       ? { remedy: 'For the complete output, run:', command: `portolan ps ${shellQuote(service.Service)}` }
-      : { remedy: `Read its logs on ${node}:`, command: logsCommand(container.name) };
+      : containerRemedy(node, container, check);
   return {
     isRoutine: isStopping || isPending || (isNew && !hasPassed),
     isHealthcheck,
@@ -146,6 +146,18 @@ function checkFinding(
       ...remedy,
     },
   };
+}
+
+const networkCheckTypes: ReadonlySet<string> = new Set(['http', 'tcp', 'udp', 'grpc', 'h2ping']);
+
+function containerRemedy(
+  node: string,
+  { name, notes }: ReportedContainer,
+  { Type }: HealthCheck,
+): Pick<Finding, 'remedy' | 'command'> {
+  const note = networkCheckTypes.has(Type) ? notes.find((it) => it.startsWith(separateNetworkNotePrefix)) : undefined;
+  const start = note === undefined ? 'Read' : `${asSentence(note)} If the check still fails, read`;
+  return { remedy: `${start} its logs on ${node}:`, command: logsCommand(name) };
 }
 
 /** Describes instances that cannot become healthy if their HEALTHCHECK needs the other instances. */

@@ -22,6 +22,8 @@ export interface EngineIdentity {
   readonly isRootless?: true;
   /** The full ID of the container in which the agent runs, if this engine has it. */
   readonly ownContainerId?: string | undefined;
+  /** The networks on which that container has an address. */
+  readonly ownNetworks?: readonly string[];
   /** The address of the engine's host, if that is not the agent's host. */
   readonly remoteAddress?: string | undefined;
   /** The TCP port on which the agent reaches the engine, unless it uses a socket. */

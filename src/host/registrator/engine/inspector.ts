@@ -18,7 +18,7 @@ import {
 } from '../../../base/interfaces/index.ts';
 import { BoundedMap, isLoopback, isUnspecified } from '../../../base/lib/index.ts';
 import { isImageId } from '../mapping/naming.ts';
-import { ingressNetwork } from '../mapping/addresses/network-selection.ts';
+import { ingressNetwork, networkNamesOf } from '../mapping/addresses/network-selection.ts';
 import { portOriginOf } from '../mapping/ports/derived-ports.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { RegistratorOptions } from '../options.ts';
@@ -108,6 +108,7 @@ export class EngineInspector {
     const podman = (version?.Components ?? []).some((each) => /podman/i.test(each.Name ?? ''));
     const known = stableEngineId(info, podman) ?? `${name || this.#options.hostname}:${this.endpoint}`;
     this.#ownContainerId ??= await unlessDenied(findOwnContainer(this, this.#options));
+    const own = this.#ownContainerId === undefined ? undefined : await unlessDenied(this.inspect(this.#ownContainerId));
     return {
       id: this.#options.engineId === '' ? known : this.#options.engineId,
       name,
@@ -115,6 +116,7 @@ export class EngineInspector {
       ...(info !== undefined && !podman && { firewall: firewallOf(info) }),
       ...(isRootless(info) && { isRootless: true }),
       ownContainerId: this.#ownContainerId,
+      ...(own && { ownNetworks: networkNamesOf(own) }),
       remoteAddress: await this.#remoteAddress(),
       apiPort: Number(/^(?:tcp|https?):\/\/[^/]*:(\d+)(?:\/|$)/.exec(this.endpoint)?.[1]) || undefined,
     };

@@ -83,6 +83,11 @@ function addressesOn(network: ContainerInspect): ReadonlyMap<string, NetworkAtta
   return attached;
 }
 
+/** Returns the networks on which the container has an address. */
+export function networkNamesOf(inspect: ContainerInspect): readonly string[] {
+  return [...addressesOn(inspect).keys()];
+}
+
 /** Returns the network that a Traefik label names, if that label is copied to the tags. */
 function traefikNetworkOf(
   { inspect }: ContainerFacts,

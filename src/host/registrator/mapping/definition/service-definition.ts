@@ -1,11 +1,13 @@
 /** Builds the complete definition of one service from its draft. */
+import { hostPort } from '../../../../base/lib/index.ts';
 import type { ServiceDefinition } from '../../../../base/model/index.ts';
 import { lintVariables } from '../../labels/lint.ts';
 import type { EffectiveVariables, SettingKey } from '../../labels/parse.ts';
 import { withDigest } from '../../reconcile/ownership-metadata.ts';
-import { chooseNetwork } from '../addresses/network-selection.ts';
+import { chooseNetwork, type NetworkChoice } from '../addresses/network-selection.ts';
 import { checkTargetOf, type ServiceEndpoint } from '../checks/check-target.ts';
 import { buildChecks, type BuiltChecks } from '../checks/checks.ts';
+import { separateNetworkNote } from '../checks/separate-network.ts';
 import type { DesiredService } from '../desired-service.ts';
 import { defaultId } from '../naming.ts';
 import { explainClusterPort, isInRoutingMesh, translationOf } from '../translation.ts';
@@ -21,7 +23,7 @@ export function buildService(context: ContainerContext, draft: ServiceDraft): De
   const translation = translationOf(context, draft);
   const meta = serviceMeta(context, draft, network?.name ?? '', translation);
   const containerAddress = translation?.isPublished === false ? translation.address : network?.address;
-  const { checks, managed, decisions: checkDecisions } = serviceChecks(context, draft, containerAddress);
+  const { checks, managed, decisions: checkDecisions } = serviceChecks(context, draft, containerAddress, network);
   if (checks.length === 0 && candidate !== undefined && tags.includes('traefik.enable=true')) {
     context.notes.add(
       `the service "${name}" has no check, so Traefik with "watch: true" may not notice changes of its instances; set SERVICE_CHECK_TCP=true or SERVICE_CHECK_HTTP`,
@@ -61,6 +63,7 @@ function serviceChecks(
   { facts, settings, notes }: ContainerContext,
   draft: ServiceDraft,
   containerAddress: string | undefined,
+  network: NetworkChoice | undefined,
 ): Omit<BuiltChecks, 'notes'> {
   const { id, located, applied, candidate, binding, aliasOf } = draft;
   if (aliasOf !== undefined) {
@@ -73,6 +76,15 @@ function serviceChecks(
     };
   }
   const endpoint: ServiceEndpoint = { facts, candidate, binding, location: located, containerAddress };
+  const target = (protocol: 'tcp' | 'udp'): ReturnType<typeof checkTargetOf> => {
+    const chosen = checkTargetOf(endpoint, protocol, settings);
+    if (network && candidate && 'address' in chosen && chosen.address === hostPort(network.address, candidate.port)) {
+      const note = separateNetworkNote(facts, network.name, settings);
+      // It is no warning, because some engines route between their bridges.
+      if (note !== undefined) notes.addInformation(note);
+    }
+    return chosen;
+  };
   const built = buildChecks(
     {
       serviceId: id,
@@ -81,7 +93,7 @@ function serviceChecks(
       port: located.port,
       protocol: protocolOf(draft),
       containerPort: candidate?.port ?? located.port,
-      target: (protocol) => checkTargetOf(endpoint, protocol, settings),
+      target,
       note: facts.note,
       lintMessages: lintVariables(applied),
     },
