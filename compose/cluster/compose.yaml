@@ -9,6 +9,9 @@
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   docker compose exec stock wget -q -O - http://shop.service.consul:8080/
 #
+# The web UI is at http://localhost:8500/ui/. Start your own containers with `--network cluster_cluster`,
+# so that the agent can check them.
+#
 # To observe a failover, kill the leader and restart it: docker compose kill server-1; docker compose start server-1
 #
 # .env contains the group ID of the Docker socket. The agent does not run as root, and this group is its only privilege.
@@ -23,6 +26,9 @@ x-agent: &agent
   image: portolan
   pull_policy: never # The service `client` builds the image.
   read_only: true
+  logging:
+    driver: json-file
+    options: { max-size: 20m, max-file: "5" }
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   labels:
@@ -70,12 +76,14 @@ services:
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           internal       = true
+          networks       = ["${COMPOSE_PROJECT_NAME}_cluster"]
           label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
         }
         recursors = ["127.0.0.11"]
     command:
       - agent
       - -registrator
+      - -ui
       - -client=0.0.0.0
       - -dns-port=53
       - -retry-join=server-1

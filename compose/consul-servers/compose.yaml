@@ -9,6 +9,9 @@
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   docker compose exec stock wget -q -O - http://shop.service.consul:8080/
 #
+# The web UI is at http://localhost:8500/ui/. Start your own containers with `--network consul-servers_cluster`,
+# so that the agent can check them.
+#
 # CONSUL_IMAGE selects the servers' image (default: consul:1.8.7). .env contains the group ID of the Docker socket. The
 # agent does not run as root, and this group is its only privilege. Access to the socket is equivalent to root access on
 # the host. The agent uses the socket to list and inspect containers and to run checks.
@@ -36,6 +39,9 @@ x-server: &server
     interval: 2s
     timeout: 10s
     start_period: 2m
+  logging:
+    driver: json-file
+    options: { max-size: 20m, max-file: "5" }
   networks: [cluster]
 
 services:
@@ -57,6 +63,9 @@ services:
     image: portolan
     hostname: client
     read_only: true
+    logging:
+      driver: json-file
+      options: { max-size: 20m, max-file: "5" }
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
@@ -69,12 +78,14 @@ services:
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           internal       = true
+          networks       = ["${COMPOSE_PROJECT_NAME}_cluster"]
           label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
         }
         recursors = ["127.0.0.11"]
     command:
       - agent
       - -registrator
+      - -ui
       - -client=0.0.0.0
       - -dns-port=53
       - -retry-join=server-1

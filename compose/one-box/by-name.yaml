@@ -8,6 +8,7 @@
 #
 #   DOCKER_GATEWAY      the address of the bridge docker0, if it is not 172.17.0.1
 #   DOCKER_SOCKET_DIR   the directory of docker.sock, if it is not /var/run
+#   DOCKER_SOCKET       a socket with another name
 #
 # The agent uses the host's network, so a host can run only one copy of this file, and no other agent on port 8500.
 name: demo
@@ -22,7 +23,8 @@ services:
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
     volumes:
-      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
+      # Docker Desktop's socket does not work through a mounted directory. The demo need not survive a restart of Docker.
+      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}/docker.sock}:/host/run/docker.sock:ro
       - /etc/resolv.conf:/host/etc/resolv.conf:ro
     labels:
       SERVICE_IGNORE: "true"
@@ -33,6 +35,9 @@ services:
     cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID]
     security_opt: [label=disable]
     read_only: true
+    logging:
+      driver: json-file
+      options: { max-size: 20m, max-file: "5" }
 
   shop:
     image: busybox:1.36

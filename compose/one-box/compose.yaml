@@ -6,6 +6,9 @@
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   docker compose exec stock wget -q -O - http://shop.service.consul:8080/
 #
+# The web UI is at http://localhost:8500/ui/. Start your own containers with `--network one-box_box`,
+# so that the agent can check them.
+#
 # .env contains the group ID of the Docker socket. The agent does not run as root, and this group is its only privilege.
 # Access to the socket is equivalent to root access on the host. The agent uses the socket to list and inspect
 # containers and to run checks.
@@ -22,6 +25,9 @@ services:
     labels:
       further-copy: ${EXAMPLE_SUBNET:+true}
     read_only: true
+    logging:
+      driver: json-file
+      options: { max-size: 20m, max-file: "5" }
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
@@ -35,6 +41,7 @@ services:
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           internal       = true
+          networks       = ["${COMPOSE_PROJECT_NAME}_box"]
           label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
         }
         recursors = ["127.0.0.11"]

@@ -18,6 +18,9 @@ services:
     image: portolan
     hostname: traefik-box # This is the node name and the first part of every service ID.
     read_only: true
+    logging:
+      driver: json-file
+      options: { max-size: 20m, max-file: "5" }
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]

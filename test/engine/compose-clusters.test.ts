@@ -1,7 +1,7 @@
 // Starts the clusters in compose/ as their files describe, with Portolan servers and with real Consul servers. Tests
 // membership, each server's catalog, and the failure and recovery of a leader.
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { pollCommand } from './support/poll-command.ts';
@@ -175,6 +175,24 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
         expect(report).toMatch(service === 'client' ? /Role +client agent,/ : /Role +server,/);
       },
     );
+
+    test('the client agent serves the web UI', async () => {
+      expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://client:8500/ui/')).toContain('<html');
+    });
+
+    test('doctor names the network that a container on the default bridge must join', async () => {
+      const { engine } = build;
+      const labels = ['NAME=blog', 'CHECK_HTTP=/', 'CHECK_INTERVAL=1s'].map((label) => `--label=SERVICE_${label}`);
+      await engine.docker('run', '-d', '--name=blog', '-p', '8080:8080', ...labels, `${folder}-shop`);
+      onTestFinished(async () => void (await engine.docker('rm', '-f', 'blog')));
+      await waitForOutput(
+        'the advice',
+        () => inside('client', 'sh', '-c', 'portolan doctor -cluster -format=json || true'),
+        (output) => output.includes(`--network ${folder}_cluster`),
+      );
+      await engine.docker('network', 'connect', `${folder}_cluster`, 'blog');
+      await waitForOutput('blog passing', () => passing('blog'), one);
+    });
 
     // The secure variant has the same servers and client agent as the plain one, so it covers both.
     if (isSecure || program === 'consul')
