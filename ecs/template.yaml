@@ -485,6 +485,7 @@ Resources:
                       -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
                       -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
                     )
+                    [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
                     agent=(-registrator -node "$name" -advertise "$address")
                     if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
                       run+=(-v "$secret_dir:/portolan/secret:ro")
@@ -740,6 +741,7 @@ Resources:
           Memory: 384
           Ulimits: [{ Name: nofile, SoftLimit: 65536, HardLimit: 65536 }]
           StopTimeout: 30
+          LogConfiguration: { LogDriver: json-file, Options: { max-size: 20m, max-file: "5" } }
           Command:
             - agent
             - -registrator

@@ -1,6 +1,5 @@
 #!/bin/bash
-# Installs a Portolan agent on an ECS container instance, before the ECS agent starts. The script is idempotent. Export
-# its settings before it; docs/reference/environment.md describes them.
+# Installs a Portolan agent on an ECS container instance. See ecs/README.md.
 
 : "${PORTOLAN_IMAGE:=portolan}"
 : "${PORTOLAN_SECRET_PARAMETER:=}"
@@ -220,7 +219,6 @@ validate_update() {
   [ -z "$older" ] || die "update this stack with Security=disabled ServiceNames=image to match $older"
 }
 
-# Sets `run` to Docker's options and `agent` to the agent's flags.
 define_container() {
   local member instances more
   run=(
@@ -231,6 +229,8 @@ define_container() {
     -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
     -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
   )
+  # Other drivers may reject these options.
+  [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
   agent=(-registrator -node "$name" -advertise "$address")
   if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
     run+=(-v "$secret_dir:/portolan/secret:ro")
@@ -288,8 +288,7 @@ token_header() {
     sed -n 's/.*"admin":{[^}]*"secret":"\([^"]*\)".*/X-Consul-Token: \1/p'
 }
 
-# In a stack, the success signal lets a rolling update terminate the next instance. The agent must therefore know the
-# leader, and a server must be a voter.
+# In a stack, the success signal lets a rolling update terminate the next instance.
 is_ready() {
   if [ -z "$PORTOLAN_STACK" ]; then
     docker exec "$container" portolan health

@@ -214,3 +214,17 @@ test('the agent has enough CPU and health check tolerance to survive on a busy i
   // timeout and uses `portolan health`, which is the only command that runs without starting Node.js.
   expect(healthCheck).toMatchObject({ command: ['CMD', 'portolan', 'health'], timeout: 30, retries: 5 });
 });
+
+test.each(['example', 'caller', 'fargate'])(
+  'the %s task sets its name, and uses public images beside the agent',
+  (file) => {
+    const { family, containerDefinitions } = json(`task-definition-${file}.json`) as {
+      readonly family: string;
+      readonly containerDefinitions: readonly { readonly name: string }[];
+    };
+    expect(containerDefinitions.filter(({ name }) => name !== 'portolan')).toMatchObject([
+      { image: expect.stringMatching(/^nginx:/), dockerLabels: { SERVICE_NAME: family, SERVICE_CHECK_HTTP: '/' } },
+      { image: expect.stringMatching(/^busybox:/) },
+    ]);
+  },
+);

@@ -41,11 +41,13 @@ const stackOf = (name: string, parameters: Readonly<Record<string, string>>): St
 const serverStack = stackOf('servers', { Role: 'server', Size: '1' });
 const clientStack = stackOf('clients', { Size: '2' });
 
-/** Reads a shipped task definition and replaces the placeholders for its images. */
+/** Reads a shipped task definition and replaces its images with local ones. */
 const taskDefinition = (name: string): Promise<TaskDefinition> =>
   shippedDefinition(name, {
     '"image": "portolan"': `"image": "${image}"`,
-    '"image": "shop"': '"image": "acme/one"',
+    'nginx:stable-alpine': 'acme/one',
+    'busybox:1.36': 'acme/plain',
+    '"SERVICE_CHECK_HTTP": "/"': '"SERVICE_CHECK_HTTP": "/health"',
     // The data directory is moved to the instance's private /run, because Docker would otherwise create it on the test
     // machine.
     '/var/lib/portolan': '/run/portolan',
