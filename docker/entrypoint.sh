@@ -9,6 +9,7 @@
 # These variables have no second name. compose/host sets the last two to `true`.
 #
 #   PORTOLAN_BIND_ADDR              the address for cluster traffic, which overrides PORTOLAN_BIND_INTERFACE
+#   PORTOLAN_RESIDENT_CHECK_SHELL   with `true`, command checks run through a shell that stays in each container
 #   PORTOLAN_KEEP_LOOPBACK          HTTP stays on loopback when the configuration names other addresses
 #   PORTOLAN_STAY_OUT_AFTER_LEAVE   after `portolan leave`, a restart of the container does not rejoin the cluster
 set -eu
@@ -66,6 +67,7 @@ if [ "${1:-}" = agent ]; then
   shift
   [ "${PORTOLAN_STAY_OUT_AFTER_LEAVE:-}" != true ] || stay_out_after_leave
   [ "${PORTOLAN_KEEP_LOOPBACK:-}" != true ] || set -- -hcl 'addresses { keep_loopback = true }' "$@"
+  [ "${PORTOLAN_RESIDENT_CHECK_SHELL:-}" != true ] || set -- -hcl 'performance { resident_check_shell = true }' "$@"
   bind="${PORTOLAN_BIND_INTERFACE:-${CONSUL_BIND_INTERFACE:-}}"
   client="${PORTOLAN_CLIENT_INTERFACE:-${CONSUL_CLIENT_INTERFACE:-}}"
   if [ -n "$client" ]; then

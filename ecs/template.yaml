@@ -46,6 +46,11 @@ Parameters:
     Default: host
     AllowedValues: [host, bridge]
     Description: The network mode of the agent's container with Run=user-data. Servers and Security=enabled require host.
+  ResidentCheckShell:
+    Type: String
+    Default: "false"
+    AllowedValues: ["true", "false"]
+    Description: Whether command checks run through a shell that stays in the container, which needs less CPU time
   ServiceNames:
     Type: String
     Default: ecs-family
@@ -257,6 +262,7 @@ Resources:
               - - "#!/bin/bash"
                 - Fn::Sub: export ECS_CLUSTER='${Cluster}' PORTOLAN_STACK='${AWS::StackName}' PORTOLAN_RUN='${Run}'
                 - Fn::Sub: export PORTOLAN_NETWORK='${Network}' PORTOLAN_NAME_FROM='${ServiceNames}'
+                - Fn::Sub: export PORTOLAN_RESIDENT_CHECK_SHELL='${ResidentCheckShell}'
                 - Fn::Sub: export PORTOLAN_JOIN='provider=aws tag_key=${TagKey} tag_value=server'
                 # ECS deploys a new image to a daemon service, so the instances need not be replaced.
                 - Fn::If: [IsDaemon, "", { Fn::Sub: "export PORTOLAN_IMAGE='${Image}'" }]
@@ -484,6 +490,7 @@ Resources:
                       --group-add "$(stat -c %g "$DOCKER_SOCKET")"
                       -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
                       -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
+                      -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-true}"
                     )
                     [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
                     agent=(-registrator -node "$name" -advertise "$address")
@@ -755,7 +762,9 @@ Resources:
             Timeout: 30
             Retries: 5
             StartPeriod: 60
-          Environment: [{ Name: DOCKER_HOST, Value: "unix:///host/run/docker.sock" }]
+          Environment:
+            - { Name: DOCKER_HOST, Value: "unix:///host/run/docker.sock" }
+            - { Name: PORTOLAN_RESIDENT_CHECK_SHELL, Value: { Ref: ResidentCheckShell } }
           Secrets:
             Fn::If:
               - IsSecure

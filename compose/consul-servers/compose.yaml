@@ -71,6 +71,7 @@ services:
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
+      PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `internal` registers the containers' own addresses and ports, because all clients are on the same network.
       # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.

@@ -22,6 +22,7 @@ services:
     command: agent -dev -bind=127.0.0.1 -virtual-addresses -container-dns -log-level=warn
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
+      PORTOLAN_RESIDENT_CHECK_SHELL: "true"
     volumes:
       # Docker Desktop's socket does not work through a mounted directory. The demo need not survive a restart of Docker.
       - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}/docker.sock}:/host/run/docker.sock:ro

@@ -33,6 +33,7 @@ services:
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
+      PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `internal` registers the containers' own addresses and ports. All clients are on the same network, so the
       # services publish no ports and cannot conflict with other programs on the host.
       # `label_selector` hides further copies of this file from the first, and limits them to their own containers.

@@ -26,6 +26,7 @@ services:
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
+      PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
       # `name_from` keeps applications apart that use the same image. This one is registered as `traefik-shop`.
       # `default_check` removes an instance from Traefik when nothing listens on its port.

@@ -141,6 +141,13 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         await expectRegistration();
         const format = '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}';
         expect(await build.engine.docker('inspect', '--format', format, 'portolan')).toBe('true [ALL]');
+        const options = await build.engine.docker(
+          'inspect',
+          '--format',
+          '{{.HostConfig.LogConfig}} {{.Config.Env}}',
+          'portolan',
+        );
+        expect(options).toMatch(/max-file:5 max-size:20m.*PORTOLAN_RESIDENT_CHECK_SHELL=true/);
         // On the host network, the container starts as root and then switches to the image's user.
         expect(await build.engine.docker('exec', 'portolan', 'cat', '/proc/1/status')).toMatch(
           /^Uid:(\s+8500){4}\nGid:(\s+8500){4}$/m,

@@ -120,6 +120,13 @@ test('the capacity provider has a valid name even if the stack name starts with 
   expect(resources['CapacityProvider']?.Properties?.['Name']).toBe('portolan-ecs-main');
 });
 
+test('an update does not turn on the resident check shell unless its parameter is passed', () => {
+  expect(stack().launchTemplate.UserData).toContain("PORTOLAN_RESIDENT_CHECK_SHELL='false'");
+  expect(stack({ ResidentCheckShell: 'true' }).launchTemplate.UserData).toContain(
+    "PORTOLAN_RESIDENT_CHECK_SHELL='true'",
+  );
+});
+
 test('a stack uses a cluster secret by default', () => {
   expect(stack().launchTemplate.UserData).toContain('export PORTOLAN_SECRET_PARAMETER');
 });
@@ -180,7 +187,7 @@ function asJson(value: unknown): unknown {
 
 test("the template's task definition matches task-definition-host.json", () => {
   const file = json('task-definition-host.json') as Readonly<Record<string, unknown>>;
-  const { Properties = {} } = stack({ Run: 'daemon' }).resources['TaskDefinition']!;
+  const { Properties = {} } = stack({ Run: 'daemon', ResidentCheckShell: 'true' }).resources['TaskDefinition']!;
   expect(asJson(without(Properties, 'Family', 'TaskRoleArn', 'ExecutionRoleArn'))).toEqual(without(file, 'family'));
 });
 
