@@ -48,6 +48,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'chaos/',
     'interop/',
     'tools/',
+    'e2e/npm-versions.',
     'e2e/service-view/server-faults.',
     'e2e/write-fuzz.',
     'engine/calls-by-name/cluster.',
@@ -79,7 +80,7 @@ const prefixesOfPart = {
     'engine/diagnosis.',
     'engine/private-network',
   ],
-  deploy: ['e2e/deployment/', 'engine/deployment/', 'engine/production.', 'unit/deploy'],
+  deploy: ['e2e/deployment/', 'e2e/npm-versions.', 'engine/deployment/', 'engine/production.', 'unit/deploy'],
 } as const;
 
 export type Part = keyof typeof prefixesOfPart;

@@ -9,10 +9,11 @@ interface Package {
   readonly files: readonly string[];
   readonly scripts: Readonly<Record<string, string>>;
   readonly bundleDependencies: boolean;
+  readonly overrides: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
 }
 const root = resolve(import.meta.dirname, '../..');
-const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
+const { bin, files, scripts, dependencies, bundleDependencies, overrides } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
@@ -25,6 +26,25 @@ test('an install from a git URL builds through the prepare script, and the packa
   expect(scripts['prepare']).toBe('node deploy/build/prepare.mjs');
   expect(bundleDependencies).toBe(true);
 });
+
+const { packages } = JSON.parse(readFileSync(resolve(root, 'package-lock.json'), 'utf8')) as {
+  readonly packages: Readonly<Record<string, { readonly inBundle?: boolean }>>;
+};
+const copiesOf = (name: string): string[] =>
+  Object.keys(packages).filter((path) => path.endsWith(`node_modules/${name}`));
+
+test('no override applies to a bundled package, which npm 12 would refuse to pack', () => {
+  const overridden = Object.keys(overrides).flatMap(copiesOf);
+  expect(overridden.filter((path) => packages[path]!.inBundle === true)).toEqual([]);
+});
+
+// The agent relies on the internals of docker-modem, and later versions of light-my-request do not support Node.js 20.
+test.each(['docker-modem', 'light-my-request'])(
+  'all packages use the version of %s that package.json selects',
+  (name) => {
+    expect(copiesOf(name)).toEqual([`node_modules/${name}`]);
+  },
+);
 
 test('the package can build itself: it includes the sources, and its executable exists before the build', () => {
   expect(existsSync(resolve(root, bin['portolan']!))).toBe(true);
@@ -50,6 +70,6 @@ test('every bundled package is in the SBOM and has a licence notice', () => {
 });
 
 test('packages whose internals the build or the agent relies on have exact versions', () => {
-  for (const name of ['@grpc/grpc-js', 'dockerode', 'fastify', 'pino'])
+  for (const name of ['@grpc/grpc-js', 'docker-modem', 'dockerode', 'fastify', 'pino'])
     expect(dependencies[name]).toMatch(/^\d+\.\d+\.\d+$/);
 });
