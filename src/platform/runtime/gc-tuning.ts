@@ -6,7 +6,7 @@
  */
 /** The load sampling interval, in ms. The first sample comes after the code cache has been saved (chunk-loader.ts). */
 const sampleIntervalMs = 1_000;
-/** Fast mode starts when event loop utilization is at least `busyUtilization` for `busySamples` samples in a row. */
+/** Fast mode starts when utilization is at least `busyUtilization` for `busySamples` samples in a row. */
 export const busyUtilization = 0.4;
 export const busySamples = 3;
 /** Low-memory mode resumes when utilization is below `idleUtilization` for `idleSamples` samples in a row. */
@@ -101,7 +101,7 @@ export class HeapPolicy {
   #idle = 0;
   #collectedMs = Number.NEGATIVE_INFINITY;
 
-  /** @param share the event loop utilization since the last sample. */
+  /** @param share the utilization since the last sample. */
   observe(share: number): void {
     this.#idle = share < idleUtilization ? this.#idle + 1 : 0;
     this.#busy = share >= busyUtilization ? this.#busy + 1 : 0;
@@ -137,6 +137,30 @@ function isMajorGc(collection: object): boolean {
 }
 
 /**
+ * The event loop's active time includes the wait for a core, so an idle agent on an overloaded host would appear busy.
+ * It therefore counts only up to this multiple of the process's CPU time. With a factor of 1, a busy agent that is
+ * limited to a quarter of a core would stay in low-memory mode.
+ */
+const activeTimePerCpuTimeMax = 4;
+
+interface Usage {
+  readonly elapsedMs: number;
+  readonly activeMs: number;
+  readonly cpuMs: number;
+}
+
+function readUsage(): Usage {
+  const { idle, active } = performance.eventLoopUtilization();
+  const { user, system } = process.cpuUsage();
+  return { elapsedMs: idle + active, activeMs: active, cpuMs: (user + system) / 1000 };
+}
+
+function utilizationBetween(before: Usage, now: Usage): number {
+  const busyMs = Math.min(now.activeMs - before.activeMs, (now.cpuMs - before.cpuMs) * activeTimePerCpuTimeMax);
+  return busyMs / (now.elapsedMs - before.elapsedMs);
+}
+
+/**
  * Adapts the heap mode to the load until the process exits. The timer does not keep the process alive. Low-memory
  * mode stays off until the load is first sampled, because it would slow start-up by 10%.
  */
@@ -144,7 +168,7 @@ export function startGcTuning(goal: HeapGoal): void {
   const v8 = process.getBuiltinModule('node:v8');
   const policy = new HeapPolicy();
   let activeFlags: readonly string[] = [];
-  let before = performance.eventLoopUtilization();
+  let before = readUsage();
   const nodeMajor = Number.parseInt(process.versions.node);
   const once = singleMemoryReducerFlags[nodeMajor];
   if (once !== undefined) v8.setFlagsFromString(once);
@@ -166,8 +190,8 @@ export function startGcTuning(goal: HeapGoal): void {
     decide();
   });
   setInterval(() => {
-    const now = performance.eventLoopUtilization();
-    policy.observe(performance.eventLoopUtilization(now, before).utilization);
+    const now = readUsage();
+    policy.observe(utilizationBetween(before, now));
     before = now;
     if (activeFlags.length === 0) collections.observe({ type: 'gc' });
     decide();

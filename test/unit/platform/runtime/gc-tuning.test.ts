@@ -165,6 +165,33 @@ describe('at run time', () => {
     expect(flags.filter((flag) => flag.endsWith('optimize-for-size'))).toEqual(['--no-optimize-for-size']);
   });
 
+  test('an agent that waits for a core counts as busy only if it also uses CPU time', () => {
+    vi.clearAllTimers();
+    let cpuMicroseconds = 0;
+    const loop = { idle: 0, active: 0, utilization: 1 };
+    const statistics = { ...v8.getHeapStatistics(), used_heap_size: 1 };
+    vi.spyOn(v8, 'getHeapStatistics').mockReturnValue(statistics);
+    vi.spyOn(performance, 'eventLoopUtilization').mockReturnValue(loop);
+    vi.spyOn(process, 'cpuUsage').mockImplementation(() => ({
+      user: cpuMicroseconds / 2,
+      system: cpuMicroseconds / 2,
+    }));
+    startGcTuning('little memory');
+    const flagAfter = (samples: number, cpuMs: number, activeMs: number): string | undefined => {
+      for (let sample = 0; sample < samples; sample++) {
+        loop.active += activeMs;
+        loop.idle += 1_000 - activeMs;
+        cpuMicroseconds += cpuMs * 1000;
+        vi.advanceTimersToNextTimer();
+      }
+      return setFlags.mock.calls.map(([flag]) => flag).findLast((flag) => flag.endsWith('optimize-for-size'));
+    };
+    expect(flagAfter(busySamples, 250, 250)).toBe('--optimize-for-size');
+    expect(flagAfter(busySamples, 30, 1_000)).toBe('--optimize-for-size');
+    expect(flagAfter(busySamples, 250, 1_000)).toBe('--no-optimize-for-size');
+    expect(flagAfter(idleSamples, 30, 1_000)).toBe('--optimize-for-size');
+  });
+
   test('the heap growth percentage is set only once in fast mode, however large the heap becomes', () => {
     vi.clearAllTimers();
     setFlags.mockClear();
