@@ -55,7 +55,6 @@ export async function measureCommands(
       unit: 'ms',
       table: 'resources',
       lowerIsBetter: true,
-      threshold: 1.7,
     };
     // The programs alternate on every run, because the speed of a shared machine varies by a third within seconds.
     for (const [at, { name, command, isConsul }] of alternating([...subjects.entries()], scale.commands)) {

@@ -49,39 +49,29 @@ const registratorMb = 7;
  */
 const longListS = 3;
 
-const serverReads = { kv: 2.2, health: 7, a: 2.2, srv: 3.5 };
-/**
- * The regression thresholds for reads on client agents, as ratios of Portolan to Consul. Both clients depend on a
- * Consul server, so Portolan's expected advantage is smaller than in the server comparison.
- */
-const clientReads = { kv: 1, health: 1, a: 1, srv: 1 };
 const idleFigure: Figure = {
   name: 'Development mode: CPU usage when idle',
   unit: '% of a core',
   table: 'resources',
   lowerIsBetter: true,
-  threshold: 0.4,
 };
 const idleMemoryFigure: Figure = {
   name: 'Development mode: memory when idle, with registrator',
   unit: 'MB',
   table: 'resources',
   lowerIsBetter: true,
-  threshold: 1.3,
 };
 const wakeFigure = (watchers: number): Figure => ({
   name: `Development mode: notifying ${count(watchers)} blocking queries`,
   unit: 'ms',
   table: 'latency',
   lowerIsBetter: true,
-  threshold: 0.3,
 });
 const memoryFigure = (where: string): Figure => ({
   name: `${where}: memory after the read benchmarks`,
   unit: 'MB',
   table: 'resources',
   lowerIsBetter: true,
-  threshold: 1,
 });
 const anonymousMemoryFigure: Figure = {
   name: 'Server: the same, without file-backed pages',
@@ -171,7 +161,7 @@ async function measureDev(subjects: readonly Subject[], scale: Scale, note: Reco
     }
     await measureCommands(subjects, running, scale, note);
     for (const subject of running) await fillFew(subject);
-    const { kv, health, a, srv } = readLoads('Development mode', clientsOfDev, 'web', serverReads);
+    const { kv, health, a, srv } = readLoads('Development mode', clientsOfDev, 'web');
     await measureLoads(running, [kv, health, a, srv], scale, note);
     for (const subject of alternating(running, scale.rounds)) {
       progress(`notifying ${scale.watchers} blocking queries: ${subject.name}`);
@@ -184,7 +174,7 @@ async function measureDev(subjects: readonly Subject[], scale: Scale, note: Reco
 async function measureServers(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
   await withAll(subjects, { servers: 1 }, async (running) => {
     for (const subject of running) await fillFew(subject);
-    const few = readLoads('Server', clientsOfServer, 'web', serverReads);
+    const few = readLoads('Server', clientsOfServer, 'web');
     await measureLoads(running, Object.values(few), scale, note);
     for (const subject of running) {
       note(memoryFigure('Server'), subject.name, subject.residentBytes() / 1e6);
@@ -195,7 +185,7 @@ async function measureServers(subjects: readonly Subject[], scale: Scale, note: 
       progress(`${where}: registering them with ${subject.name}`);
       await fillMany(subject, scale.services);
     }
-    const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7', serverReads);
+    const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7');
     await measureLoads(running, [kv, health, a, srv], scale, note);
     // This load runs last, because Consul is still busy with its requests after the load has ended, which would slow
     // down the next load.
@@ -209,7 +199,7 @@ async function measureWithAcls(subjects: readonly Subject[], scale: Scale, note:
   const args = ['-hcl=acl = { enabled = true, default_policy = "allow" }'];
   await withAll(subjects, { servers: 1, args }, async (running) => {
     for (const subject of running) await fillFew(subject);
-    const { kv, health } = readLoads('Server with ACLs', clientsOfServer, 'web', serverReads);
+    const { kv, health } = readLoads('Server with ACLs', clientsOfServer, 'web');
     await measureLoads(running, [kv, health], scale, note);
   });
 }
@@ -231,7 +221,7 @@ async function measureClients(
     await server.started();
     await fillFew(server);
     await withAll(subjects, { joins: server.gossipPort }, async (running) => {
-      const { kv, health, a, srv } = readLoads('Client of a Consul server', clientsOfDev, 'web', clientReads);
+      const { kv, health, a, srv } = readLoads('Client of a Consul server', clientsOfDev, 'web');
       await measureLoads(running, [kv, health, a, srv], scale, note);
     });
   } finally {

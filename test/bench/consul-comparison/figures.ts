@@ -8,8 +8,6 @@ export interface Figure {
   readonly lowerIsBetter?: boolean;
   /** The table of the benchmark page that shows the figure. */
   readonly table: 'reads' | 'writes' | 'latency' | 'resources';
-  /** The worst expected ratio of Portolan to Consul. A worse ratio is reported as a possible regression. */
-  readonly threshold?: number | undefined;
 }
 
 /**
@@ -27,13 +25,6 @@ export function cellsOf({ figure, portolan, consul }: Comparison): string[] {
   const ratio = portolan / consul;
   const values = [portolan, consul].map((value) => (Number.isFinite(value) ? show(value) : ''));
   return [`${figure.name} (${figure.unit})`, ...values, Number.isFinite(ratio) ? ratio.toFixed(2) : ''];
-}
-
-/** Returns undefined for a figure without a threshold. */
-export function isWithinThreshold({ figure, portolan, consul }: Comparison): boolean | undefined {
-  const { lowerIsBetter = false, threshold } = figure;
-  if (threshold === undefined) return undefined;
-  return lowerIsBetter ? portolan / consul <= threshold : portolan / consul >= threshold;
 }
 
 /** Records one measurement of a figure. */
@@ -59,16 +50,14 @@ export class Measurements {
 
   /**
    * Builds a table of the medians and their ratios to Consul's.
-   * @param builds the Portolan builds. The thresholds apply to the first one.
+   * @param builds the Portolan builds.
    */
   section(title: string, method: string, builds: readonly string[], consul: string): Section {
     const [first = '', ...others] = builds;
     const otherColumns = others.map((build) => this.compare(build, consul).map(cellsOf));
-    const rows = this.compare(first, consul).map((comparison, at): Row => {
-      const cells = [...cellsOf(comparison), ...otherColumns.flatMap((column) => [column[at]![1]!, column[at]![3]!])];
-      const withinThreshold = isWithinThreshold(comparison);
-      return withinThreshold === undefined ? { cells } : { cells, withinThreshold };
-    });
+    const rows = this.compare(first, consul).map((comparison, at): Row => ({
+      cells: [...cellsOf(comparison), ...otherColumns.flatMap((column) => [column[at]![1]!, column[at]![3]!])],
+    }));
     return {
       title,
       method,

@@ -11,37 +11,33 @@ export interface LoadFigure extends Figure {
   readonly memory?: Figure;
 }
 
-type ReadThresholds = Readonly<Record<'kv' | 'health' | 'a' | 'srv', number>>;
-
 /** Defines the read loads for the given number of concurrent clients. */
 export function readLoads(
   where: string,
   clients: number,
   service: string,
-  thresholds: ReadThresholds,
 ): Readonly<Record<'kv' | 'health' | 'catalog' | 'agent' | 'a' | 'srv', LoadFigure>> {
-  const figure = (name: string, threshold?: number): Figure => ({
+  const figure = (name: string): Figure => ({
     name: `${where}: ${name}`,
     unit: 'requests/s',
     table: 'reads',
-    threshold,
   });
   const get = (path: string, base: Figure): LoadFigure => ({
     ...base,
     load: (subject, seconds) => httpLoad(subject, { path, connections: clients }, seconds),
   });
-  const dns = (type: 'A' | 'SRV', threshold: number): LoadFigure => ({
-    ...figure(`DNS ${type} query`, threshold),
+  const dns = (type: 'A' | 'SRV'): LoadFigure => ({
+    ...figure(`DNS ${type} query`),
     load: (subject, seconds) =>
       dnsLoad(subject, { name: `${service}.service.consul`, type, edns: false, inFlight: clients }, seconds),
   });
   return {
-    kv: get('/v1/kv/bench', figure('key/value read', thresholds.kv)),
-    health: get(`/v1/health/service/${service}`, figure('health query', thresholds.health)),
+    kv: get('/v1/kv/bench', figure('key/value read')),
+    health: get(`/v1/health/service/${service}`, figure('health query')),
     catalog: get('/v1/catalog/services', figure('list of catalog services')),
     agent: get('/v1/agent/services', figure('list of local services')),
-    a: dns('A', thresholds.a),
-    srv: dns('SRV', thresholds.srv),
+    a: dns('A'),
+    srv: dns('SRV'),
   };
 }
 

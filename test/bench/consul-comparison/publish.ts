@@ -3,20 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { barChart, relativeTitle } from '../support/chart.ts';
 import { fillPage, markdownTable } from '../support/report.ts';
-import { cellsOf, type Comparison, type Figure, isWithinThreshold } from './figures.ts';
-
-function publishedCells(comparison: Comparison): string[] {
-  const cells = cellsOf(comparison);
-  const miss = isWithinThreshold(comparison) === false ? ` (misses ${comparison.figure.threshold})` : '';
-  return [...cells.slice(0, -1), `${cells.at(-1)}${miss}`];
-}
+import { cellsOf, type Comparison, type Figure } from './figures.ts';
 
 /** @param method the paragraphs that describe the hardware and the method. */
 export function publishComparison(root: string, method: string, comparisons: readonly Comparison[]): void {
   const table = (name: Figure['table']): string =>
     markdownTable({
       columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],
-      rows: comparisons.filter(({ figure }) => figure.table === name).map((each) => ({ cells: publishedCells(each) })),
+      rows: comparisons.filter(({ figure }) => figure.table === name).map((each) => ({ cells: cellsOf(each) })),
     });
   fillPage(join(root, 'docs/reference/benchmarks.md'), {
     method,

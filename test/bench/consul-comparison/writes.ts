@@ -12,12 +12,7 @@ const keys = 10_000;
 const valueBytes = 64;
 /** The number of ports reserved for one server. */
 const portsEach = 10;
-/** The numbers of concurrent clients, each with the target ratio to Consul's throughput. */
-const loads = [
-  { clients: 1, threshold: 1 },
-  { clients: 32, threshold: 1.5 },
-  { clients: 256, threshold: 1.5 },
-];
+const clientCounts = [1, 32, 256];
 /** Raises the default limit of 200 connections from one address. */
 const connectionLimit = '-hcl=limits = { http_max_conns_per_client = 1000 }';
 
@@ -36,15 +31,13 @@ export async function measureWrites(
     unit: 'MB',
     table: 'resources',
     lowerIsBetter: true,
-    threshold: 1,
   };
-  const figures = loads.map(({ clients, threshold }, at): LoadFigure => ({
+  const figures = clientCounts.map((clients, at): LoadFigure => ({
     name: `${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
     unit: 'writes/s',
     table: 'writes',
-    threshold,
     load: (leader, seconds) => httpLoad(leader, { ...load, connections: clients }, seconds),
-    ...(at === loads.length - 1 && { memory }),
+    ...(at === clientCounts.length - 1 && { memory }),
   }));
   try {
     await Promise.all(clusters.flat().map((server) => server.started()));

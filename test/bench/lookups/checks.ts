@@ -10,7 +10,7 @@ import { progress } from '../support/report.ts';
 import type { RunningSubject } from '../support/subject.ts';
 import { Agents, managementToken } from './agents.ts';
 import { type Results, rows } from './rows.ts';
-import type { Settings } from './settings.ts';
+import { type Settings, withoutCacheVariant } from './settings.ts';
 
 export const checkCount = 1_000;
 export const checkIntervalS = 10;
@@ -19,11 +19,8 @@ const passingTimeoutMs = 120_000;
 /** The share by which the number of check runs in a round may differ from the configured rate. */
 const rateTolerance = 0.25;
 
-/**
- * Measures a Portolan and a Consul client agent at the same time, because their checks cannot be paused to alternate
- * the rounds.
- */
-export async function measureChecks({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
+/** Measures the client agents at the same time, because their checks cannot be paused to alternate the rounds. */
+export async function measureChecks({ programs, consul, scale }: Settings, results: Results): Promise<void> {
   if (!results.wants('checks')) return;
   progress(rows.checks.label);
   const requests = new Map<string, number>();
@@ -38,12 +35,11 @@ export async function measureChecks({ portolan, consul, scale }: Settings, resul
     await Agents.use(async (agents) => {
       const server = await agents.server(consul);
       const clients = await Promise.all(
-        (['Portolan', 'Consul'] as const).map(async (contestant) => {
-          const file = join(folder, `${contestant}.json`);
-          writeFileSync(file, JSON.stringify({ services: servicesWithChecks(`${origin}/${contestant}`) }));
-          const subject = contestant === 'Portolan' ? portolan : consul;
+        withoutCacheVariant(programs).map(async ({ contestant, subject }, at) => {
+          const file = join(folder, `${at}.json`);
+          writeFileSync(file, JSON.stringify({ services: servicesWithChecks(`${origin}/${at}`) }));
           const agent = await agents.client(subject, server, [`-config-file=${file}`]);
-          return { contestant, agent, runs: () => requests.get(`/${contestant}`) ?? 0 };
+          return { contestant, agent, runs: () => requests.get(`/${at}`) ?? 0 };
         }),
       );
       const total = clients.length * checkCount;

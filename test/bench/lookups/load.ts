@@ -38,6 +38,13 @@ export interface Workload {
   readonly connect: (target: Target) => LookupClient;
 }
 
+export interface LoadOptions {
+  readonly durationMs: number;
+  readonly names: number;
+  /** The factor by which the workload's rate is multiplied. */
+  readonly speed?: number;
+}
+
 /** Returns a function that draws from 0 to `count` - 1, where n has a probability proportional to 1 / (n + 1). */
 function zipf(count: number, random: Random): () => number {
   let sum = 0;
@@ -77,7 +84,7 @@ export function runChanges({ catalog }: Target, durationMs: number): Promise<voi
 export async function runLoad(
   target: Target,
   { requestsPerSecond, requestsPerLookup, connect }: Workload,
-  { durationMs, names, speed = 1 }: { readonly durationMs: number; readonly names: number; readonly speed?: number },
+  { durationMs, names, speed = 1 }: LoadOptions,
 ): Promise<number> {
   const lookups = Math.round((requestsPerSecond * speed * durationMs) / 1000 / requestsPerLookup);
   const nextService = zipf(names, target.random);

@@ -7,15 +7,17 @@ import { Agents } from './agents.ts';
 import { Catalog, serviceCount } from './catalog.ts';
 import { dnsWorkload } from './dns-workload.ts';
 import { httpWorkload } from './http-workload.ts';
-import { runChanges, runLoad, type Target, type Workload } from './load.ts';
-import { type Contestant, contestants, type Results, type RowName, rows } from './rows.ts';
-import type { Scale, Settings } from './settings.ts';
+import { type LoadOptions, runChanges, runLoad, type Target, type Workload } from './load.ts';
+import { type Contestant, type Results, type RowName, rows } from './rows.ts';
+import { type Scale, type Settings, withoutCacheVariant } from './settings.ts';
 
 /**
  * The number of distinct service names that are looked up before the `memory` row is measured. A typical host depends
  * on about this many services.
  */
 const fewNames = 50;
+/** The interval between memory samples, in ms. One reading would depend on the time of the last garbage collection. */
+export const memorySampleMs = 250;
 
 const defaultConsistency = httpWorkload({ isStale: false, keepsConnections: true });
 const clientWorkloads: readonly (readonly [RowName, Workload])[] = [
@@ -32,6 +34,12 @@ const leaderWorkloads: readonly (readonly [RowName, Workload])[] = [
   ['leader-http', defaultConsistency],
 ];
 
+/** Targets that receive their lookups at the same time. */
+type Group = readonly Target[];
+
+const groupsOf = (targets: readonly Target[], { isSimultaneous }: Settings): readonly Group[] =>
+  isSimultaneous ? [targets] : targets.map((target) => [target]);
+
 /** The CPU time of one round. */
 interface Round {
   readonly target: Target;
@@ -44,80 +52,84 @@ interface Round {
  * Measures the client agents. Each has its own Consul server, so that the server's cost for one client's blocking
  * queries is not attributed to another client.
  */
-export async function measureClients({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
+export async function measureClients(settings: Settings, results: Results): Promise<void> {
+  const { programs, consul, scale, excludesChanges } = settings;
   if (!results.wants('memory', ...lookupRows)) return;
   await Agents.use(async (agents) => {
-    progress('starting three client agents and their servers');
+    progress('starting the client agents and their servers');
     const targets = await Promise.all(
-      contestants.map(async (contestant) => {
+      programs.map(async ({ contestant, subject }) => {
         const server = await agents.server(consul);
         const args = contestant === 'Consul with cache' ? ['-hcl=dns_config { use_cache = true }'] : [];
-        const client = await agents.client(contestant === 'Portolan' ? portolan : consul, server, args);
+        const client = await agents.client(subject, server, args);
         return await targetOf(contestant, client, server);
       }),
     );
     // The server's CPU time for the catalog changes alone is measured before the first lookup, while no client has a
     // blocking query open. It is later subtracted from the server's total.
     const changeCosts: number[] = [];
-    if (results.wants('dns-server')) for (const target of targets) changeCosts.push(await costOfChanges(target, scale));
-    for (const target of targets) {
-      progress(`client agent: ${target.contestant}`);
-      await measureClient(target, scale, results, median(changeCosts.length > 0 ? changeCosts : [0]));
+    if (excludesChanges && results.wants('dns-server')) {
+      for (const target of targets) changeCosts.push(await costOfChanges(target, scale));
+    }
+    for (const group of groupsOf(targets, settings)) {
+      progress(`client agent: ${group.map(({ contestant }) => contestant).join(', ')}`);
+      await measureClientGroup(group, scale, results, median(changeCosts.length > 0 ? changeCosts : [0]));
     }
   });
 }
 
 /**
- * Measures all benchmark rows of one client agent without a pause. The agent keeps a cached name current with either a
+ * Measures all benchmark rows of one group without a pause. An agent keeps a cached name current with either a
  * watch or a refresh, depending on how often the name is looked up. Alternating between agents would make the lookups
  * less frequent and distort the result.
  * @param changesMs the server's CPU time for the catalog changes of one round.
  */
-async function measureClient(target: Target, scale: Scale, results: Results, changesMs: number): Promise<void> {
-  const { contestant, agent } = target;
-  const noteMemory = (row: RowName): void => results.add(row, contestant, agent.residentBytes() / 1e6);
+async function measureClientGroup(group: Group, scale: Scale, results: Results, changesMs: number): Promise<void> {
+  const has = (name: Contestant): boolean => group.some(({ contestant }) => contestant === name);
+  const dns = dnsWorkload('plain');
   if (results.wants('memory')) {
-    await runLoad(target, dnsWorkload('plain'), { durationMs: scale.warmUpMs, names: fewNames });
-    noteMemory('memory');
+    const lookUpFewNames = (): Promise<Round[]> =>
+      runRound(group, dns, { durationMs: scale.warmUpMs, names: fewNames });
+    await lookUpFewNames();
+    await sampleMemory('memory', group, results, lookUpFewNames);
   }
   if (!results.wants(...lookupRows)) return;
-  if (contestant !== 'Consul') {
-    await runLoad(target, dnsWorkload('plain'), { durationMs: scale.cacheFillMs, names: serviceCount });
-  }
+  if (!has('Consul')) await runRound(group, dns, { durationMs: scale.cacheFillMs, names: serviceCount });
   if (results.wants(...dnsRows)) {
-    for (const round of await measureRounds('dns', [target], dnsWorkload('plain'), scale)) {
-      results.add('dns', contestant, perRequest(round.agentMs, round));
-      results.add('dns-server', contestant, perRequest(round.serverMs - changesMs, round));
+    const rounds = await sampleMemory('memory-all', group, results, () => measureRounds('dns', [group], dns, scale));
+    for (const round of rounds) {
+      results.add('dns', round.target.contestant, perRequest(round.agentMs, round));
+      results.add('dns-server', round.target.contestant, perRequest(round.serverMs - changesMs, round));
     }
-    noteMemory('memory-all');
   }
   for (const [row, workload] of clientWorkloads.filter(([name]) => results.wants(name))) {
     // The Consul agent that has its cache enabled is skipped here. This row measures the default consistency mode,
     // which cached responses do not provide.
-    if (row === 'http-default' && contestant === 'Consul with cache') continue;
-    for (const round of await measureRounds(row, [target], workload, scale)) {
-      results.add(row, contestant, perRequest(round.agentMs, round));
+    if (row === 'http-default' && has('Consul with cache')) continue;
+    for (const round of await measureRounds(row, [group], workload, scale)) {
+      results.add(row, round.target.contestant, perRequest(round.agentMs, round));
     }
   }
 }
 
-export async function measureLeaders({ portolan, consul, scale }: Settings, results: Results): Promise<void> {
+export async function measureLeaders(settings: Settings, results: Results): Promise<void> {
+  const { programs, scale, excludesChanges } = settings;
   const workloads = leaderWorkloads.filter(([row]) => results.wants(row));
   if (workloads.length === 0) return;
   await Agents.use(async (agents) => {
     progress('starting two leaders');
     const targets = await Promise.all(
-      (['Portolan', 'Consul'] as const).map(async (contestant) => {
-        const leader = await agents.server(contestant === 'Portolan' ? portolan : consul);
+      withoutCacheVariant(programs).map(async ({ contestant, subject }) => {
+        const leader = await agents.server(subject);
         return await targetOf(contestant, leader, leader);
       }),
     );
     for (const [row, workload] of workloads) {
-      const rounds = await measureRounds(row, targets, workload, scale);
+      const rounds = await measureRounds(row, groupsOf(targets, settings), workload, scale);
       // The results must exclude the CPU time that the catalog changes cost, so that time is measured separately and
       // subtracted. It is measured after the rounds, when the JIT compiler has optimized the code that applies changes.
       for (const target of targets) {
-        const changesMs = await costOfChanges(target, scale);
+        const changesMs = excludesChanges ? await costOfChanges(target, scale) : 0;
         for (const round of rounds.filter((each) => each.target === target)) {
           results.add(row, target.contestant, perRequest(round.agentMs - changesMs, round));
         }
@@ -134,22 +146,47 @@ async function targetOf(contestant: Contestant, agent: RunningSubject, server: R
 
 async function measureRounds(
   row: RowName,
-  targets: readonly Target[],
+  groups: readonly Group[],
   workload: Workload,
   scale: Scale,
 ): Promise<Round[]> {
   progress(rows[row].label);
-  for (const target of targets) {
-    await runLoad(target, workload, { durationMs: scale.warmUpMs, names: serviceCount, speed: 2 });
+  for (const group of groups) {
+    await runRound(group, workload, { durationMs: scale.warmUpMs, names: serviceCount, speed: 2 });
   }
   const rounds: Round[] = [];
-  for (const target of alternating(targets, scale.rounds)) {
-    const { agent, server } = target;
-    const [agentMs, serverMs] = [agent.exactCpuMs(), server.exactCpuMs()];
-    const requests = await runLoad(target, workload, { durationMs: scale.roundMs, names: serviceCount });
-    rounds.push({ target, requests, agentMs: agent.exactCpuMs() - agentMs, serverMs: server.exactCpuMs() - serverMs });
+  for (const [at, group] of alternating(groups, scale.rounds).entries()) {
+    // The order within a group alternates too, so that no agent always receives its requests first.
+    const ordered = at % 2 === 0 ? group : group.toReversed();
+    rounds.push(...(await runRound(ordered, workload, { durationMs: scale.roundMs, names: serviceCount })));
   }
   return rounds;
+}
+
+/** The targets share the rate, because two cores cannot sustain the full rate for each. */
+function runRound(group: Group, workload: Workload, { speed = 1, ...options }: LoadOptions): Promise<Round[]> {
+  return Promise.all(
+    group.map(async (target) => {
+      const { agent, server } = target;
+      const [agentMs, serverMs] = [agent.exactCpuMs(), server.exactCpuMs()];
+      const requests = await runLoad(target, workload, { ...options, speed: speed / group.length });
+      return { target, requests, agentMs: agent.exactCpuMs() - agentMs, serverMs: server.exactCpuMs() - serverMs };
+    }),
+  );
+}
+
+/** Records the median resident memory of each agent while `load` runs. */
+async function sampleMemory<T>(row: RowName, group: Group, results: Results, load: () => Promise<T>): Promise<T> {
+  const samples: number[][] = [];
+  const timer = setInterval(() => {
+    // If an agent has exited, the load fails with that agent's log.
+    if (group.every(({ agent }) => agent.isRunning)) samples.push(group.map(({ agent }) => agent.residentBytes()));
+  }, memorySampleMs);
+  const result = await load().finally(() => clearInterval(timer));
+  for (const [at, { contestant }] of group.entries()) {
+    results.add(row, contestant, median(samples.map((bytes) => bytes[at]!)) / 1e6);
+  }
+  return result;
 }
 
 /** Returns the server's CPU time for a round without lookups, in ms. */

@@ -1,6 +1,9 @@
 /**
- * `npm run bench -- lookups` compares the cost of varied lookups in a changing catalog with Consul's. It takes about ten
- * minutes and updates results/lookups.md, the benchmark page and the README.
+ * `npm run bench -- lookups` compares the cost of varied lookups in a changing catalog with that of the previous release
+ * and of Consul. It fails if a row is a fifth worse than in the previous release.
+ * - `--against release` runs only the first comparison. It takes about six minutes and updates results/lookups-release.md.
+ * - `--against consul` runs only the second. It takes about ten minutes and updates results/lookups.md, the benchmark
+ *   page and the README.
  * - `--quick` runs one short round of each row and updates no file.
  * - `--only ROW,ROW` selects rows by their names in rows.ts and updates no file.
  * - `--node PATH` runs the agent with another Node.js binary.
@@ -10,9 +13,11 @@ import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { bundle } from '../../helpers/agents/bundle.ts';
+import { earlierCheckout, previousVersion } from '../../helpers/releases.ts';
 import {
   checkThresholds,
   describeMachine,
+  type Machine,
   machineText,
   printSection,
   progress,
@@ -22,11 +27,12 @@ import { consulOrReason, portolan } from '../support/subject.ts';
 import { measureChecks } from './checks.ts';
 import { measureClients, measureLeaders } from './lookups.ts';
 import { publishLookups, sectionOf } from './publish.ts';
+import { regressionSection } from './regression.ts';
 import { Results, rowNames } from './rows.ts';
-import { complete, quick, type Settings } from './settings.ts';
+import { complete, type Program, quick, regression, type Settings } from './settings.ts';
 
 const command = 'npm run bench -- lookups';
-/** The published figures and the targets apply to the recommended version of Node.js. */
+/** The published figures apply to the recommended version of Node.js. */
 const publishedNodeMajor = 24;
 
 function fail(message: string): never {
@@ -36,11 +42,15 @@ function fail(message: string): never {
 
 const { values } = parseArgs({
   options: {
+    against: { type: 'string' },
     quick: { type: 'boolean', default: false },
     only: { type: 'string', multiple: true },
     node: { type: 'string', default: process.execPath },
   },
 });
+if (![undefined, 'release', 'consul'].includes(values.against)) {
+  fail(`unknown comparison "${values.against}"; expected release or consul`);
+}
 const wanted = values.only?.flatMap((names) => names.split(',')) ?? rowNames;
 const unknown = wanted.find((name) => !rowNames.some((row) => row === name));
 if (unknown !== undefined) fail(`unknown row "${unknown}"; expected one of ${rowNames.join(', ')}`);
@@ -53,19 +63,44 @@ const root = process.cwd();
 const consul = consulOrReason(root);
 if (typeof consul === 'string') fail(`Consul is not available: ${consul}`);
 
-const scale = values.quick ? quick : complete;
-const settings: Settings = { portolan: portolan(bundle, values.node), consul, scale };
-const results = new Results(rowNames.filter((row) => wanted.includes(row)));
-const loadAtStart = loadavg()[0]!;
-for (const measure of [measureClients, measureLeaders, measureChecks]) await measure(settings, results);
+const current: Program = { contestant: 'Portolan', subject: portolan(bundle, values.node) };
+const reports = join(root, 'test', 'bench', 'results');
 
-const section = sectionOf(results, scale);
-printSection(section);
-if (isPublished) {
-  const machine = { ...describeMachine(loadAtStart), node };
-  writeReport(join(root, 'test', 'bench', 'results'), 'lookups', machine, [section], command);
-  publishLookups(root, results, machineText(machine, command));
-  progress('updated README.md, docs/reference/benchmarks.md and test/bench/results/lookups.md');
+async function measure(settings: Settings): Promise<{ readonly results: Results; readonly machine: Machine }> {
+  const results = new Results(rowNames.filter((row) => wanted.includes(row)));
+  const loadAtStart = loadavg()[0]!;
+  for (const part of [measureClients, measureLeaders, measureChecks]) await part(settings, results);
+  return { results, machine: { ...describeMachine(loadAtStart), node } };
 }
-// The regression thresholds are not checked in a quick run, because it ends before the agents have warmed up.
-if (!values.quick) checkThresholds([section]);
+
+if (values.against !== 'consul') {
+  const previous = portolan(join(await earlierCheckout(previousVersion), 'dist/portolan.js'), values.node);
+  const programs: Program[] = [current, { contestant: 'Previous release', subject: previous }];
+  const scale = values.quick ? quick : regression;
+  const { results, machine } = await measure({ programs, consul, scale, isSimultaneous: true, excludesChanges: false });
+  const section = regressionSection(results, previousVersion, scale);
+  printSection(section);
+  if (isPublished) {
+    writeReport(reports, 'lookups-release', machine, [section], `${command} --against release`);
+    progress('updated test/bench/results/lookups-release.md');
+  }
+  // The regression threshold is not checked in a quick run, because it ends before the agents have warmed up.
+  if (!values.quick) checkThresholds([section]);
+}
+
+if (values.against !== 'release') {
+  const programs: Program[] = [
+    current,
+    { contestant: 'Consul', subject: consul },
+    { contestant: 'Consul with cache', subject: consul },
+  ];
+  const scale = values.quick ? quick : complete;
+  const { results, machine } = await measure({ programs, consul, scale, isSimultaneous: false, excludesChanges: true });
+  const section = sectionOf(results, scale);
+  printSection(section);
+  if (isPublished) {
+    writeReport(reports, 'lookups', machine, [section], command);
+    publishLookups(root, results, machineText(machine, command));
+    progress('updated README.md, docs/reference/benchmarks.md and test/bench/results/lookups.md');
+  }
+}

@@ -1,13 +1,13 @@
 /** Builds the report of the lookup benchmark, and writes its ratios into the benchmark page and the README. */
 import { join } from 'node:path';
-import { count, fillPage, markdownTable, type Section, show } from '../support/report.ts';
-import { median } from '../support/stats.ts';
+import { count, fillPage, markdownTable, type Section } from '../support/report.ts';
 import { changesPerSecond, instancesPerService, nodeCount, registrationShare, serviceCount } from './catalog.ts';
 import { checkCount, checkIntervalS } from './checks.ts';
 import { dnsQueriesPerSecond } from './dns-workload.ts';
 import { httpRequestsPerSecond } from './http-workload.ts';
 import { staleMsMax } from './load.ts';
-import { contestants, type Results, type RowName, rows } from './rows.ts';
+import { memorySampleMs } from './lookups.ts';
+import { contestants, type Results, type RowName, rows, showRounds } from './rows.ts';
 import type { Scale } from './settings.ts';
 
 function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
@@ -26,7 +26,7 @@ function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
       "A server's figure excludes the CPU time that the changes alone cost. Consul with " +
       'cache has `dns_config.use_cache` on and receives HTTP requests with `?cached`. For the health checks, both agents ' +
       `run ${count(checkCount)} checks every ${checkIntervalS} s at the same time, and a round is one interval. Memory is ` +
-      'the resident set size, read once.',
+      `the median resident set size during further queries, sampled every ${memorySampleMs} ms.`,
   ].join('\n\n');
 }
 
@@ -36,40 +36,27 @@ const ratiosOf = (results: Results, row: RowName, suffix = ''): string[] => [
   showRatio(results.ratio(row, 'Consul with cache'), suffix),
 ];
 
-/** Formats the median, followed by the range of the rounds. */
-function showRounds(values: readonly number[]): string {
-  if (values.length <= 1) return values.map((value) => show(value)).join();
-  return `${show(median(values))} (${show(Math.min(...values))} to ${show(Math.max(...values))})`;
-}
-
 export function sectionOf(results: Results, scale: Scale): Section {
   return {
     title: 'Lookups while services change',
     method: methodOf(scale),
-    columns: ['Benchmark', ...contestants, 'Ratio', 'Ratio with cache', 'Target ratio'],
+    columns: ['Benchmark', ...contestants, 'Ratio', 'Ratio with cache'],
     rows: results.selected.map((row) => {
-      const { label, unit, target } = rows[row];
+      const { label, unit } = rows[row];
       const values = contestants.map((contestant) => showRounds(results.roundsOf(row, contestant)));
-      const cells = [`${label} (${unit})`, ...values, ...ratiosOf(results, row), showRatio(target ?? Number.NaN)];
-      return target === undefined ? { cells } : { cells, withinThreshold: results.ratio(row, 'Consul') <= target };
+      return { cells: [`${label} (${unit})`, ...values, ...ratiosOf(results, row)] };
     }),
     data: results.values,
   };
-}
-
-function targetText(results: Results, row: RowName): string {
-  const { target } = rows[row];
-  if (target === undefined) return '';
-  return `${showRatio(target)}${results.ratio(row, 'Consul') <= target ? '' : ' (missed)'}`;
 }
 
 /** @param machine the sentences that describe the hardware. */
 export function publishLookups(root: string, results: Results, machine: string): void {
   const columns = ['Relative to Consul', 'Relative to Consul with cache'];
   const table = markdownTable({
-    columns: ['CPU time or memory', ...columns, 'Target for the first ratio'],
+    columns: ['CPU time or memory', ...columns],
     rows: results.selected.map((row) => ({
-      cells: [rows[row].label, ...ratiosOf(results, row), targetText(results, row)],
+      cells: [rows[row].label, ...ratiosOf(results, row)],
     })),
   });
   const link = 'The [report](../../test/bench/results/lookups.md) has the method and the absolute values.';

@@ -1,44 +1,37 @@
-/**
- * Defines the rows of the benchmark's result table with their target ratios, and collects the measurements of each row.
- */
+/** Defines the rows of the benchmark's result table, and collects the measurements of each row. */
+import { show } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 
 export interface RowSpec {
   readonly label: string;
   readonly unit: 'µs' | 'MB';
-  /** The highest expected ratio of Portolan to Consul. A higher ratio is reported as a possible regression. */
-  readonly target?: number;
   /** The label in the README, if the row appears there. */
   readonly headline?: string;
 }
 
 const table = {
-  dns: { label: 'Client: DNS query', unit: 'µs', target: 0.35, headline: 'CPU time per DNS query' },
+  dns: { label: 'Client: DNS query', unit: 'µs', headline: 'CPU time per DNS query' },
   'dns-server': {
     label: 'Its server, per DNS query to the client',
     unit: 'µs',
-    target: 0.1,
   },
-  'dns-search': { label: 'Client: DNS query, half of them search-domain misses', unit: 'µs', target: 0.45 },
-  'dns-cookie': { label: 'Client: DNS query with a cookie and mixed case', unit: 'µs', target: 0.45 },
+  'dns-search': { label: 'Client: DNS query, half of them search-domain misses', unit: 'µs' },
+  'dns-cookie': { label: 'Client: DNS query with a cookie and mixed case', unit: 'µs' },
   'http-stale': {
     label: 'Client: HTTP query with `?stale`',
     unit: 'µs',
-    target: 0.4,
   },
-  'http-connect': { label: 'Client: HTTP query with `?stale` on a new connection', unit: 'µs', target: 1 },
+  'http-connect': { label: 'Client: HTTP query with `?stale` on a new connection', unit: 'µs' },
   'http-default': {
     label: 'Client: HTTP query with default consistency',
     unit: 'µs',
-    target: 1,
   },
-  'leader-dns': { label: 'Leader: DNS query with a cookie and mixed case', unit: 'µs', target: 0.45 },
-  'leader-http': { label: 'Leader: HTTP query with default consistency', unit: 'µs', target: 0.35 },
-  checks: { label: 'Client: HTTP health check', unit: 'µs', target: 1.4, headline: 'CPU time per HTTP health check' },
+  'leader-dns': { label: 'Leader: DNS query with a cookie and mixed case', unit: 'µs' },
+  'leader-http': { label: 'Leader: HTTP query with default consistency', unit: 'µs' },
+  checks: { label: 'Client: HTTP health check', unit: 'µs', headline: 'CPU time per HTTP health check' },
   memory: {
     label: 'Client: memory after DNS queries for 50 names',
     unit: 'MB',
-    target: 1.7,
     headline: 'Memory after DNS queries for 50 names',
   },
   'memory-all': {
@@ -52,7 +45,13 @@ export const rows: Readonly<Record<RowName, RowSpec>> = table;
 export const rowNames = Object.keys(table) as RowName[];
 
 export const contestants = ['Portolan', 'Consul', 'Consul with cache'] as const;
-export type Contestant = (typeof contestants)[number];
+export type Contestant = (typeof contestants)[number] | 'Previous release';
+
+/** Formats the median, followed by the range of the rounds. */
+export function showRounds(values: readonly number[]): string {
+  if (values.length <= 1) return values.map((value) => show(value)).join();
+  return `${show(median(values))} (${show(Math.min(...values))} to ${show(Math.max(...values))})`;
+}
 
 /** The selected rows and the value of each round. */
 export class Results {

@@ -1,5 +1,6 @@
 /** The programs that a run compares, and the duration of its measurements. */
 import type { Subject } from '../support/subject.ts';
+import type { Contestant } from './rows.ts';
 
 export interface Scale {
   readonly rounds: number;
@@ -25,10 +26,26 @@ export const complete: Scale = {
   cacheFillMs: 35_000,
   checkWarmUpIntervals: 2,
 };
+/** The comparison with the previous release has more rounds, so that two disturbed rounds cannot fail it. */
+export const regression: Scale = { ...complete, rounds: 5 };
 export const quick: Scale = { rounds: 1, roundMs: 1_500, warmUpMs: 1_500, cacheFillMs: 0, checkWarmUpIntervals: 1 };
 
+export interface Program {
+  readonly contestant: Contestant;
+  readonly subject: Subject;
+}
+
 export interface Settings {
-  readonly portolan: Subject;
+  readonly programs: readonly Program[];
+  /** The server of the client agents. */
   readonly consul: Subject;
   readonly scale: Scale;
+  /** Whether the programs receive their lookups at the same time and share the rate, instead of taking turns. */
+  readonly isSimultaneous: boolean;
+  /** Whether a server's figures exclude the CPU time of the catalog changes. The subtraction makes them vary more. */
+  readonly excludesChanges: boolean;
 }
+
+/** Consul's cache affects only the lookups of a client agent, so the other rows omit that variant. */
+export const withoutCacheVariant = (programs: readonly Program[]): readonly Program[] =>
+  programs.filter(({ contestant }) => contestant !== 'Consul with cache');

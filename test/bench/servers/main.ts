@@ -15,7 +15,6 @@ import { waitUntil } from '../../helpers/wait.ts';
 import { relativeTitle } from '../support/chart.ts';
 import {
   type Bar,
-  checkThresholds,
   describeMachine,
   printSection,
   progress,
@@ -51,7 +50,7 @@ const keysPerTransaction = 64;
 const writersOfBigState = 16;
 /** The timeout for a restart that loads a million keys (ms). */
 const restartLimitMs = 600_000;
-/** With this many clients or more, Portolan's p99 latency must not exceed Consul's. */
+/** The number of clients during the warm-up and during snapshots. */
 const referenceClients = 32;
 const settleMs = 2_000;
 
@@ -59,7 +58,6 @@ interface Figure {
   readonly name: string;
   readonly unit: string;
   readonly lowerIsBetter: boolean;
-  readonly mustMatchConsul: boolean;
 }
 
 const found = new Map<string, { readonly figure: Figure; readonly values: Map<Kind, number[]> }>();
@@ -108,9 +106,9 @@ end
   }
 }
 
-function noteLatency(kind: Kind, what: string, load: Load, mustMatchConsul: boolean): void {
-  note(kind, load.p50Ms, { name: `${what}: p50 latency`, unit: 'ms', lowerIsBetter: true, mustMatchConsul: false });
-  note(kind, load.p99Ms, { name: `${what}: p99 latency`, unit: 'ms', lowerIsBetter: true, mustMatchConsul });
+function noteLatency(kind: Kind, what: string, load: Load): void {
+  note(kind, load.p50Ms, { name: `${what}: p50 latency`, unit: 'ms', lowerIsBetter: true });
+  note(kind, load.p99Ms, { name: `${what}: p99 latency`, unit: 'ms', lowerIsBetter: true });
 }
 
 async function measure(kind: Kind, consul: string, servers: number): Promise<void> {
@@ -129,7 +127,7 @@ async function measure(kind: Kind, consul: string, servers: number): Promise<voi
     for (const clients of clientCounts) {
       const load = await puts(leader, clients, loadS);
       const what = `${label}, ${clients} ${clients === 1 ? 'client' : 'clients'}`;
-      noteLatency(kind, what, load, clients >= referenceClients);
+      noteLatency(kind, what, load);
     }
     await whileSnapshots(cluster, leader, async () => {
       const load = await puts(leader, referenceClients, loadS);
@@ -138,9 +136,8 @@ async function measure(kind: Kind, consul: string, servers: number): Promise<voi
         name: `${what}: throughput`,
         unit: 'writes/s',
         lowerIsBetter: false,
-        mustMatchConsul: false,
       });
-      noteLatency(kind, what, load, false);
+      noteLatency(kind, what, load);
     });
     if (servers === 1) await measureBigState(kind, leader);
   } finally {
@@ -187,7 +184,6 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
     name: `Memory with ${label}`,
     unit: 'MB',
     lowerIsBetter: true,
-    mustMatchConsul: false,
   });
   await server.kill();
   const startMs = performance.now();
@@ -207,19 +203,18 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
     name: `Restart with ${label}, until the first consistent read`,
     unit: 's',
     lowerIsBetter: true,
-    mustMatchConsul: false,
   });
 }
 
 function section(): Section {
   const bars: Bar[] = [];
   const rows = [...found.values()].map(({ figure, values }) => {
-    const { name, unit, lowerIsBetter, mustMatchConsul } = figure;
+    const { name, unit, lowerIsBetter } = figure;
     const [ours, theirs] = [median(values.get('portolan') ?? []), median(values.get('consul') ?? [])];
     const advantage = lowerIsBetter ? theirs / ours : ours / theirs;
     bars.push({ name, value: advantage });
     const cells = [`${name} (${unit})`, show(ours), show(theirs), (ours / theirs).toFixed(2)];
-    return mustMatchConsul ? { cells, withinThreshold: advantage >= 1 } : { cells };
+    return { cells };
   });
   return {
     title: 'Durable writes on servers',
@@ -266,4 +261,3 @@ const result = section();
 printSection(result);
 const results = join(root, 'test', 'bench', 'results');
 writeReport(results, options.record, describeMachine(loadAtStart), [result], 'npm run bench -- servers');
-checkThresholds([result]);

@@ -134,7 +134,7 @@ export function machineText(machine: Machine, command: string): string {
   const { date, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
   return (
     `\`${command}\` measured these results on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
-    `memory, Linux ${kernel} and Node.js ${node}. Its load average was ${loadAtStart.toFixed(1)} before the run and ` +
+    `memory, Linux ${kernel} and Node.js ${node}. The load average was ${loadAtStart.toFixed(1)} before the run and ` +
     `${loadAtEnd.toFixed(1)} after it.`
   );
 }
@@ -145,10 +145,18 @@ export function markdownTable({ columns, rows }: Pick<Section, 'columns' | 'rows
   return [columns, rule, ...rows.map(({ cells }) => cells)].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
-/** Replaces the text between each `<!-- measured: NAME -->` and the next `<!-- end -->`. */
+/** Matches the sentence of `machineText` that describes the hardware. */
+const hardwareSentence = /The machine had .*? Node\.js v[\d.]+\./;
+
+/**
+ * Replaces the text between each `<!-- measured: NAME -->` and the next `<!-- end -->`. The hardware is omitted if the
+ * page states the same before its first marker.
+ */
 export function fillPage(path: string, parts: Readonly<Record<string, string>>): void {
   let page = readFileSync(path, 'utf8');
-  for (const [name, text] of Object.entries(parts)) {
+  const hardware = hardwareSentence.exec(page.split('<!-- measured:')[0]!)?.[0];
+  for (const [name, part] of Object.entries(parts)) {
+    const text = hardware === undefined ? part : part.replace(`${hardware} `, '');
     const marker = `<!-- measured: ${name} -->`;
     if (!page.includes(marker)) throw new Error(`${path} does not contain the marker ${marker}`);
     page = page.replace(new RegExp(`${marker}[^]*?<!-- end -->`), () => `${marker}\n\n${text}\n\n<!-- end -->`);
