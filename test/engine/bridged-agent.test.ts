@@ -14,9 +14,11 @@ const timeout = 300_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 /** The addresses that the page uses. */
-const [hostAddress, otherAddress] = ['10.0.0.12', '10.0.0.11'];
+const [hostAddress, otherAddress] = ['10.0.0.14', '10.0.0.11'];
 const page = readFileSync(join(repository, 'docs/installation.md'), 'utf8');
 const documented = commandBlocks(page.split('### An agent on a bridge\n')[1]!)[0]!.code.trim();
+const withoutSecret = documented.slice(documented.indexOf('\n') + 1);
+const portolan = `${process.execPath} ${repository}/dist/portolan.js`;
 
 describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, () => {
   let directory: string;
@@ -49,12 +51,21 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
 
   /** Starts the agent of the other host, and waits until it listens. */
   async function startOther(flags: string): Promise<void> {
-    const agent = `${process.execPath} ${repository}/dist/portolan.js agent -node=other -bind=${otherAddress}`;
+    const agent = `${portolan} agent -node=other -bind=${otherAddress}`;
     await lan.sh(`${agent} -data-dir=${directory}/other ${flags} >/dev/null 2>&1 & echo $! >${directory}/other.pid`);
     await pollCommand('the other agent', async () => (await askOther('agent/members')).includes('other'));
   }
   const askOther = (path: string): Promise<string> =>
     lan.sh(`curl -s --noproxy '*' 'http://127.0.0.1:8500/v1/${path}' || true`);
+
+  test("the agent joins a cluster with secrets, such as the tutorial's, and registers its containers", async () => {
+    await lan.sh(`${portolan} cluster init -servers=1 -retry-join=${otherAddress} ${directory}/secrets`);
+    await startOther(`-cluster-secret-file=${directory}/secrets/server.secret`);
+    await machine.sh(`cp ${directory}/secrets/host.secret .\n${documented}`);
+    await pollCommand('the service', async () => (await askOther('health/service/shop?passing')).startsWith('[{'));
+    const instances = await machine.sh(`curl -s --noproxy '*' http://127.0.0.1:8500/v1/health/service/shop`);
+    expect(JSON.parse(instances)).toMatchObject([{ Service: { Address: hostAddress, Port: 8080 } }]);
+  });
 
   test.each([
     ['client agent', 'published port'],
@@ -62,7 +73,7 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     ['server', 'published port'],
     ['server', 'advertise_addr'],
   ])('doctor finds no problem for a %s whose address comes from the %s', async (role, source) => {
-    let command = documented;
+    let command = withoutSecret;
     const serverFlags = '-server -bootstrap-expect=1';
     if (role === 'server') {
       const ports = ['8300:8300', '8302:8302', '8302:8302/udp'].map((port) => `-p ${hostAddress}:${port}`);
@@ -112,7 +123,7 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
 
   test("doctor dials the typed port of a name that Docker's own DNS resolves", async () => {
     await startOther('-server -bootstrap-expect=1');
-    await machine.sh(documented);
+    await machine.sh(withoutSecret);
     await machine.sh(`docker network create apps
       docker run -d --name=db --network=apps -p 8081:80 -l SERVICE_NAME=db busybox:1.36 httpd -f
       docker run -d --name=app --network=apps busybox:1.36 httpd -f`);
