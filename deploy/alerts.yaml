@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has lost the address at which other hosts reach it"
           description: "Its VPN or interface is down, or its address has changed. `portolan doctor` on this host names the address."
+      - alert: PortolanAddressUnreachable
+        expr: consul_agent_problems{code="address_unreachable"} > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Other hosts cannot reach {{ $labels.instance }}"
+          description: "The agent is on a bridge, and receives no probes. `portolan doctor` on this host names the address."
       - alert: PortolanPublicAddress
         expr: consul_agent_problems{code="public_address"} > 0
         for: 5m

@@ -45,8 +45,10 @@ export async function diagnoseCluster(agent: AgentClient, system: ProbeSystem): 
     return { node: node.Node, report, state: down.includes(node) ? 'down' : report ? 'up' : 'unknown' };
   });
 
+  // An agent that others cannot reach alternates between failed and alive, and its own report has the cause.
+  const unexplained = down.filter(({ Node }) => !reportOf.get(Node)?.problems.some(isUnreachable));
   const findings = criticalFirst([
-    ...(await explainDownNodes(system, down, local.members)),
+    ...(await explainDownNodes(system, unexplained, local.members)),
     ...cluster.nodes.filter(isRevoked).map(({ Node }) => revokedHostFinding(Node)),
     ...datacenterFindings(cluster.instances, cluster.reports, Date.now()),
     ...problemFindings(cluster.reports, { node: host?.name ?? 'this host', problems: local.problems }),
@@ -81,12 +83,18 @@ function describeReport(report: ReceivedHostReport | undefined): string {
   return `${containers}${omitted}, ${describeReportAge(report)}`;
 }
 
+const isUnreachable = ({ code }: DisplayedProblem): boolean => code === 'address_unreachable';
+
 /** Lists a problem once, even if many agents have it. As for a single host, all but advisory ones fail the command. */
 function problemFindings(
   reports: readonly ReceivedHostReport[],
   local: { readonly node: string; readonly problems: readonly DisplayedProblem[] },
 ): Finding[] {
-  const others = reports.filter(({ node, status }) => status === 'alive' && node !== local.node);
+  const others = reports
+    .filter(({ node, status }) => status !== 'left' && node !== local.node)
+    .map((report) =>
+      report.status === 'alive' ? report : { ...report, problems: report.problems.filter(isUnreachable) },
+    );
   const all = [local, ...others].flatMap(({ node, problems }) => problems.map((problem) => ({ node, problem })));
   return [...groupBy(all, ({ problem }) => JSON.stringify([problem.code, problem.subject])).values()].map((group) => {
     const { node, problem } = group[0]!;
