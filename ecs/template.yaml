@@ -490,7 +490,7 @@ Resources:
                       --group-add "$(stat -c %g "$DOCKER_SOCKET")"
                       -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
                       -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
-                      -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-true}"
+                      -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-}"
                     )
                     [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
                     agent=(-registrator -node "$name" -advertise "$address")

@@ -228,7 +228,7 @@ define_container() {
     # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
     -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
     -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
-    -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-true}"
+    -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-}"
   )
   # Other drivers may reject these options.
   [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})

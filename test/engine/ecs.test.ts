@@ -125,6 +125,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
           ECS_CLUSTER: 'staging',
           PORTOLAN_JOIN: joinString,
           PORTOLAN_NETWORK: network,
+          PORTOLAN_RESIDENT_CHECK_SHELL: 'true',
         });
         expect(output).toContain(
           `started node ${instanceName} at ${instanceAddress} (image portolan, network ${network})`,
