@@ -43,6 +43,11 @@ const loadAtStart = loadavg()[0]!;
 const engine = await startEngine({ own: true });
 const counter = new RunCounter();
 
+const cellsOf = (values: readonly number[]): string[] => [
+  ...values.map((value) => show(value)),
+  (values[0]! / values.at(-1)!).toFixed(2),
+];
+
 /** Measures the variants one after another, each with a new server. */
 async function measureEach<T>(
   what: string,
@@ -94,21 +99,20 @@ try {
     method:
       `The CPU time is that of the whole machine during ${windowMs / 1000} s of about ${runsPerSecond} runs per second, less its idle use. Each check is a shell command that appends one byte to a file in a BusyBox container. ` +
       `The times to a DNS answer are medians of ${starts} starts, with a command check every ${checkInterval}. The benchmark registers Consul's service at the start event, and Consul delays the first run by a random part of the interval.`,
-    columns: ['Time (ms)', ...variants.map(({ title }) => title)],
+    columns: ['Time (ms)', ...variants.map(({ title }) => title), 'Shell relative to Consul'],
     rows: [
-      ...cpu.map(({ size, samples }) => [
-        `CPU for one check, ${size} containers`,
-        ...samples.map((sample) => show(msPerRun(sample))),
-      ]),
-      ['From the start to a DNS answer, with a check', ...discovery.map(({ checked }) => show(median(checked)))],
-      ['The same without a check', ...discovery.map(({ unchecked }) => show(median(unchecked)))],
+      ...cpu.map(({ size, samples }) => [`CPU for one check, ${size} containers`, ...cellsOf(samples.map(msPerRun))]),
+      ['From the start to a DNS answer, with a check', ...cellsOf(discovery.map(({ checked }) => median(checked)))],
+      ['The same without a check', ...cellsOf(discovery.map(({ unchecked }) => median(unchecked)))],
     ].map((cells) => ({ cells })),
     data: { cpu, discovery },
   };
   printSection(section);
   if (!isQuick) {
+    const [shell, exec, peer] = cpu.at(-1)!.samples.map((sample) => show(msPerRun(sample)));
+    const headline = `With the resident shell, a check inside one of ${sizes.at(-1)} containers costs the host ${shell} ms of CPU time. It costs ${exec} ms without, and ${peer} ms with Consul 1.8.7.`;
     publishSections({ report: 'container-checks', command: 'npm run bench -- container-checks', loadAtStart }, [
-      { section, page: 'docs/reference/benchmarks.md', marker: 'container-checks' },
+      { section, page: 'docs/reference/benchmarks.md', marker: 'container-checks', headline },
     ]);
   }
 } finally {

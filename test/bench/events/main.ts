@@ -26,7 +26,6 @@ const twinPort = 8080;
 interface Event {
   readonly name: string;
   readonly hasProxyResult: boolean;
-  readonly isInReadme?: boolean;
   run(cluster: ComposeCluster): Promise<unknown>;
   repair?(cluster: ComposeCluster): Promise<unknown>;
 }
@@ -40,10 +39,12 @@ async function replaceAgents(cluster: ComposeCluster): Promise<void> {
   }
 }
 
+/** The event that the README quotes. */
+const powerLoss = 'A host loses power';
+
 const events: readonly Event[] = [
   {
     name: 'A deployment with `drain`',
-    isInReadme: true,
     hasProxyResult: false,
     async run(cluster) {
       for (const host of cluster.hosts) {
@@ -77,8 +78,7 @@ const events: readonly Event[] = [
       a.sh(`${block('-D', c)}; iptables -D OUTPUT -p tcp -d ${c.address} --dport ${twinPort} -j DROP`),
   },
   {
-    name: 'A host loses power',
-    isInReadme: true,
+    name: powerLoss,
     hasProxyResult: true,
     run: ({ hosts }) => hosts[2].cutPower().then(() => sleep(failureMs)),
   },
@@ -172,10 +172,8 @@ const tables = `${table}\n\n${lookupTable}`;
 console.log(tables);
 const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
 fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${tables}\n\n${machine}` });
-const headlines = events.flatMap(({ name, isInReadme }, at) => {
-  const { all, failed, longest = 'none' } = outcomeOf(current.calls[at]!, byName);
-  return isInReadme === true ? [{ cells: [name, `${failed} of ${all}`, longest] }] : [];
-});
+const { all, failed, longest } = outcomeOf(current.calls[events.findIndex(({ name }) => name === powerLoss)]!, byName);
+const delay = longest === undefined ? '' : `, and the longest took ${longest}`;
 fillPage(join(repository, 'README.md'), {
-  events: markdownTable({ columns: ['Event', 'Failed connections', 'Longest delay'], rows: headlines }),
+  events: `When the host of one of three replicas lost power, ${failed} of ${all} connections failed${delay}.`,
 });

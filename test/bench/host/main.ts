@@ -81,10 +81,8 @@ function sectionOf(portolan: Costs, consul: Costs, daemonsPercent: number): Sect
   };
 }
 
-function headlineOf(portolan: Costs, consul: Costs): string {
-  const ratio = (role: Role): string => (portolan[role].cpuPercent / consul[role].cpuPercent).toFixed(1);
-  const { client, leader } = portolan;
-  return `With ${containers} containers on its host, an idle client agent of \`compose/host\` needs ${ratio('client')} times the CPU time of Consul 1.8.7, or ${client.cpuPercent.toFixed(1)}% of a core. The ratio is ${ratio('leader')} for the leader and ${ratio('follower')} for a follower. The client agent needs ${show(client.residentMb)} MB of memory, and the leader ${show(leader.residentMb)} MB.`;
+function headlineOf({ client }: Costs): string {
+  return `With ${containers} containers on its host, a client agent needs ${show(client.residentMb)} MB of memory.`;
 }
 
 const reason = await buildSkipReason();
@@ -109,7 +107,7 @@ try {
   printSection(section);
   if (!isQuick) {
     publishSections({ report: 'idle-host', command: 'npm run bench -- host', loadAtStart }, [
-      { section, page: 'docs/reference/benchmarks.md', marker: 'idle', headline: headlineOf(...costs) },
+      { section, page: 'docs/reference/benchmarks.md', marker: 'idle', headline: headlineOf(costs[0]) },
     ]);
   }
 } finally {

@@ -2,8 +2,8 @@
  * `npm run bench -- lookups` compares the cost of varied lookups in a changing catalog with that of the previous release
  * and of Consul. It fails if a row is a fifth worse than in the previous release.
  * - `--against release` runs only the first comparison. It takes about six minutes and updates results/lookups-release.md.
- * - `--against consul` runs only the second. It takes about ten minutes and updates results/lookups.md, the benchmark
- *   page and the README.
+ * - `--against consul` runs only the second. It takes about ten minutes and updates results/lookups.md and the
+ *   benchmark page.
  * - `--quick` runs one short round of each row and updates no file.
  * - `--only ROW,ROW` selects rows by their names in rows.ts and updates no file.
  * - `--node PATH` runs the agent with another Node.js binary.
@@ -101,6 +101,6 @@ if (values.against !== 'release') {
   if (isPublished) {
     writeReport(reports, 'lookups', machine, [section], command);
     publishLookups(root, results, machineText(machine, command));
-    progress('updated README.md, docs/reference/benchmarks.md and test/bench/results/lookups.md');
+    progress('updated docs/reference/benchmarks.md and test/bench/results/lookups.md');
   }
 }

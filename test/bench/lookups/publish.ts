@@ -1,4 +1,4 @@
-/** Builds the report of the lookup benchmark, and writes its ratios into the benchmark page and the README. */
+/** Builds the report of the lookup benchmark, and writes its ratios into the benchmark page. */
 import { join } from 'node:path';
 import { count, fillPage, markdownTable, type Section } from '../support/report.ts';
 import { changesPerSecond, instancesPerService, nodeCount, registrationShare, serviceCount } from './catalog.ts';
@@ -30,10 +30,10 @@ function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
   ].join('\n\n');
 }
 
-const showRatio = (ratio: number, suffix = ''): string => (Number.isFinite(ratio) ? ratio.toFixed(2) + suffix : '');
-const ratiosOf = (results: Results, row: RowName, suffix = ''): string[] => [
-  showRatio(results.ratio(row, 'Consul'), suffix),
-  showRatio(results.ratio(row, 'Consul with cache'), suffix),
+const showRatio = (ratio: number): string => (Number.isFinite(ratio) ? ratio.toFixed(2) : '');
+const ratiosOf = (results: Results, row: RowName): string[] => [
+  showRatio(results.ratio(row, 'Consul')),
+  showRatio(results.ratio(row, 'Consul with cache')),
 ];
 
 export function sectionOf(results: Results, scale: Scale): Section {
@@ -62,12 +62,5 @@ export function publishLookups(root: string, results: Results, machine: string):
   const link = 'The [report](../../test/bench/results/lookups.md) has the method and the absolute values.';
   fillPage(join(root, 'docs/reference/benchmarks.md'), {
     lookups: `${table}\n\n${machine} ${link}`,
-  });
-  const headlines = results.selected.flatMap((row) => {
-    const { headline } = rows[row];
-    return headline === undefined ? [] : [{ cells: [headline, ...ratiosOf(results, row, '×')] }];
-  });
-  fillPage(join(root, 'README.md'), {
-    lookups: markdownTable({ columns: ['Client agent (lower is better)', ...columns], rows: headlines }),
   });
 }

@@ -5,12 +5,10 @@ import { median } from '../support/stats.ts';
 export interface RowSpec {
   readonly label: string;
   readonly unit: 'µs' | 'MB';
-  /** The label in the README, if the row appears there. */
-  readonly headline?: string;
 }
 
 const table = {
-  dns: { label: 'Client: DNS query', unit: 'µs', headline: 'CPU time per DNS query' },
+  dns: { label: 'Client: DNS query', unit: 'µs' },
   'dns-server': {
     label: 'Its server, per DNS query to the client',
     unit: 'µs',
@@ -28,11 +26,10 @@ const table = {
   },
   'leader-dns': { label: 'Leader: DNS query with a cookie and mixed case', unit: 'µs' },
   'leader-http': { label: 'Leader: HTTP query with default consistency', unit: 'µs' },
-  checks: { label: 'Client: HTTP health check', unit: 'µs', headline: 'CPU time per HTTP health check' },
+  checks: { label: 'Client: HTTP health check', unit: 'µs' },
   memory: {
     label: 'Client: memory after DNS queries for 50 names',
     unit: 'MB',
-    headline: 'Memory after DNS queries for 50 names',
   },
   'memory-all': {
     label: 'Client: memory after DNS queries for 1,000 names',

@@ -203,7 +203,7 @@ function describePrivatePort(samples: Samples): Section {
   };
 }
 
-function describeConnections(samples: Samples): { section: Section; headline: string } {
+function describeConnections(samples: Samples): Section {
   /** Returns the ratios to the published port, by path and round. */
   const ratiosOf = (figure: Figure): readonly (readonly number[])[] => {
     const [published, ...others] = samples.get(figure)!.slice(0, columns.length);
@@ -215,17 +215,13 @@ function describeConnections(samples: Samples): { section: Section; headline: st
       .slice(0, 2)
       .every((ratios) => (figure.isCost === true ? 1 / median(ratios) : median(ratios)) >= targetRatio),
   }));
-  const withRetries = (figure: Figure): readonly number[] => ratiosOf(figure)[1]!;
   const [short, , long] = workloads;
   return {
-    section: {
-      title: 'Connections by name',
-      method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own two nginx workers. A call by name goes to a cluster port. The name with retries has its workers in two containers, and the other paths have them in one. HAProxy runs in TCP mode on the caller's host, and calls a published port. The paths take turns: in ${long!.rounds} rounds of ${long!.seconds} s for new connections, and in ${short!.rounds} rounds of ${short!.seconds} s otherwise. CPU time is that of the whole machine, so it includes the caller, nginx and the kernel of both hosts. The last three columns are ratios to the published port in the same round. A cell has the median of the rounds and their range.`,
-      columns: ['Benchmark', ...columns],
-      rows,
-      data: Object.fromEntries([...samples].map(([{ name }, values]) => [name, values])),
-    },
-    headline: `A call by name to one of two instances reaches ${showRatio(median(withRetries(throughput)))} times the throughput of a published port. A new connection takes ${showRounds(withRetries(connectionCpu), showRatio)} times the CPU time.`,
+    title: 'Connections by name',
+    method: `wrk runs in a container and calls nginx in a container on another host. Both hosts are network namespaces with their own Docker daemon. Each path has its own caller and its own two nginx workers. A call by name goes to a cluster port. The name with retries has its workers in two containers, and the other paths have them in one. HAProxy runs in TCP mode on the caller's host, and calls a published port. The paths take turns: in ${long!.rounds} rounds of ${long!.seconds} s for new connections, and in ${short!.rounds} rounds of ${short!.seconds} s otherwise. CPU time is that of the whole machine, so it includes the caller, nginx and the kernel of both hosts. The last three columns are ratios to the published port in the same round. A cell has the median of the rounds and their range.`,
+    columns: ['Benchmark', ...columns],
+    rows,
+    data: Object.fromEntries([...samples].map(([{ name }, values]) => [name, values])),
   };
 }
 
@@ -295,13 +291,13 @@ async function measureChanges(pid: number): Promise<Section> {
 
 async function publishConnections(haproxy: Client, loadAtStart: number): Promise<void> {
   const samples = await sampleConnections(haproxy);
-  const { section, headline } = describeConnections(samples);
+  const section = describeConnections(samples);
   const privateSection = describePrivatePort(samples);
   for (const each of [section, privateSection]) printSection(each);
   if (isQuick) return;
   const command = 'npm run bench -- virtual --only-connections';
   publishSections({ report: 'virtual-addresses', command, loadAtStart }, [
-    { section, page: 'docs/reference/benchmarks.md', marker: 'connections', headline },
+    { section, page: 'docs/reference/benchmarks.md', marker: 'connections' },
     { section: privateSection, page: 'docs/reference/benchmarks.md', marker: 'private-ports' },
   ]);
   checkThresholds([section, privateSection]);
