@@ -1,7 +1,8 @@
 // Runs the agent's own assembly and lifecycle against a simulated Docker, kernel and disk, and a real server. Containers
 // start, stop, take each other's addresses and get new networks. Each seed adds some of these faults: late, lost and
 // reordered events, a hung Docker or inspection, failed writes of the table, a flushed firewall, unreachable servers,
-// changed permissions, and restarts of the agent, Docker and the host. These properties must hold:
+// changed permissions, a new address of the host, and restarts of the agent, Docker and the host.
+// These properties must hold:
 // - An answered name works for its caller, at each response and after each write of the table.
 // - A passing cluster port has its rule, after each write of the catalog or the table.
 // - No call reaches another service, through any address or cluster port that has existed.
@@ -12,6 +13,7 @@
 import { expect, test } from 'vitest';
 import { seedsOf } from '../helpers/settings.ts';
 import { HostSimulation } from './support/host/host-simulation.ts';
+import { hostAddress } from './support/host/machine.ts';
 
 const seeds = seedsOf({ quick: 5, soak: 2000 });
 
@@ -31,3 +33,11 @@ test(`names work, cluster ports have their rules, calls reach their service and 
   expect(failures.join('\n'), firstHistory).toBe('');
   expect(Math.min(...Object.values(totals))).toBeGreaterThanOrEqual(seeds.length);
 }, 3_600_000);
+
+test("services and calls follow a change of the host's address", async () => {
+  const simulation = new HostSimulation(1);
+  await simulation.run('the host gets another address');
+  expect(simulation.properties.violations, simulation.history.join('\n')).toEqual([]);
+  expect(simulation.machine.address).not.toBe(hostAddress);
+  expect(simulation.catalog.hostServices()).not.toEqual([]);
+});

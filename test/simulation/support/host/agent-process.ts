@@ -118,7 +118,8 @@ export class AgentProcess {
         },
       },
     };
-    const first = { ipv4: hostAddress, source: 'simulation', reach: 'everyone', candidates: [] } as never;
+    const detect = () =>
+      ({ ipv4: machine.address, source: 'simulation', detail: '', reach: 'everyone', candidates: [] }) as const;
     const context = {
       settings,
       config: settings.config,
@@ -136,9 +137,9 @@ export class AgentProcess {
       probes: { clock, readFile: machine.readFile, interfaces: machine.interfaces, hostname: () => hostNode.name },
       telemetry: { system: { resetGauge: nothing } },
       addresses: {
-        nodeAddress: hostAddress,
+        nodeAddress: machine.address,
         facts: { container: { inContainer: false } },
-        hostAddress: new HostAddressWatch({ first, clock, logger }),
+        hostAddress: new HostAddressWatch({ first: detect(), decide: async () => detect(), clock, logger }),
       },
     } as unknown as AgentContext;
     return { ...context, host: createHostModel(context) };
@@ -179,6 +180,7 @@ export class AgentProcess {
       joins: [],
       deployed: absent,
       hostReporter: absent,
+      reachabilityWarning: { checkMembers: nothing },
       signals: { isLeaving: false },
       readiness: { startDeadline: nothing, reportWhenJoined: nothing },
       onStarted: () => (this.readyAtMs = clock.monotonicMs()),

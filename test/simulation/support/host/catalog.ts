@@ -116,6 +116,10 @@ export class Catalog {
     await this.#call('Catalog.Register', request as never);
   }
 
+  hostServices(): readonly { readonly Service: string; readonly Address: string }[] {
+    return this.#store.nodeServiceList(hostNode.name).result?.list ?? [];
+  }
+
   /** Returns the simulated host's services that pass all checks and have a cluster port. */
   passingClusterPorts(): readonly { readonly service: string; readonly container: string; readonly port: number }[] {
     const failing = this.#store.nodeChecks(hostNode.name).result.filter(({ Status }) => Status !== 'passing');

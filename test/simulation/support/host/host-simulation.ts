@@ -20,6 +20,8 @@ const startMsMin = 150;
 const resyncMsMax = 66_000;
 /** The time in which lookups follow a change of permissions, in ms. It exceeds the lifetime of a cached token. */
 const permissionsMs = 45_000;
+/** The interval at which the agent detects the host's address again, in ms. */
+const addressRefreshMs = 30_000;
 
 export class HostSimulation implements World {
   readonly clock = new VirtualClock({ drain: () => this.#drain() });
@@ -59,7 +61,8 @@ export class HostSimulation implements World {
     this.properties = new Properties(this, this.#expectations);
   }
 
-  async run(): Promise<void> {
+  /** @param onlyFault The name of a fault that replaces the random selection. */
+  async run(onlyFault?: string): Promise<void> {
     const { clock, random, docker, machine, catalog, properties } = this;
     docker.requestMs = this.#pick([4, 4, 30, 250]);
     docker.eventDelayMsMax = this.#pick([0, 0, 50, 1000]);
@@ -73,7 +76,9 @@ export class HostSimulation implements World {
     for (let count = 0; count < 3; count++) this.#createContainer(docker.bridges[0]!);
     this.#startAgentAfter(0);
     // Each seed has few kinds of faults, because many at once would excuse almost everything.
-    const faults = Object.entries(this.#faults).filter(() => random.next() < 0.25);
+    const faults = Object.entries(this.#faults).filter(([name]) =>
+      onlyFault === undefined ? random.next() < 0.25 : name === onlyFault,
+    );
     const changes = Object.entries(this.#changes);
     this.#mayMissRename = faults.some(([name]) => /agent|reboots|writes/.test(name));
     for (let step = 0; step < stepCount && properties.violations.length === 0; step++) {
@@ -149,6 +154,11 @@ export class HostSimulation implements World {
         this.properties.stopped.clear();
         this.#expectations.interruptAll();
       });
+    },
+    'the host gets another address': () => {
+      this.machine.address = `10.0.1.${++this.#lastNumber}`;
+      this.#expectations.delayChanges(addressRefreshMs);
+      this.#expectations.interruptAll();
     },
     'the servers are unreachable': () => {
       if (this.isServer) return;

@@ -7,6 +7,7 @@ import { addressTrie, routeTable } from '../../../helpers/sim/proc-net.ts';
 import type { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import type { Bridge, Run, SimulatedDocker } from './docker.ts';
 
+/** The host's first address. It keeps identifying the host on the simulated network to the server. */
 export const hostAddress = '10.0.0.100';
 const diskMs = 2;
 
@@ -15,6 +16,7 @@ export type Destination = Run | string;
 
 export class Machine {
   kernel = new FakeKernel();
+  address = hostAddress;
   bootId = 1;
   /** Whether the firewall has been flushed since the host has booted. */
   wasFlushed = false;
@@ -53,7 +55,7 @@ export class Machine {
   /** Like Node.js, this omits a bridge without a carrier. */
   readonly interfaces = (): readonly InterfaceAddress[] => {
     const used = new Set([...this.#docker.runs.values()].map(({ container }) => container.bridge));
-    const addresses = [['eth0', hostAddress], ...[...used].map(({ device, prefix }) => [device, `${prefix}.0.1`])];
+    const addresses = [['eth0', this.address], ...[...used].map(({ device, prefix }) => [device, `${prefix}.0.1`])];
     return addresses.map(([name = '', address = '']) => ({
       name,
       address,
@@ -73,7 +75,7 @@ export class Machine {
         .map(({ index, device }) => `${index}\t${device}:\n`)
         .join('');
     }
-    return addressTrie([hostAddress, ...bridges.map(({ prefix }) => `${prefix}.0.1`)]);
+    return addressTrie([this.address, ...bridges.map(({ prefix }) => `${prefix}.0.1`)]);
   };
 
   readonly readFile = async (path: string): Promise<string | undefined> =>
@@ -112,7 +114,7 @@ export class Machine {
   callName(address: string): readonly Destination[] {
     return Object.keys(this.kernel.targets(address, 80)).flatMap((target): Destination | [] => {
       const [targetAddress = '', port] = target.split(':');
-      if (targetAddress === hostAddress) return this.publisherOf(Number(port)) ?? [];
+      if (targetAddress === this.address) return this.publisherOf(Number(port)) ?? [];
       if (!targetAddress.startsWith('172.')) return target;
       const run = this.#docker.runAt(targetAddress);
       // Without the label, the table verifies nothing, and a caller on the same bridge passes Docker's filter.
@@ -137,7 +139,7 @@ export class Machine {
 
   /** Returns the container that accepts a connection from another host to a cluster port. */
   callClusterPort(from: string, port: number): Run | undefined {
-    const isAllowed = this.#has('members', from) || this.#has('open_ports', `${hostAddress} . ${port}`);
+    const isAllowed = this.#has('members', from) || this.#has('open_ports', `${this.address} . ${port}`);
     if (!isAllowed || !this.hasClusterPort(port)) return undefined;
     const target = this.kernel.clusterPort(port)!;
     return this.#verified(this.#docker.runAt(target.split(':')[0]!), 'port_owners', this.kernel.numberOf(target));

@@ -118,8 +118,12 @@ export class Properties {
     }
   }
 
-  /** Tests that every running container without a fixed port has a passing cluster port. */
+  /** Tests that every running container without a fixed port has a passing cluster port, at the host's address. */
   checkRegistrations(): void {
+    for (const { Service, Address } of this.#world.catalog.hostServices()) {
+      if (Address !== this.#world.machine.address)
+        this.#violate('progress', `${Service} has the former address ${Address}`);
+    }
     for (const { container } of this.#world.docker.runs.values()) {
       if (container.fixedPort === undefined && !this.#passing.some(({ service }) => service === container.service))
         this.#violate('progress', `${container.service} has no passing cluster port`);
