@@ -6,7 +6,7 @@
  * deregistering the check, which `portolan drain -undo` does. This works with every agent and needs no other route.
  */
 import type { HealthCheck, NodeService } from '../../base/model/index.ts';
-import type { CatalogInstance } from './backend-interface.ts';
+import type { CatalogInstance, RegisteredService } from './backend-interface.ts';
 import { managedCheckId } from './mapping/checks/checks.ts';
 import type { DesiredService } from './mapping/desired-service.ts';
 import { ownershipOf } from './reconcile/ownership-metadata.ts';
@@ -20,6 +20,11 @@ export function isStateCheckId(checkId: string, serviceId: string): boolean {
 /** Returns false for an alias, whose only check mirrors its main service. */
 export function hasStateCheck({ id, managed }: DesiredService): boolean {
   return managed.some(({ checkId }) => isStateCheckId(checkId, id));
+}
+
+/** Returns the output of the check that reports the container's state, or undefined if there is no such check. */
+export function stateCheckOutput({ id, checks }: Pick<RegisteredService, 'id' | 'checks'>): string | undefined {
+  return (checks.get(managedCheckId.state(id)) ?? checks.get(managedCheckId.fallbackState(id)))?.output;
 }
 
 /** Adds to the description of an inferred state when it ends and how to clear it. */

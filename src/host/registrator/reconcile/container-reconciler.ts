@@ -1,36 +1,37 @@
-/** Runs one reconciliation step for one container: it inspects the container, maps it and applies the result. */
+/**
+ * Runs one reconciliation step for one container: it inspects the container, maps it and applies the result.
+ * `step-decisions.ts` makes the decisions, and this class has the effects.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import type { Clock, ContainerInspect } from '../../../base/interfaces/index.ts';
 import { messageOf, runSliced } from '../../../base/lib/index.ts';
-import type { RegisteredService } from '../backend-interface.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
 import { type ContainerFacts, containerName } from '../engine/container-facts.ts';
-import { asRestarted } from '../engine/inferred-state.ts';
 import type { EngineInspector } from '../engine/inspector.ts';
 import { explainMapping, explainRegistered } from '../explain.ts';
-import { managedCheckId } from '../mapping/checks/checks.ts';
-import { nextHealthOutputMs } from '../mapping/checks/health-mirror.ts';
 import { emptyMapping, type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import { clusterPortNeedsOf } from '../mapping/cluster-port-needs.ts';
 import type { Settings } from '../option-validation.ts';
-import { hasStateCheck } from '../state-check.ts';
+import { hasStateCheck, stateCheckOutput } from '../state-check.ts';
 import { type ContainerRecord, takeExitInspect, takeCachedInspect } from './container-record.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { Verdict } from './container-lifecycle.ts';
 import { reviewInferredState } from './inferred-state-review.ts';
 import type { PortTranslations } from './port-translations.ts';
+import {
+  type NextStep,
+  type Observation,
+  planNextStep,
+  planStep,
+  resultingKind,
+  type RunningPlan,
+  type StepOutcome,
+  type StepPlan,
+} from './step-decisions.ts';
 import type { StoppingServices } from './stopping-services.ts';
 import type { TaskStopWatch } from './task-stop-watch.ts';
-
-/**
- * The delay before a registration is retried if another owner already uses the service ID, in ms. Polling is needed
- * because no event reports the removal of the other owner's service.
- */
-const conflictRetryMs = 5_000;
-/** The delay before a refused cluster port is requested again, in ms. No event reports that a full disk has space again. */
-const clusterPortRetryMs = 10_000;
 
 export interface EngineSettings {
   readonly plain: Settings;
@@ -41,19 +42,20 @@ export interface EngineSettings {
   readonly qualified: Settings | undefined;
 }
 
-export interface StepResult {
+export interface StepResult extends NextStep {
   readonly kind: Verdict['kind'];
-  /**
-   * The delay before the next step, in ms. If it is undefined, the next step runs only after an event or during a full
-   * reconciliation.
-   */
-  readonly recheckMs: number | undefined;
-  /** Whether that step only reviews the checks and the other instances, so that it needs no inspect request. */
-  readonly isReview: boolean;
   /** Whether the services were left as they are, because the container has changed while they waited for the table. */
   readonly isPostponed?: true;
   /** The monotonic time of the inspection, in ms. */
   readonly inspectedMs: number;
+}
+
+/** A step whose services are mapped, but not yet written. */
+interface MappedStep {
+  readonly settings: Settings;
+  readonly observation: Observation;
+  readonly outcome: StepOutcome;
+  readonly kind: Verdict['kind'];
 }
 
 interface ContainerStepDeps {
@@ -86,12 +88,41 @@ export class ContainerReconciler {
     this.#changed = deps.changed;
   }
 
-  /**
-   * Inspects a container and applies the result.
-   * @param tableFailure Why the table did not get the container's cluster ports. It is then registered without them.
-   */
-  async run(record: ContainerRecord, engineSettings: EngineSettings, tableFailure?: string): Promise<StepResult> {
+  /** Inspects a container and applies the result. */
+  async run(record: ContainerRecord, engineSettings: EngineSettings): Promise<StepResult> {
+    let step = await this.#inspectAndMap(record, engineSettings);
+    try {
+      await this.#prepareTable(record, step);
+    } catch (error) {
+      if (record.needsAnotherStep) {
+        const inspectedMs = step.observation.nowMs;
+        return { kind: step.kind, recheckMs: undefined, isReview: false, isPostponed: true, inspectedMs };
+      }
+      step = await this.#inspectAndMap(record, engineSettings, messageOf(error));
+      await this.#prepareTable(record, step);
+    }
+    const { kind, observation, outcome } = step;
+    const hasIdConflict = await this.#writeServices(record, step, engineSettings);
+    this.#storeExplanation(record, kind, outcome.mapping);
+    return { kind, inspectedMs: observation.nowMs, ...planNextStep(observation, { ...outcome, hasIdConflict }) };
+  }
+
+  /** @param tableFailure Why the table did not get the container's cluster ports. It is then mapped without them. */
+  async #inspectAndMap(
+    record: ContainerRecord,
+    engineSettings: EngineSettings,
+    tableFailure?: string,
+  ): Promise<MappedStep> {
     const settings = this.#settingsFor(record, engineSettings);
+    const observation = await this.#observe(record, settings);
+    const plan = planStep(observation);
+    if (plan.action !== 'map-running' || plan.onStop === undefined) record.lastInstances = undefined;
+    const outcome = await this.#mapAsPlanned(record, plan, settings, tableFailure);
+    return { settings, observation, outcome, kind: resultingKind(observation.verdict, outcome.mapping) };
+  }
+
+  /** Inspects the container, and updates its lifecycle with what the engine, ECS and the backend report. */
+  async #observe(record: ContainerRecord, settings: Settings): Promise<Observation> {
     const inspect =
       takeExitInspect(record, settings.deregister, this.#clock.wallMs()) ??
       takeCachedInspect(record) ??
@@ -104,74 +135,97 @@ export class ContainerReconciler {
     record.lifecycle.observe(inspect, settings, nowMs, wallMs);
     if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
     if (this.#translations) await this.#translations.observe(record, settings);
-    await reviewInferredState(record, (id) => this.#services.lookUp(record, id));
-    const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
-    let mapping: Mapping | undefined = emptyMapping;
-    let { kind, recheckMs } = verdict;
-    const running = verdict.kind === 'present' ? verdict : undefined;
-    const wasStopping = record.lastInstances.size > 0 && this.#services.idsOf(record).length > 0;
-    if (running?.onStop === undefined) record.lastInstances.clear();
-    if (verdict.kind === 'present') {
-      this.#recordHealth(record, inspect!);
-      record.facts = await this.#inspector.factsOf(inspect!, record.healthyRun, verdict.note);
-      if (isAwsvpcPause(record.facts.owner) && record.facts.task === undefined) {
-        record.facts = await this.#withRegisteredAddress(record, record.facts, settings);
-        recheckMs = Math.min(recheckMs ?? Infinity, record.addressBackoff.next());
+    await this.#reviewInferredState(record);
+    return {
+      verdict: record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels),
+      inspect,
+      lastFacts: record.facts,
+      registered: this.#services.registeredOf(record),
+      wasStopping: (record.lastInstances?.size ?? 0) > 0,
+      nowMs,
+      wallMs,
+    };
+  }
+
+  async #reviewInferredState(record: ContainerRecord): Promise<void> {
+    const { inferred, inspect, writtenRun, lifecycle } = record;
+    record.inferred = undefined;
+    const ending = await reviewInferredState({ inferred, inspect, writtenRun }, (id) =>
+      this.#services.lookUp(record, id),
+    );
+    if (ending === 'cleared') lifecycle.signals.clear();
+    if (ending !== undefined) lifecycle.markRunStable();
+  }
+
+  async #mapAsPlanned(
+    record: ContainerRecord,
+    plan: StepPlan,
+    settings: Settings,
+    tableFailure: string | undefined,
+  ): Promise<StepOutcome> {
+    switch (plan.action) {
+      case 'map-running':
+        return await this.#mapRunning(record, plan, settings, tableFailure);
+      case 'map-last-facts':
+        return { mapping: await this.#map(record, plan.facts, settings) };
+      case 'map-configured-ports': {
+        const facts = await this.#inspector.factsOf(plan.inspect, undefined, plan.note);
+        return { mapping: await this.#map(record, facts, settings) };
       }
-      mapping = await this.#map(record, record.facts, settings, tableFailure);
-      if ([...record.mapped!.grants.values()].some((grant) => 'reason' in grant)) {
-        recheckMs = Math.min(recheckMs ?? Infinity, clusterPortRetryMs);
-      }
-      if (verdict.onStop !== undefined) mapping = await this.#stoppingServices.adjust(record, mapping, verdict.onStop);
-      if (verdict.onStop === 'deregister' && mapping.services.length === 0) kind = 'absent';
-    } else if (verdict.kind === 'kept') {
-      const { facts } = record;
-      const note = verdict.note ?? (wasStopping ? 'the container was stopped' : undefined);
-      // The services of a stopped container stay registered. They change only if `note` has a message to
-      // report. The container is then mapped again from its last known facts, which adds a critical check with that
-      // message.
-      if (note === undefined) mapping = undefined;
-      else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note }, settings);
-      else if (this.#haveStateCheck(record)) mapping = undefined;
-      else {
-        // The registrator has never seen this container running, so its services are mapped from its configured ports.
-        const restarted = inspect && asRestarted(inspect);
-        if (restarted !== undefined) {
-          mapping = await this.#map(record, await this.#inspector.factsOf(restarted, undefined, note), settings);
-        }
-      }
+      case 'keep':
+        return { mapping: undefined };
+      case 'deregister':
+        return { mapping: emptyMapping };
     }
+  }
+
+  async #mapRunning(
+    record: ContainerRecord,
+    { inspect, note, onStop }: RunningPlan,
+    settings: Settings,
+    tableFailure: string | undefined,
+  ): Promise<StepOutcome> {
+    this.#recordHealth(record, inspect);
+    record.facts = await this.#inspector.factsOf(inspect, record.healthyRun, note);
+    let addressRetryMs: number | undefined;
+    if (isAwsvpcPause(record.facts.owner) && record.facts.task === undefined) {
+      record.facts = await this.#withRegisteredAddress(record, record.facts, settings);
+      addressRetryMs = record.addressBackoff.next();
+    }
+    let mapping = await this.#map(record, record.facts, settings, tableFailure);
+    const hasRefusedClusterPort = [...record.mapped!.grants.values()].some((grant) => 'reason' in grant);
+    if (onStop !== undefined) {
+      const adjusted = await this.#stoppingServices.adjust(record.id, mapping, onStop, record.lastInstances);
+      record.lastInstances = adjusted.lastInstances;
+      mapping = adjusted.mapping;
+    }
+    return { mapping, addressRetryMs, hasRefusedClusterPort };
+  }
+
+  /** @throws Error if the table does not get the cluster ports of the mapped services. */
+  async #prepareTable(record: ContainerRecord, { outcome: { mapping }, settings }: MappedStep): Promise<void> {
+    if (mapping !== undefined) await this.#translations?.prepare(record, mapping.services, settings);
+  }
+
+  /** @returns Whether another owner uses one of the service IDs. */
+  async #writeServices(record: ContainerRecord, step: MappedStep, { qualified }: EngineSettings): Promise<boolean> {
+    const { verdict } = step.observation;
+    const { mapping } = step.outcome;
     if (mapping === undefined) {
       for (const id of this.#services.idsOf(record)) this.#services.claim(record, id, true);
-    } else {
-      const translations = this.#translations;
-      try {
-        if (translations) await translations.prepare(record, mapping.services, settings);
-      } catch (error) {
-        if (tableFailure !== undefined) throw error;
-        if (!record.needsAnotherStep) return await this.run(record, engineSettings, messageOf(error));
-        return { kind, recheckMs: undefined, isReview: false, isPostponed: true, inspectedMs: nowMs };
-      }
-      const { hasConflict } = await this.#services.apply(
-        record,
-        mapping,
-        verdict,
-        engineSettings.qualified !== undefined,
-      );
-      translations?.confirm(record, mapping.services, settings);
-      if (translations && kind === 'absent') await translations.release(record.id);
-      if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
+      return false;
     }
-    if (running?.inferred !== undefined && mapping !== undefined) {
-      record.inferred = { kind: running.inferred, services: mapping.services.filter(hasStateCheck) };
+    const canQualifyIds = qualified !== undefined && !record.hasQualifiedIds;
+    const { hasConflict, needsQualifiedIds } = await this.#services.apply(record, mapping, verdict, canQualifyIds);
+    if (needsQualifiedIds) {
+      record.hasQualifiedIds = true;
+      record.needsAnotherStep = true;
     }
-    this.#storeExplanation(record, kind, mapping);
-    const isReview = (running?.inferred ?? running?.onStop) !== undefined;
-    if (running !== undefined && !isReview && mapping?.services.some(mirrorsHealth) === true) {
-      const outputMs = nextHealthOutputMs(inspect!, wallMs);
-      if (outputMs !== undefined) recheckMs = Math.min(recheckMs ?? Infinity, outputMs);
-    }
-    return { kind, recheckMs, isReview, inspectedMs: nowMs };
+    this.#translations?.confirm(record, mapping.services, step.settings);
+    if (step.kind === 'absent') await this.#translations?.release(record.id);
+    if (verdict.kind === 'present' && verdict.inferred !== undefined)
+      record.inferred = { kind: verdict.inferred, services: mapping.services.filter(hasStateCheck) };
+    return hasConflict;
   }
 
   /**
@@ -214,15 +268,6 @@ export class ContainerReconciler {
     if (qualified === undefined) return plain;
     record.hasQualifiedIds ||= this.#services.idsOf(record).some((id) => id.startsWith(`${qualified.idPrefix}:`));
     return record.hasQualifiedIds ? qualified : plain;
-  }
-
-  /**
-   * Returns whether the container has services, and each of them already has the check that reports the container's
-   * state. This is the case if they were registered with that check before the registrator restarted.
-   */
-  #haveStateCheck(record: ContainerRecord): boolean {
-    const owned = this.#services.registeredOf(record);
-    return owned.length > 0 && owned.every((service) => stateCheckOutput(service) !== undefined);
   }
 
   /**
@@ -282,13 +327,4 @@ export class ContainerReconciler {
     const inherited = status !== 'starting' && this.#services.idsOf(record).length > 0;
     if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
   }
-}
-
-function mirrorsHealth({ id, managed }: Mapping['services'][number]): boolean {
-  return managed.some(({ checkId }) => checkId === managedCheckId.health(id));
-}
-
-/** Returns the output of the check that reports the container's state, or undefined if there is no such check. */
-function stateCheckOutput({ id, checks }: RegisteredService): string | undefined {
-  return (checks.get(managedCheckId.state(id)) ?? checks.get(managedCheckId.fallbackState(id)))?.output;
 }

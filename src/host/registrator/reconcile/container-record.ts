@@ -1,6 +1,9 @@
 /**
  * Defines what the reconciler remembers about one container between steps. A step inspects the container once and
  * updates its services.
+ *
+ * `Reconciler` records the events, the schedule and the failures, `ContainerReconciler` what a step has observed and
+ * mapped, and `ContainerServices` what it has written. All other code only reads the record.
  */
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import type { ContainerInspect, Random, Timer } from '../../../base/interfaces/index.ts';
@@ -14,6 +17,7 @@ import type { ClusterPortNeed } from '../mapping/cluster-port-needs.ts';
 import type { DeregisterMode, HostAddress } from '../options.ts';
 import type { Settings } from '../option-validation.ts';
 import { ContainerLifecycle } from './container-lifecycle.ts';
+import type { LastInstances } from './stopping-services.ts';
 
 /** The first and the longest retry delay for one container, in ms. */
 const retryFirstMs = 500;
@@ -39,11 +43,9 @@ export interface ContainerRecord {
   /** The inferred state that the last step has written, and the services that have a check for it. */
   inferred: { readonly kind: 'stop' | 'restart loop'; readonly services: readonly DesiredService[] } | undefined;
   /** While the container is stopping, this records for each service name whether no other instance is available. */
-  readonly lastInstances: Map<string, { readonly isLast: boolean; readonly wasListed: boolean }>;
+  lastInstances: LastInstances | undefined;
   /** Whether the last step has failed. */
   hasFailed: boolean;
-  /** Whether Docker has published the container on a port that the kernel may still translate to another one. */
-  hasTakenPort: boolean;
   /** The `StartedAt` of the run whose services were last written. */
   writtenRun: string | undefined;
   /** The run of each service that a failed step has written, so that the retry does not restart its checks again. */
@@ -98,9 +100,8 @@ export function createRecord(id: string, random: Random): ContainerRecord {
     pendingExit: undefined,
     reusesInspect: false,
     inferred: undefined,
-    lastInstances: new Map(),
+    lastInstances: undefined,
     hasFailed: false,
-    hasTakenPort: false,
     writtenRun: undefined,
     partlyWrittenRuns: new Map(),
     facts: undefined,

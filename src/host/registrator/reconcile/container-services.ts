@@ -78,14 +78,14 @@ export class ContainerServices {
   /**
    * Registers the mapped services and removes the container's other services.
    * @param canQualifyIds Whether the engine's endpoint may be added to the container's default service IDs if one of
-   * them is already in use.
+   * them is already in use. The method then returns at that conflict, and the container must be mapped again.
    */
   async apply(
     record: ContainerRecord,
     mapping: Mapping,
     verdict: Verdict,
     canQualifyIds: boolean,
-  ): Promise<{ hasConflict: boolean }> {
+  ): Promise<{ hasConflict: boolean; needsQualifiedIds: boolean }> {
     const weak = verdict.kind === 'kept';
     const startedAt = record.inspect?.State?.StartedAt ?? '';
     const found: string[] = [];
@@ -133,11 +133,7 @@ export class ContainerServices {
         const conflict = await this.#writer.write({ ...writeContext, hasRestarted }, service, found);
         record.partlyWrittenRuns.set(service.id, startedAt);
         if (conflict === undefined) continue;
-        if (service.hasDefaultId && canQualifyIds && !record.hasQualifiedIds) {
-          record.hasQualifiedIds = true;
-          record.needsAnotherStep = true;
-          return { hasConflict };
-        }
+        if (service.hasDefaultId && canQualifyIds) return { hasConflict, needsQualifiedIds: true };
         hasConflict = true;
         found.push(conflict);
         wanted.delete(service.id);
@@ -171,7 +167,7 @@ export class ContainerServices {
     if (failure !== undefined) throw failure;
     record.writtenRun = startedAt;
     record.partlyWrittenRuns.clear();
-    return { hasConflict };
+    return { hasConflict, needsQualifiedIds: false };
   }
 
   /** Returns whether the service has a default ID of the container, including those of aliases and further bindings. */

@@ -29,6 +29,8 @@ interface PortTranslationsDeps extends HostPorts {
 
 export class PortTranslations {
   readonly #deps: PortTranslationsDeps;
+  /** The containers that Docker has published on a port that the kernel may still translate to another container. */
+  readonly #onTakenPort = new WeakSet<ContainerRecord>();
 
   constructor(deps: PortTranslationsDeps) {
     this.#deps = deps;
@@ -40,7 +42,9 @@ export class PortTranslations {
     const isRunningHere = inspect !== undefined && isRunning(inspect) && engine.remoteAddress === undefined;
     if (!isRunningHere) this.unlist(id);
     const hasTakenPort = await this.#deps.clusterPorts.setPublished(id, isRunningHere ? hostPortsOf(inspect) : []);
-    record.hasTakenPort = isRunningHere && (record.hasTakenPort || hasTakenPort) && this.#deps.table().hasClusterPorts;
+    if (!isRunningHere) this.#onTakenPort.delete(record);
+    else if (hasTakenPort) this.#onTakenPort.add(record);
+    if (this.#onTakenPort.has(record) && !this.#deps.table().hasClusterPorts) this.#onTakenPort.delete(record);
   }
 
   /**
@@ -101,10 +105,10 @@ export class PortTranslations {
     const isUnchanged = before.every(
       (port, at) => port !== undefined && port === registrations.ports.get(ids[at]!)?.port,
     );
-    if (isUnchanged && !record.hasTakenPort) return;
+    if (isUnchanged && !this.#onTakenPort.has(record)) return;
     try {
       await this.#deps.table().applied(ids);
-      record.hasTakenPort = false;
+      this.#onTakenPort.delete(record);
     } catch (error) {
       // A later write must not open the ports of a service that was not registered.
       this.unlist(record.id);

@@ -12,10 +12,19 @@ import { managedCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
 import { hasStateCheck } from '../state-check.ts';
-import type { ContainerRecord } from './container-record.ts';
 
 /** The maximum number of service names that are looked up for one container. Further names follow the first one. */
 const lookupsMax = 16;
+
+interface LastInstance {
+  /** Whether no other instance is available. */
+  readonly isLast: boolean;
+  /** Whether a lookup has ever returned the container's own instance. */
+  readonly wasListed: boolean;
+}
+
+/** The decisions for a stopping container, by service name. */
+export type LastInstances = ReadonlyMap<string, LastInstance>;
 
 interface StoppingServicesDeps {
   /** Resolves to undefined if the backend cannot list instances. */
@@ -32,37 +41,55 @@ export class StoppingServices {
     this.#deps = deps;
   }
 
-  /** @param mapping The container's mapping, in which every state check is critical. */
-  async adjust(record: ContainerRecord, mapping: Mapping, reaction: 'critical' | 'deregister'): Promise<Mapping> {
+  /**
+   * @param mapping The container's mapping, in which every state check is critical.
+   * @param before The result of the previous call during this stop.
+   */
+  async adjust(
+    containerId: string,
+    mapping: Mapping,
+    reaction: 'critical' | 'deregister',
+    before: LastInstances | undefined,
+  ): Promise<{ mapping: Mapping; lastInstances: LastInstances }> {
     const byName = new Map(mapping.services.filter(hasStateCheck).map((each) => [each.definition.name, each]));
     const lookedUp = [...byName.values()].slice(0, lookupsMax);
-    await Promise.all(lookedUp.map((service) => this.#decide(record, service)));
+    const lastInstances = new Map(before);
+    await Promise.all(
+      lookedUp.map(async (service) => {
+        const { name } = service.definition;
+        lastInstances.set(name, await this.#decide(containerId, service, before?.get(name)));
+      }),
+    );
     const isLast = ({ definition }: DesiredService): boolean =>
-      (record.lastInstances.get(definition.name) ?? record.lastInstances.get(lookedUp[0]!.definition.name))!.isLast;
+      (lastInstances.get(definition.name) ?? lastInstances.get(lookedUp[0]!.definition.name))!.isLast;
     const staying = new Set(mapping.services.filter((each) => hasStateCheck(each) && isLast(each)).map(({ id }) => id));
     const services = mapping.services.flatMap((service) => {
       if (staying.has(service.id)) return withPassingState(service);
       const aliasOf = service.definition.checks?.[0]?.aliasService;
       return reaction === 'critical' || staying.has(aliasOf ?? '') ? service : [];
     });
-    return { ...mapping, services };
+    return { mapping: { ...mapping, services }, lastInstances };
   }
 
-  async #decide(record: ContainerRecord, service: DesiredService): Promise<void> {
+  async #decide(
+    containerId: string,
+    service: DesiredService,
+    before: LastInstance = { isLast: true, wasListed: false },
+  ): Promise<LastInstance> {
     const { name } = service.definition;
-    const before = record.lastInstances.get(name) ?? { isLast: true, wasListed: false };
     try {
       const instances = (await this.#deps.instancesOf(service)) ?? [];
       // A result that omits the service itself says nothing about other instances. The ACL token probably cannot read
       // the nodes, so the service leaves.
-      const wasListed = before.wasListed || instances.some(({ container }) => container === record.id);
+      const wasListed = before.wasListed || instances.some(({ container }) => container === containerId);
       const hasOther = instances.some(
-        ({ container = '', isAvailable }) => isAvailable && container !== record.id && !this.#deps.isEnding(container),
+        ({ container = '', isAvailable }) =>
+          isAvailable && container !== containerId && !this.#deps.isEnding(container),
       );
-      record.lastInstances.set(name, { isLast: wasListed && !hasOther, wasListed });
+      return { isLast: wasListed && !hasOther, wasListed };
     } catch (error) {
       this.#deps.logger.debug('failed to look up the other instances', { service: name, error: messageOf(error) });
-      record.lastInstances.set(name, before);
+      return before;
     }
   }
 }
