@@ -222,10 +222,16 @@ function locateOnHost(
     because: string,
     set: Setting,
     tagged?: Record<string, ServiceAddress>,
+    hostPort = port,
   ): ServiceLocation =>
-    location(address, port, [decision('address', address, because, set), decision('port', String(port), portBecause)], {
-      tagged,
-    });
+    location(
+      address,
+      hostPort,
+      [decision('address', address, because, set), decision('port', String(hostPort), portBecause)],
+      {
+        tagged,
+      },
+    );
   const specific = binding && [binding.ipv4, binding.ipv6].find((each) => each && !isUnspecified(each.address));
   if (ip !== '' && !(specific && isLoopbackHost(specific.address))) return at(ip, '-ip', flagSetting('ip', ip));
   const set = labelSetting('SERVICE_IP');
@@ -248,8 +254,9 @@ function locateOnHost(
       : `advertised address (${host.source})`;
   const ipv4Address = binding === undefined || binding.ipv4 ? usable(host.ipv4) : undefined;
   const ipv6Address = binding === undefined || binding.ipv6 ? usable(host.ipv6) : undefined;
+  // Docker may choose another host port for each IP family.
+  const portV6 = binding?.ipv6?.port ?? port;
   if (ipv4Address !== undefined && ipv6Address !== undefined) {
-    const portV6 = binding?.ipv6?.port ?? port;
     return at(
       ipv4Address,
       because,
@@ -257,7 +264,8 @@ function locateOnHost(
       taggedAddresses({ address: ipv4Address, port }, { address: ipv6Address, port: portV6 }),
     );
   }
-  if (ipv4Address !== undefined || ipv6Address !== undefined) return at((ipv4Address ?? ipv6Address)!, because, set);
+  if (ipv4Address !== undefined) return at(ipv4Address, because, set);
+  if (ipv6Address !== undefined) return at(ipv6Address, because, set, undefined, portV6);
   if (usable(host.ipv4) !== undefined || usable(host.ipv6) !== undefined) {
     const family = binding?.ipv4 ? 'IPv4' : 'IPv6';
     return {
