@@ -238,12 +238,14 @@ export class ContainerReconciler {
     facts: ContainerFacts,
     settings: Settings,
   ): Promise<ContainerFacts> {
+    if (this.#services.idsOf(record).length === 0) return facts;
     // A service whose address comes from a label does not reveal the task's address, so it is excluded. Mapping the
-    // container without a task address returns exactly those services.
-    const { services } = await runSliced(this.#clock, mapContainerSliced(facts, settings));
+    // container in a task without addresses returns those services, even if the label applies to only one port.
+    const withoutAddress = { ...facts, task: {} };
+    const { services } = await runSliced(this.#clock, mapContainerSliced(withoutAddress, settings));
     const labelled = new Set(services.map(({ id }) => id));
     const registered = this.#services.registeredOf(record).find(({ id }) => !labelled.has(id));
-    if (registered === undefined) return facts;
+    if (registered === undefined) return withoutAddress;
     const { address, ipv6Address } = registered;
     if (address.includes(':')) return { ...facts, task: { ipv6: address } };
     return { ...facts, task: { ipv4: address, ...(ipv6Address === undefined ? {} : { ipv6: ipv6Address }) } };
