@@ -109,3 +109,29 @@ describe('identifyContainer', () => {
     ]);
   });
 });
+
+test.each([
+  ['/', 'overlay', true],
+  ['/', 'fuse-overlayfs', true],
+  ['/', 'ext4', false],
+  ['/var/lib/docker/overlay2/a/merged', 'overlay', false],
+])('whether a mount on %s of the type %s indicates a container is %s', (target, type, inContainer) => {
+  const mountinfo = `${mount('/', '/boot')}1 0 0:1 / ${target} rw - ${type} source rw\n`;
+  const files = {
+    dockerenvExists: false,
+    containerenvExists: false,
+    cgroup: undefined,
+    hostnameFile: undefined,
+    mountinfo,
+  };
+  const candidates = inContainer ? [{ id: '0123456789ab', source: 'host name' }] : [];
+  expect(identifyContainer(files, {}, '0123456789ab')).toMatchObject({ inContainer, candidates });
+});
+
+test("a user's own mount on /etc/hosts does not hide the container ID", () => {
+  expect(
+    containerIdFromMountinfo(
+      mount('/srv/hosts', '/etc/hosts') + mount(`/docker/containers/${id}/hostname`, '/etc/hostname'),
+    ),
+  ).toBe(id);
+});

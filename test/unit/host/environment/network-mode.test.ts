@@ -1,7 +1,7 @@
 // Tests the detection of the agent's network mode, with and without a Docker socket.
 import { expect, test } from 'vitest';
 import { detectNetworkMode, type EnvironmentFacts, type NetworkMode } from '../../../../src/host/environment/index.ts';
-import { address, bridge, docker, ecsFile, ecsTask, host, hostNetwork } from './fixtures.ts';
+import { address, bridge, docker, ecsFile, ecsTask, host, hostNetwork, hostWith, network } from './fixtures.ts';
 
 const lo = address('lo', '127.0.0.1/8');
 const at = (cidr: string, name = 'eth0'): EnvironmentFacts => ({ ...bridge, interfaces: [lo, address(name, cidr)] });
@@ -47,4 +47,18 @@ test.each<[NetworkMode, string, EnvironmentFacts]>([
   ['unknown', 'no socket, 172.16 is not a Docker pool', at('172.16.0.2/16')],
 ])('the mode %s is detected: %s', (mode, _title, facts) => {
   expect(detectNetworkMode(facts)).toMatchObject({ mode });
+});
+
+test('a container on an attachable overlay network needs no swarm task for the mode overlay', () => {
+  const networks = [network('mesh', '10.0.1.5', { driver: 'overlay' })];
+  expect(detectNetworkMode({ ...bridge, docker: docker({ networkMode: 'mesh', networks }) }).mode).toBe('overlay');
+});
+
+test.each([
+  [['eth0 172.17.0.2/16', 'eth0 fe80::2/64'], 'bridge'],
+  [['eth0 192.168.16.2/20', 'eth1 172.21.0.2/16'], 'bridge'],
+  [['eth0 172.17.0.2/16', 'eth1 10.50.0.2/24'], 'unknown'],
+  [['eth0 2a00::2/64'], 'unknown'],
+])('without a socket, the addresses %j give the mode %s', (specs, mode) => {
+  expect(detectNetworkMode({ ...bridge, interfaces: hostWith(...specs).interfaces }).mode).toBe(mode);
 });

@@ -202,3 +202,60 @@ describe('HostAddressWatch on a host whose interfaces change', () => {
     expect(await addressesAfter([eth0, eth1], [eth0, address('lan0', '10.1.2.4/24')])).toEqual(['10.1.2.4']);
   });
 });
+
+test('only a missing address is refreshed at the start and when the engine connects', async () => {
+  for (const [first, counts] of [
+    [missing, [1, 2]],
+    [found('10.0.0.1'), [0, 0]],
+  ] as const) {
+    const { watch, refreshes } = await setUp(first);
+    const atStart = refreshes();
+    watch.onEngineConnected();
+    // The second call finds a refresh in progress.
+    watch.onEngineConnected();
+    expect([atStart, refreshes()]).toEqual(counts);
+  }
+});
+
+test('a known address is refreshed every 30 s until the watch is stopped', async () => {
+  const { clock, watch, refreshes } = await setUp();
+  await clock.advance(60_000);
+  watch.stop();
+  await clock.advance(60_000);
+  expect(refreshes()).toBe(2);
+});
+
+test('a refresh that ends after the stop reports no change and is the last one', async () => {
+  const { clock, watch, answers, changes, refreshes } = await setUp(missing);
+  answers.next = found('10.0.0.1');
+  watch.onEngineConnected();
+  watch.stop();
+  await clock.advance(60_000);
+  expect([changes(), refreshes()]).toEqual([0, 2]);
+});
+
+test('the backoff starts again when the engine connects', async () => {
+  const { clock, watch, refreshes } = await setUp(missing);
+  await clock.advance(3000 + 6000);
+  expect(refreshes()).toBe(3);
+  watch.onEngineConnected();
+  await clock.advance(3000 + 6000 + 12_000);
+  expect(refreshes()).toBe(7);
+});
+
+test.each([
+  ['swarm node address', 'everyone', 'absent', 'this-host', 'kept'],
+  ['swarm node address', 'everyone', 'absent', 'everyone', 'replaced'],
+  ['gateway of network a', 'this-host', 'absent', 'this-host', 'replaced'],
+  ['ECS metadata file', 'everyone', 'absent', 'everyone', 'kept'],
+  ['cloud metadata', 'everyone', 'chosen', 'everyone', 'replaced'],
+] as const)(
+  'if the source "%s" (reach %s) is %s and the new address has the reach %s, the address is %s',
+  async (source, reach, verdict, nextReach, outcome) => {
+    const { clock, watch, answers } = await setUp(found('10.0.0.1', { source, reach }));
+    const unset = { source: 'advertise_addr', verdict: 'absent', address: null, detail: '' } as const;
+    answers.next = found('10.0.0.2', { reach: nextReach, candidates: [unset, { ...unset, source, verdict }] });
+    await clock.advance(30_000);
+    expect(watch.current.ipv4).toBe(outcome === 'kept' ? '10.0.0.1' : '10.0.0.2');
+  },
+);

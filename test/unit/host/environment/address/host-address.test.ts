@@ -18,6 +18,7 @@ import {
   ecsTask,
   host,
   hostNetwork,
+  hostWith,
   network,
   published,
 } from '../fixtures.ts';
@@ -257,4 +258,108 @@ test.each<[EnvironmentFacts, string]>([
   ],
 ])('case %#: the banner text is %s', (facts, expected) => {
   expect(describeHostAddress(decideHostAddress(facts, open))).toBe(expected);
+});
+
+const onNetworks = (...networks: ReturnType<typeof network>[]): EnvironmentFacts => ({
+  ...bridge,
+  docker: docker({ networks }),
+});
+
+test.each<[string, EnvironmentFacts, Partial<HostAddressSettings>, object]>([
+  [
+    'a rootless engine does not affect an agent outside a container',
+    { ...host, docker: docker(null, { rootless: true }) },
+    {},
+    { ipv4: '10.1.2.3' },
+  ],
+  [
+    'Docker Desktop does not affect an agent outside a container',
+    { ...host, docker: docker(null, { desktop: true }) },
+    {},
+    { reach: 'everyone' },
+  ],
+  ['other hosts reach a container on the host network', hostNetwork, {}, { reach: 'everyone' }],
+  [
+    'other hosts reach a configured address of Docker Desktop',
+    { ...hostNetwork, docker: docker(null, { desktop: true }) },
+    { advertiseAddr: '10.9.0.5' },
+    { reach: 'everyone' },
+  ],
+  [
+    "a setting may name one of the host's own interfaces",
+    hostWith('eth0 10.0.0.5/24 *', 'wg0 10.8.0.5/24'),
+    { advertiseAddr: '10.8.0.5' },
+    { ipv4: '10.8.0.5' },
+  ],
+  ['HOST_IP is ignored outside a container', { ...host, variables: { HOST_IP: '10.9.0.5' } }, {}, { ipv4: '10.1.2.3' }],
+  ['NODE_IP is used inside a container', { ...compose, variables: { NODE_IP: '10.9.0.5' } }, {}, { ipv4: '10.9.0.5' }],
+  [
+    'the bind address :: selects IPv6',
+    hostWith('eth0 10.0.0.5/24 *', 'eth0 2a00::5/64'),
+    { bindAddr: '::' },
+    { ipv6: '2a00::5' },
+  ],
+  ['the bind address :: falls back to IPv4', host, { bindAddr: '::' }, { ipv4: '10.1.2.3' }],
+  [
+    'a host with only bridges uses the first IPv4 one',
+    hostWith('docker0 fd00::1/64', 'docker0 172.17.0.1/16', 'podman0 10.88.0.1/16'),
+    {},
+    { ipv4: '172.17.0.1', reach: 'this-host' },
+  ],
+  [
+    'a host without a network does not use cloud metadata',
+    { ...hostWith(), cloud: ec2('10.9.0.5') },
+    {},
+    { source: 'none', missing: { waits: false } },
+  ],
+  [
+    'a bridge without a gateway is skipped',
+    onNetworks(network('internal', '172.19.0.2'), shop),
+    {},
+    { ipv4: '172.17.0.1' },
+  ],
+  [
+    'the gateway of a macvlan network is skipped',
+    onNetworks(network('lan', '10.0.0.9', { driver: 'macvlan', gateway: '10.0.0.1' }), shop),
+    {},
+    { ipv4: '172.17.0.1' },
+  ],
+  ['the default bridge needs no known driver', onNetworks({ ...shop, driver: '' }), {}, { ipv4: '172.17.0.1' }],
+  [
+    'a bridge may have only an IPv6 gateway',
+    onNetworks(network('v6', '', { gatewayV6: 'fd00::1' })),
+    {},
+    { ipv6: 'fd00::1' },
+  ],
+  [
+    'only a specific, external binding of the gossip port provides the address',
+    {
+      ...bridge,
+      docker: docker({
+        publishedPorts: published(
+          '10.9.0.5:8500:8500/tcp',
+          '1:8301/tcp',
+          '127.0.0.1:2:8301/tcp',
+          '10.0.0.5:3:8301/tcp',
+        ),
+      }),
+    },
+    {},
+    { ipv4: '10.0.0.5' },
+  ],
+])('%s', (_title, facts, settings, expected) => {
+  expect(decideHostAddress(facts, { ...open, ...settings })).toMatchObject(expected);
+});
+
+test("the bridge's IPv6 gateway is not added to an address from another source", () => {
+  const { ipv4, ipv6 } = decideHostAddress(
+    { ...onNetworks({ ...shop, gatewayV6: 'fd00::1' }), cloud: ec2('10.0.0.5') },
+    open,
+  );
+  expect([ipv4, ipv6]).toEqual(['10.0.0.5', undefined]);
+});
+
+test('neither a bridge nor a configured address restricts later detections to its interface', () => {
+  expect(decideHostAddress(hostWith('docker0 172.17.0.1/16'), open).hostInterface).toBeUndefined();
+  expect(decideHostAddress(host, { ...open, advertiseAddr: '10.1.2.3' }).hostInterface).toBeUndefined();
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import {
   chooseNetwork,
+  chooseNetworkAlone,
   decideAdvertise,
   type EnvironmentFacts,
   hostNetworkOf,
@@ -125,4 +126,126 @@ test('an upgrade returns to the tunnel if the earlier agent has started without 
     '10.8.0.5',
     '203.0.113.5',
   ]);
+});
+
+/** Returns the history of an agent that has used the first of these interfaces. */
+function historyOn(...specs: readonly string[]): NetworkHistory {
+  const facts = hostWith(...specs);
+  return { network: hostNetworkOf(facts, facts.interfaces[1]!.address) };
+}
+
+test.each<[string, NetworkHistory, string[], string | undefined, string]>([
+  ['a join route from a bridge is ignored', {}, [lan, wg0, 'docker0 172.17.0.1/16'], '172.17.0.1', '192.168.1.5'],
+  ['a join route in the other IP family is ignored', {}, [lan, wg0, 'wg0 fd00::5/64'], 'fd00::5', '192.168.1.5'],
+  [
+    'a private address is kept when a new network leads to the join address',
+    historyOn(lan),
+    [lan, wg0],
+    '10.8.0.5',
+    '192.168.1.5',
+  ],
+  [
+    'a public address is kept when its interface gets a private one',
+    historyOn(publicEth0),
+    [publicEth0, 'eth0 10.8.0.5/24'],
+    '10.8.0.5',
+    '203.0.113.5',
+  ],
+  [
+    'a public join route does not replace a missing tunnel',
+    historyOn(wg0, lan),
+    [lan, 'eth2 203.0.113.5/24'],
+    '203.0.113.5',
+    'waits',
+  ],
+  [
+    'a new default route does not replace a missing tunnel',
+    historyOn(wg0, tailscale),
+    [lan, tailscale],
+    '192.168.1.5',
+    'waits',
+  ],
+  [
+    'a lost public address gives way to the subnet of the join address',
+    historyOn(publicEth0, eth1),
+    [`${eth1} *`],
+    '10.8.0.5',
+    '10.8.0.5',
+  ],
+  [
+    'a changed public address stays on its interface',
+    historyOn(publicEth0, eth1),
+    ['eth0 203.0.113.6/24 *', eth1],
+    '10.8.0.5',
+    '203.0.113.6',
+  ],
+  [
+    'a lost public address gives way to another public one',
+    historyOn(publicEth0, 'eth1 203.0.114.5/24'),
+    ['eth1 203.0.114.5/24'],
+    undefined,
+    '203.0.114.5',
+  ],
+  ['a lost public address gives way to a new private network', historyOn(publicEth0), [eth1], undefined, '10.8.0.5'],
+  ['a lost LAN is not replaced by a network without the default route', historyOn(lan), [wg0], undefined, 'waits'],
+  [
+    'a lost LAN is replaced by a new one with the default route',
+    historyOn(lan, wg0),
+    ['ens5 10.1.0.5/24 *', wg0],
+    undefined,
+    '10.1.0.5',
+  ],
+  [
+    "an earlier agent's lost public address is not awaited",
+    { earlierAgent: { address: '203.0.114.5' } },
+    [publicEth0],
+    undefined,
+    '203.0.113.5',
+  ],
+  [
+    "an earlier agent's address on a bridge is not awaited",
+    { earlierAgent: { address: '10.88.0.1' } },
+    [publicEth0, 'podman0 10.88.0.1/16'],
+    undefined,
+    '203.0.113.5',
+  ],
+  [
+    "an earlier agent's private address is awaited on a host with only a bridge",
+    { earlierAgent: { address: '10.8.0.5' } },
+    ['podman0 10.88.0.1/16'],
+    undefined,
+    'waits',
+  ],
+  [
+    "an earlier agent's private address is kept despite the join route",
+    { earlierAgent: { address: '100.64.0.5' } },
+    [`${eth1} *`, tailscale],
+    '10.8.0.5',
+    '100.64.0.5',
+  ],
+])('%s', (_title, history, specs, joinSource, expected) => {
+  expect(start(hostWith(...specs), history, joinSource)).toBe(expected);
+});
+
+test.each<[string, NetworkHistory, string[], string]>([
+  [
+    'stays on its private network instead of taking a public address',
+    historyOn(eth1),
+    [publicEth0, eth1, tailscale],
+    '10.8.0.5',
+  ],
+  ['stays on its private network if the choice is ambiguous', historyOn(eth1), [eth1, tailscale], '10.8.0.5'],
+  ['moves to a private network with the default route', historyOn(eth1), [lan, eth1], '192.168.1.5'],
+  ['does not wait for a missing network', historyOn(eth1), [publicEth0], '203.0.113.5'],
+  [
+    'does not keep a public network',
+    historyOn('eth1 203.0.114.5/24'),
+    [publicEth0, 'eth1 203.0.114.5/24'],
+    '203.0.113.5',
+  ],
+  ['needs no history', {}, [publicEth0], '203.0.113.5'],
+])('an agent without other members %s', (_title, history, specs, expected) => {
+  const facts = hostWith(...specs);
+  const { preferred, missing } = chooseNetworkAlone(facts, '0.0.0.0', history, []);
+  expect([missing, decideAdvertise(facts, settings, preferred).address]).toEqual([undefined, expected]);
 });

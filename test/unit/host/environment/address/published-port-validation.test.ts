@@ -1,7 +1,8 @@
 // Tests the warnings about port publishing mistakes when the agent runs in a container.
 import { expect, test } from 'vitest';
 import { checkPublishedPorts } from '../../../../../src/host/environment/index.ts';
-import { published } from '../fixtures.ts';
+import { bridge, docker, ecsFile, published } from '../fixtures.ts';
+import { publishedPorts } from '../../../../../src/host/environment/address/published-port-validation.ts';
 
 const client = { serfLan: 8301, serfWan: 0, server: 0 };
 const server = { serfLan: 8301, serfWan: 8302, server: 8300 };
@@ -40,4 +41,22 @@ test('a server must also publish its WAN gossip port and its TCP RPC port', () =
     ['WAN gossip', null, 1],
     ['server RPC', 8300, 0],
   ]);
+});
+
+test('WAN gossip needs UDP, and server RPC does not', () => {
+  const [, wan, rpc] = checkPublishedPorts(published('8302:8302/tcp', '8300:8300/udp'), server);
+  expect(wan!.warnings).toMatchObject([{ fix: 'add -p 8302:8302/udp' }]);
+  expect(rpc!.warnings).toMatchObject([{ fix: 'start the container with -p 8300:8300, or with --network host' }]);
+});
+
+test("among several bindings, the one with the port's own number is used", () => {
+  expect(checkPublishedPorts(published('18301:8301/tcp', '8301:8301/tcp', '8301:8301/udp'), client)).toMatchObject([
+    { hostPort: 8301, warnings: [] },
+  ]);
+});
+
+test('the ECS metadata file lists the ports if Docker does not know the container', () => {
+  expect(publishedPorts({ ...bridge, docker: docker(null), ecsFile: ecsFile() })).toEqual(
+    published('8301:8301/tcp', '8301:8301/udp'),
+  );
 });
