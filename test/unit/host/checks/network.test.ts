@@ -5,14 +5,20 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type RequestListener } from 'node:http';
 import { createSecureServer, createServer as createHttp2Server } from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
-import { createServer as createTcpServer, type AddressInfo, type Server } from 'node:net';
+import {
+  type AddressInfo,
+  createServer as createTcpServer,
+  type LookupFunction,
+  type Server,
+  type Socket,
+} from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import type { CheckResult, CheckRunner } from '../../../../src/host/checks/runner.ts';
+import type { CheckRunner } from '../../../../src/host/checks/runner.ts';
 import { dialErrorText } from '../../../../src/host/checks/runners/dial-error.ts';
 import { decodeHealthStatus, encodeHealthRequest, grpcRunner } from '../../../../src/host/checks/runners/grpc.ts';
 import { h2pingRunner } from '../../../../src/host/checks/runners/h2ping.ts';
@@ -23,6 +29,8 @@ import { makeCertificate } from '../../../../src/base/codec/index.ts';
 import { systemRoots } from '../../../../src/platform/net/system-roots.ts';
 import { SystemClock } from '../../../../src/platform/system-clock.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
+import { once } from './runners/run-once.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const clock = new SystemClock();
 const cleanups: (() => void)[] = [];
@@ -43,13 +51,6 @@ async function closedPort(): Promise<number> {
   const port = await listen(server);
   await new Promise((resolve) => server.close(resolve));
   return port;
-}
-
-async function once(runner: CheckRunner, signal = new AbortController().signal): Promise<CheckResult> {
-  const results: CheckResult[] = [];
-  await runner.run((result) => results.push(result), signal);
-  expect(results).toHaveLength(1);
-  return results[0]!;
 }
 
 function http(url: string, more: Partial<HttpCheckOptions> = {}): CheckRunner {
@@ -584,4 +585,151 @@ test('when connecting fails for several addresses of a host, the error names the
   const one = Object.assign(new Error('x'), { code: 'ECONNREFUSED', address: '::1', port: 80 });
   const error = Object.assign(new AggregateError([one]), { code: 'ECONNREFUSED' });
   expect(dialErrorText(error, 'localhost:80')).toBe('dial tcp [::1]:80: connect: connection refused');
+});
+
+describe('a TCP check that fails on an immediate close', () => {
+  async function start(onConnection: (socket: Socket) => void, timeoutMs = 10_000, failOnClose = true) {
+    const port = await listen(createTcpServer((socket) => onConnection(socket.on('error', () => undefined))));
+    const clock = new VirtualClock();
+    return { clock, result: once(tcpRunner({ target: `127.0.0.1:${port}`, timeoutMs, clock, failOnClose })) };
+  }
+
+  test.each([
+    ['passes if the server sends a greeting before it closes', 'hello\n', true, 'passing'],
+    ['is critical if the server closes without data', '', true, 'critical'],
+    ['differs from an ordinary check, which then passes', '', false, 'passing'],
+  ])('%s', async (_title, greeting, failOnClose, status) => {
+    const { clock, result } = await start((socket) => socket.end(greeting), 10_000, failOnClose);
+    expect((await result).status).toBe(status);
+    expect(clock.pendingTimers).toBe(0);
+  });
+
+  test.each([
+    [10_000, 1000],
+    [600, 300],
+  ])('with a timeout of %i ms, passes after %i ms of silence', async (timeoutMs, waitMs) => {
+    const { clock, result } = await start(() => undefined, timeoutMs);
+    await expect.poll(() => clock.pendingTimers, { interval: 1 }).toBe(2);
+    expect(clock.nextDueMs).toBe(waitMs);
+    await clock.advance(waitMs);
+    expect((await result).status).toBe('passing');
+  });
+});
+
+describe('unusual responses to an HTTP check', () => {
+  test.each([
+    ['299 Fine\r\nContent-Length: 0\r\n\r\n', 'passing'],
+    ['300 Choices\r\nLocation: /\r\nContent-Length: 0\r\n\r\n', 'critical'],
+    ['302 Found\r\nContent-Length: 0\r\n\r\n', 'critical'],
+    ['101 Switching\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n', 'critical'],
+    ['200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 99\r\n\r\n', 'passing'],
+  ])('the response %j is %s without a timeout', async (response, status) => {
+    const port = await listen(
+      createTcpServer((socket) => socket.once('data', () => socket.end(`HTTP/1.1 ${response}`))),
+    );
+    const result = await once(http(`http://127.0.0.1:${port}/`, { clock: new VirtualClock() }));
+    expect(result).toEqual({ status, output: expect.stringContaining(`: ${response.split('\r')[0]} Output`) });
+  });
+
+  test('a long body is read to its end, and an endless one up to 8 MiB', async () => {
+    const { port } = await serve(({ url }, response) =>
+      url === '/long' ? response.end(`${'x'.repeat(200_000)}end`) : response.write(Buffer.alloc(8 * 1024 * 1024)),
+    );
+    expect((await once(http(`http://127.0.0.1:${port}/long`))).output).toMatch(/xend$/);
+    expect((await once(http(`http://127.0.0.1:${port}/`, { clock: new VirtualClock() }))).status).toBe('passing');
+  });
+
+  test("a container's check follows a redirect only on its own host and port", async () => {
+    const other = await serve((_request, response) => response.end());
+    let location = '/failing';
+    const { port } = await serve(({ url }, response) =>
+      response.writeHead(url === '/' ? 302 : 500, { location }).end(),
+    );
+    const runner = http(`http://127.0.0.1:${port}/`, { staysOnTarget: true });
+    expect((await once(runner)).status).toBe('critical');
+    for (const origin of [`http://127.0.0.1:${other.port}`, `http://localhost:${port}`]) {
+      location = `${origin}/login?key=a`;
+      expect(await once(runner)).toEqual({
+        status: 'passing',
+        output: expect.stringContaining(`(the redirect to ${origin} was not followed)`),
+      });
+    }
+    expect(other.seen).toEqual([]);
+  });
+});
+
+const plainOptions = {
+  timeoutMs: 1000,
+  useTls: false,
+  skipVerify: false,
+  serverName: undefined,
+  userAgent: '',
+  tls: {},
+};
+type RunnerOf = (
+  options: typeof plainOptions & { target: string; clock: VirtualClock; lookup?: LookupFunction },
+) => CheckRunner;
+const httpTo: RunnerOf = (options) => http(`http://${options.target}/`, options);
+
+test.each<[string, RunnerOf]>([
+  ['HTTP', httpTo],
+  ['TCP', tcpRunner],
+  ['HTTP/2', h2pingRunner],
+  ['gRPC', grpcRunner],
+])('a check with %s leaves no connection to a silent server', async (_type, runnerOf) => {
+  const server = createTcpServer((socket) => socket.on('error', () => undefined).resume());
+  const connected = new Promise<Socket>((resolve) => server.once('connection', resolve));
+  const clock = new VirtualClock();
+  const result = once(runnerOf({ ...plainOptions, target: `127.0.0.1:${await listen(server)}`, clock }));
+  const socket = await connected;
+  await clock.advance(plainOptions.timeoutMs);
+  await result;
+  await expect.poll(() => socket.closed, { interval: 1 }).toBe(true);
+});
+
+describe.each<[string, RunnerOf]>([
+  ['HTTP', httpTo],
+  ['TCP', tcpRunner],
+  ['UDP', udpRunner],
+  ['gRPC', grpcRunner],
+])('the resolver of a check with %s', (_type, runnerOf) => {
+  test('can refuse the name', async () => {
+    const lookup: LookupFunction = (_name, _options, callback) =>
+      void setImmediate(() => callback(new Error('not allowed'), []));
+    const runner = runnerOf({
+      ...plainOptions,
+      target: `localhost:${await closedPort()}`,
+      clock: new VirtualClock(),
+      lookup,
+    });
+    expect(await once(runner)).toEqual({ status: 'critical', output: expect.stringContaining('not allowed') });
+  });
+
+  test('makes the check critical if it does not respond', async () => {
+    const clock = new VirtualClock();
+    const lookup = (): void => void setImmediate(() => clock.advanceSync(plainOptions.timeoutMs));
+    const runner = runnerOf({ ...plainOptions, target: `localhost:${await closedPort()}`, clock, lookup });
+    expect(await once(runner)).toEqual({ status: 'critical', output: expect.stringMatching(/timeout/i) });
+  });
+});
+
+test.each(['1002', '12020802', '1508020802', '110802080208020802'])(
+  'the unknown field %s of a gRPC response is skipped',
+  (field) => {
+    expect(decodeHealthStatus(Buffer.from(`0801${field}`, 'hex'))).toBe(1);
+    expect(decodeHealthStatus(Buffer.from(`${field}0801`, 'hex'))).toBe(1);
+  },
+);
+
+test('the length of a gRPC service name with 128 characters takes two bytes', () => {
+  expect(encodeHealthRequest('x'.repeat(128)).toString('hex', 0, 3)).toBe('0a8001');
+});
+
+test.each([
+  [{ code: 'ENOTFOUND', hostname: 'web' }, 'dial tcp: lookup web: no such host'],
+  [{ code: 'EAI_AGAIN', hostname: 'web' }, 'dial tcp: lookup web: Temporary failure in name resolution'],
+  [{ code: 'ECONNRESET', message: 'read ECONNRESET' }, 'read: connection reset by peer'],
+  [{ code: 'EMFILE', address: '::1', message: 'too many files' }, 'too many files'],
+])('the connection error %j reads "%s"', (error, text) => {
+  expect(dialErrorText(error, 'web:80')).toBe(text);
 });

@@ -1,0 +1,152 @@
+// Tests how the fields of a definition reach the running check, and what happens when the definition changes.
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, test } from 'vitest';
+import type { ProcessResult } from '../../../../src/base/interfaces/index.ts';
+import type { CheckDefinition } from '../../../../src/base/model/index.ts';
+import type { AliasResult } from '../../../../src/host/checks/alias.ts';
+import { createChecks } from '../../../../src/host/checks/index.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { silentMetrics } from '../../../helpers/metrics.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+const eager = { status: 'critical', output: '', runsEagerly: true };
+const intervalMs = 60_000;
+
+function setUp(result: Partial<ProcessResult> = {}) {
+  const clock = new VirtualClock();
+  const { logger, lines } = recordingLogger();
+  const statuses: string[] = [];
+  const timeoutsMs: number[] = [];
+  const watches = new Map<string, (view: AliasResult) => void>();
+  const checks = createChecks({
+    clock,
+    logger,
+    random: new SeededRandom(1),
+    metrics: silentMetrics,
+    engines: [],
+    processRunner: {
+      async run(_argv, { timeoutMs, onTimeout }) {
+        timeoutsMs.push(timeoutMs);
+        const output = Buffer.from('active');
+        if (result.timedOut === true) onTimeout?.(output);
+        return { exitCode: 0, signal: null, output, outputBytesTotal: output.length, timedOut: false, ...result };
+      },
+    },
+    aliasSource: {
+      local: () => ({ hasService: () => true, checks: () => [] }),
+      onLocalChange: () => () => undefined,
+      watchNode(_node, onView, token) {
+        watches.set(token, onView);
+        return () => watches.delete(token);
+      },
+    },
+    onStatus: (_id, status, output) => statuses.push(`${status}: ${output}`),
+  });
+  return { clock, checks, lines, statuses, timeoutsMs, watches };
+}
+
+test.each<CheckDefinition>([{ ttlMs: 1000 }, { aliasService: 'web' }, { scriptArgs: ['x'], intervalMs }])(
+  'the check %j starts again after its removal, and stops when it is replaced',
+  (definition) => {
+    const { clock, checks } = setUp();
+    checks.add('c', definition, eager);
+    checks.remove('c');
+    checks.add('c', definition, eager);
+    expect(clock.pendingTimers).toBe(1);
+    checks.add('c', {}, eager);
+    expect([clock.pendingTimers, checks.ttlExpiresAt('c')]).toEqual([0, undefined]);
+    checks.remove('c');
+  },
+);
+
+test('a new token restarts only an alias check of another node', async () => {
+  const { clock, checks, watches } = setUp();
+  const startMs = clock.wallMs();
+  for (const token of ['old', 'new']) {
+    checks.add('alias', { aliasNode: 'other' }, { ...eager, token });
+    checks.add('ttl', { ttlMs: 1000, token, notes: token }, { ...eager, token });
+    await clock.advance(100);
+  }
+  expect([...watches.keys()]).toEqual(['new']);
+  expect(checks.ttlExpiresAt('ttl')).toBe(startMs + 1000);
+});
+
+test('an alias check reports a new reason for the same status', async () => {
+  const { clock, checks, watches, statuses, lines } = setUp();
+  checks.add('c', { aliasNode: 'other' }, eager);
+  for (const view of [null, { denial: 'denied' }]) {
+    watches.get('')!(view);
+    await clock.advance(1);
+  }
+  expect(statuses).toEqual([expect.stringContaining('could not be found'), expect.stringContaining('denied')]);
+  expect(lines).toHaveLength(1);
+});
+
+test('a TTL check that had expired before a restart does not quote or log that again', async () => {
+  const { clock, checks, statuses, lines } = setUp();
+  checks.add('c', { ttlMs: 1000 }, { status: 'critical', output: 'TTL expired', restored: true });
+  await clock.advance(1000);
+  expect([statuses, lines]).toEqual([['critical: TTL expired'], []]);
+});
+
+test("the second failure of a new container's TTL check is logged", () => {
+  const { checks, lines } = setUp();
+  checks.add('c', { ttlMs: 1000 }, eager);
+  for (const output of ['starting', 'unhealthy']) checks.updateTtl('c', 'critical', output);
+  expect(lines).toEqual(['WARN Check is now critical check=c output=unhealthy']);
+});
+
+test('definitions whose fields have another order share their command', async () => {
+  const { clock, checks, timeoutsMs, statuses } = setUp();
+  checks.add('a', { scriptArgs: ['x'], intervalMs }, { ...eager, container: 'web' });
+  checks.add('b', { intervalMs, scriptArgs: ['x'] }, { ...eager, container: 'web' });
+  await clock.advance(1);
+  expect([timeoutsMs.length, statuses.length]).toEqual([1, 2]);
+});
+
+test.each<[CheckDefinition, Partial<ProcessResult>, string]>([
+  [{ scriptArgs: ['x'], failuresBeforeCritical: 3 }, { timedOut: true }, 'Timed out (30s)'],
+  [{ osService: 'x' }, { timedOut: true }, 'timed out after 30000 ms'],
+  [{ osService: 'x' }, { startError: 'not found' }, 'with systemctl: not found'],
+])('the passing check %j is critical at once after %j', async (definition, result, text) => {
+  const { clock, checks, statuses } = setUp(result);
+  checks.add('c', { ...definition, intervalMs }, { status: 'passing', output: '', restored: true });
+  await clock.advance(1);
+  expect(statuses).toEqual([expect.stringMatching(/^critical/)]);
+  expect(statuses[0]).toContain(text);
+});
+
+test.each<[string, (target: string) => CheckDefinition, RegExp]>([
+  [
+    'follows redirects with GET by default',
+    (target) => ({ http: `http://${target}/`, method: '' }),
+    /^passing.*Output: GET none $/,
+  ],
+  [
+    'sends its method, headers and body',
+    (target) => ({ http: `http://${target}/`, method: 'PUT', header: { From: ['me'] }, body: 'hi' }),
+    /Output: PUT me hi$/,
+  ],
+  ['can disable redirects', (target) => ({ http: `http://${target}/`, disableRedirects: true }), /^critical.*307/],
+  ['uses plain TCP by default', (tcp) => ({ tcp }), /^passing: TCP connect/],
+  ['can require TLS', (tcp) => ({ tcp, tcpUseTls: true, tlsSkipVerify: true }), /^critical/],
+])('a network check %s', async (_title, definitionOf, expected) => {
+  const server = createServer((request, response) => {
+    response.writeHead(request.url === '/' ? 307 : 200, { location: '/echo' });
+    response.write(`${request.method} ${request.headers.from ?? 'none'} `);
+    request.pipe(response);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const { clock, checks, statuses } = setUp();
+  try {
+    checks.add('c', { ...definitionOf(`127.0.0.1:${(server.address() as AddressInfo).port}`), intervalMs }, eager);
+    await clock.advance(1);
+    await expect.poll(() => statuses, { interval: 1 }).toHaveLength(1);
+    expect(statuses[0]).toMatch(expected);
+  } finally {
+    server.close();
+    await checks.stop();
+  }
+});

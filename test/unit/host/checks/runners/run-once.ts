@@ -1,0 +1,10 @@
+import { expect } from 'vitest';
+import type { CheckResult, CheckRunner } from '../../../../../src/host/checks/runner.ts';
+
+/** Runs a check, which must report exactly one result. */
+export async function once(runner: CheckRunner, signal = new AbortController().signal): Promise<CheckResult> {
+  const results: CheckResult[] = [];
+  await runner.run((result) => results.push(result), signal);
+  expect(results).toHaveLength(1);
+  return results[0]!;
+}
