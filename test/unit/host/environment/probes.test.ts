@@ -458,3 +458,28 @@ describe('the kernel tables', () => {
     ]);
   });
 });
+
+test.each<[Scenario, string[]]>([
+  [{ files: { '/sys/class/dmi/id/bios_version': '4.2.amazon' } }, ['aws']],
+  [{ files: { '/sys/hypervisor/uuid': 'ec2e1916' } }, ['aws']],
+  [{ variables: { AWS_EXECUTION_ENV: 'AWS_ECS_EC2' } }, ['aws']],
+  [{ variables: { AWS_EXECUTION_ENV: 'AWS_ECS_FARGATE', ECS_CONTAINER_METADATA_FILE: '' } }, []],
+])('the cloud hints of %j are %j', async (scenario, hints) => {
+  expect((await collectFacts(setUp(scenario).deps, options)).cloudHints).toEqual(hints);
+});
+
+test("the primary network's driver decides about publishing, and unusable bindings are omitted", async () => {
+  const Ports = { '8301/tcp': [{ HostIp: '', HostPort: '18301' }, { HostPort: '' }], '8301/sctp': [{ HostPort: '1' }] };
+  const docker: DockerEngine = {
+    ...engine({
+      [id]: { HostConfig: { NetworkMode: 'lan' }, NetworkSettings: { Ports, Networks: { denied: {}, lan: {} } } },
+    }),
+    async inspectNetwork(Name) {
+      if (Name === 'denied') throw new EngineError('forbidden', 403);
+      return { Id: Name, Name, Driver: 'ipvlan' };
+    },
+  };
+  expect((await collectFacts(setUp({ files: inDocker, docker }).deps, options)).docker).toMatchObject({
+    value: { container: { publishIgnored: true, publishedPorts: [{ hostIp: '0.0.0.0', hostPort: 18_301 }] } },
+  });
+});

@@ -102,3 +102,52 @@ test('keep-critical does not keep a container that was never seen running', () =
   expect(verdictAfter([0, undefined]).kind).toBe('absent');
   expect(verdictAfter([0, inspectWith({ Status: 'created', Running: false })]).kind).toBe('absent');
 });
+
+const restarting = (startedAt: number, restarts: number): ContainerInspect =>
+  inspectWith(
+    {
+      Status: 'restarting',
+      Running: true,
+      Restarting: true,
+      ExitCode: 3,
+      StartedAt: timeOf(startedAt),
+      FinishedAt: timeOf(startedAt),
+    },
+    restarts,
+  );
+
+test.each([
+  [9, true],
+  [10, false],
+])('after a run of %i s, whether the third start continues a restart loop is %s', (seconds, isLoop) => {
+  const end = timeOf(1 + seconds);
+  const third = inspectWith({ Status: 'running', Running: true, StartedAt: end, FinishedAt: end }, 2);
+  expect('inferred' in verdictAfter([0, running(0)], [1, running(1, 1)], [1 + seconds, third])).toBe(isLoop);
+});
+
+test('while a restart is pending, the window of the loop counts from the last start', () => {
+  expect(verdictAfter([0, running(0)], [5, running(5, 1)], [9, running(9, 2)], [61, restarting(9, 3)])).toEqual({
+    kind: 'kept',
+    note: expect.stringContaining('last exit code 3'),
+    recheckMs: 8000,
+  });
+});
+
+test('a long wait for a restart shows a loop only if the engine has counted enough restarts', () => {
+  expect(verdictAfter([10, restarting(0, 2)])).toMatchObject({ note: 'the container is restarting: exit code 3' });
+  expect(verdictAfter([10, restarting(0, 3)])).toMatchObject({ note: expect.stringContaining('3 starts within') });
+});
+
+test('a container that is being removed is inspected again without an event', () => {
+  expect(new ContainerLifecycle().decide(inspectWith({ Status: 'removing' }), optionsOf(), 0, 0)).toEqual({
+    kind: 'absent',
+    recheckMs: 1000,
+  });
+});
+
+test('a threshold of 0 disables the detection of restart loops', () => {
+  const lifecycle = new ContainerLifecycle();
+  const args = [restarting(0, 9), optionsOf({ flapCount: 0 }), 10_000, epochMs + 10_000] as const;
+  lifecycle.observe(...args);
+  expect(lifecycle.decide(...args)).toEqual({ kind: 'absent' });
+});

@@ -1,0 +1,76 @@
+// Tests who gets a contested service ID, and what a container leaves behind.
+import { expect, test } from 'vitest';
+import { ownershipOf } from '../../../../../src/host/registrator/index.ts';
+import { ownershipMeta } from '../../../../../src/host/registrator/reconcile/ownership-metadata.ts';
+import { recordingLogger } from '../../../../helpers/logger.ts';
+import { Host, host } from './simulated-host.ts';
+
+const web = 'reghost:web:80';
+
+test.each([web, `${web}:www`])(
+  'a container takes its default ID %s from another one, which gets it back later',
+  async (id) => {
+    const h = await host();
+    const owner = (): string | undefined => ownershipOf(h.backend.services.get(id)!)?.container;
+    const other = h.run('other', { labels: { SERVICE_ID: id } });
+    await h.settle();
+    const container = h.run('web', { labels: { SERVICE_ALIAS: 'www' } });
+    await h.settle();
+    expect(owner()).toBe(container);
+    h.engine.remove(container);
+    await h.settle(5000);
+    expect(owner()).toBe(other);
+  },
+);
+
+test('a conflict with an API client is logged once, and retried until the ID is free', async () => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  h.backend.addForeign('shop', 'foreign');
+  h.run('web', { labels: { SERVICE_ID: 'shop' } });
+  h.boot({}, logger);
+  await h.settle(6000);
+  expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([
+    expect.stringContaining('registered through the API'),
+  ]);
+  h.backend.services.delete('shop');
+  await h.settle(5000);
+  expect(h.ids).toEqual(['shop']);
+});
+
+test("an additional engine adds its endpoint to another engine's default ID, and keeps that ID after a restart", async () => {
+  const h = await host({ isAdditionalEngine: true });
+  h.backend.addForeign(web, 'web');
+  h.backend.services.set(web, {
+    ...h.backend.services.get(web)!,
+    meta: ownershipMeta({ engine: 'first', container: 'a', port: '80/tcp' }),
+  });
+  h.run('web');
+  await h.settle();
+  const qualified = 'reghost-sim-docker.sock:web:80';
+  expect(h.ids).toEqual([qualified, web]);
+  expect(h.registrator.status().services).toMatchObject([{ id: qualified }]);
+  await h.registrator.stop('deregister-all');
+  expect(h.ids).toEqual([web]);
+  const second = h.boot({ isAdditionalEngine: true });
+  await h.settle();
+  await second.stop('leave-services');
+  h.backend.services.delete(web);
+  h.boot({ isAdditionalEngine: true });
+  await h.settle();
+  expect(h.ids).toEqual([qualified]);
+});
+
+test.each([
+  ['always', 'stop', 0],
+  ['never', 'stop', 1],
+  ['always', 'remove', 0],
+  ['never', 'remove', 0],
+] as const)('with -deregister=%s, %s eventually leaves %i tracked containers', async (kind, command, count) => {
+  const h = await host({ deregister: { kind }, flapWindowMs: 60_000 });
+  const id = h.run('web');
+  await h.settle();
+  h.engine[command](id);
+  await h.settle(300_000);
+  expect(h.registrator.status().containers).toBe(count);
+});
