@@ -180,6 +180,7 @@ export class AgentProcess {
       joins: [],
       deployed: absent,
       hostReporter: absent,
+      reachabilityMonitor: absent,
       reachabilityWarning: { checkMembers: nothing },
       signals: { isLeaving: false },
       readiness: { startDeadline: nothing, reportWhenJoined: nothing },
