@@ -220,7 +220,10 @@ class RunningAgent {
       },
       sync: { pause: () => local.sync.pause(), resume: () => local.sync.resume() },
       onUserEvent: (message) => local.events.receive(message),
-      onQuery: (query) => local.listeners.receive(query),
+      onQuery: (query) => {
+        local.listeners.receive(query);
+        local.probes.receive(query);
+      },
     });
     const local: LocalComponents = assembleLocal(context, cluster);
     telemetry.system.addCollector(() => setHealthGauges(context, cluster, local));

@@ -39,6 +39,9 @@ type Guard = (api: EndpointContext, authorizer: Authorizer, request: ApiRequest)
 const agentRead: Guard = (api, authorizer) => {
   if (!authorizer.may('agent:read', api.agent.nodeName)) throw permissionDenied();
 };
+const readsNamedAgent: Guard = (_, authorizer, { query }) => {
+  if (!authorizer.may('agent:read', query.get('node'))) throw permissionDenied();
+};
 const agentWrite: Guard = (api, authorizer) => {
   if (!authorizer.may('agent:write', api.agent.nodeName)) throw permissionDenied();
 };
@@ -89,9 +92,8 @@ const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/registrator/': agentRead,
   '/v1/agent/timeline': agentRead,
   '/v1/agent/container-logs/': agentWrite,
-  '/v1/internal/ui/listeners': (_, authorizer, { query }) => {
-    if (!authorizer.may('agent:read', query.get('node'))) throw permissionDenied();
-  },
+  '/v1/internal/ui/listeners': readsNamedAgent,
+  '/v1/internal/ui/probe-record': readsNamedAgent,
   '/v1/agent/join/': agentWrite,
   '/v1/agent/leave': agentWrite,
   '/v1/agent/force-leave/': (_, authorizer) => {

@@ -4,7 +4,7 @@
  */
 import type { RegistratorConfig } from '../base/config/index.ts';
 import type { ContainerLogs, LogLevel, ResponseMemory } from '../base/interfaces/index.ts';
-import type { DeployedContainer, Indexed, ListeningSockets } from '../base/lib/index.ts';
+import type { DeployedContainer, Indexed, ListeningSockets, ProbeRecord } from '../base/lib/index.ts';
 import type {
   AgentProblem,
   CheckDefinition,
@@ -212,6 +212,8 @@ export interface AgentApi {
     | undefined;
   /** Asks the agent of a node what the container of one of its services listens on. */
   readonly listeners?: { ask(node: string, serviceId: string): Promise<ListeningSockets> } | undefined;
+  /** Asks the agent of a node how far the test connection `SOURCE_PORT:PORT` has come there. */
+  readonly probes?: { ask(node: string, ports: string): Promise<ProbeRecord> } | undefined;
   members(options: { readonly wan: boolean }): readonly Member[];
   /** Services of this agent by ID (the server's own `consul` service is not among them). */
   services(): LocalRecords<NodeService>;

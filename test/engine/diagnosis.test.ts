@@ -116,7 +116,7 @@ describe.skipIf(skipReason !== undefined)('the diagnosis of a call', { timeout }
       portolan: (...args) => deployment.portolan(other, 'deploy', ...args),
     };
     for (const image of ['app:1', 'app:2']) await other.docker('tag', 'busybox', image);
-    await observer.docker('network', 'create', 'apps');
+    for (const host of [observer, other]) await host.docker('network', 'create', 'apps');
     await Promise.all([
       scene.serve('stock'),
       scene.startCaller('caller', agentDns, '--network=apps'),

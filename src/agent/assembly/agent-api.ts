@@ -16,7 +16,7 @@ import type { LocalComponents } from './local.ts';
 export function assembleAgentApi(
   context: AgentContext,
   { nodeMeta, tokens, role, membership }: ClusterComponents,
-  { timeline, exits, deployed, state, events, listeners, registry, registrators }: LocalComponents,
+  { timeline, exits, deployed, state, events, listeners, probes, registry, registrators }: LocalComponents,
   members: Pick<AgentApi, 'reload' | 'leave' | 'virtualAddresses'>,
 ): AgentApi {
   const { config, settings, clock, nodeId, addresses } = context;
@@ -28,6 +28,7 @@ export function assembleAgentApi(
     isServer: config.server.enabled,
     events,
     listeners,
+    probes,
     registry,
     timeline,
     metrics: context.telemetry.system,

@@ -15,6 +15,7 @@ import {
   validateRegistratorOptions,
 } from '../../host/registrator/index.ts';
 import { ListenerQueries } from '../cluster/listener-queries.ts';
+import { ProbeQueries } from '../cluster/probe-queries.ts';
 import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
@@ -47,6 +48,7 @@ export interface LocalComponents {
   readonly remoteExec: RemoteExec;
   readonly events: UserEvents;
   readonly listeners: ListenerQueries;
+  readonly probes: ProbeQueries;
   readonly sync: AntiEntropy;
   readonly registry: Registry;
   readonly restoredContainers: RestoredContainers;
@@ -179,6 +181,8 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     for (const registrator of registrators) registrator.reconcile();
   };
   const clusterPorts = assembleClusterPorts(context, state, reconcile);
+  const trustsMembers = !config.acl.enabled || membership.requiresKey;
+  const queryOptions = { pool: membership.lan, nodeName: config.nodeName, trustsMembers, clock };
   let clusterPortTable: ClusterPortTable;
   const hostPorts = { clusterPorts, host: context.host, table: () => clusterPortTable };
   const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
@@ -192,13 +196,8 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     state,
     remoteExec,
     events,
-    listeners: new ListenerQueries({
-      pool: membership.lan,
-      nodeName: config.nodeName,
-      trustsMembers: !config.acl.enabled || membership.requiresKey,
-      registrators,
-      clock,
-    }),
+    listeners: new ListenerQueries({ ...queryOptions, registrators }),
+    probes: new ProbeQueries(queryOptions),
     sync,
     registry,
     restoredContainers,

@@ -1,7 +1,7 @@
 /** Creates the virtual addresses, and connects them with the registrator's cluster ports. */
 import type { DnsOptions } from '../../dns/index.ts';
 import { parseCidr } from '../../base/lib/index.ts';
-import { HostPrograms, VirtualAddresses } from '../../host/virtual-addresses/index.ts';
+import { HostPrograms, readProbeRecord, VirtualAddresses } from '../../host/virtual-addresses/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
@@ -16,6 +16,7 @@ export function assembleVirtualAddresses(
   const { config, probes } = context;
   const { enabled, range, namesMax, retries, usesLastResort } = config.virtualAddresses;
   if (!enabled) return undefined;
+  const programs = new HostPrograms(context.processRunner, context.env.PATH);
   const virtualAddresses = new VirtualAddresses({
     ...context,
     ...context.platform,
@@ -31,7 +32,7 @@ export function assembleVirtualAddresses(
     nodeAddress: context.addresses.nodeAddress,
     gossipPort: config.ports.serfLan,
     logger: context.logger.named('virtual'),
-    programs: new HostPrograms(context.processRunner, context.env.PATH),
+    programs,
     readFile: probes.readFile,
     caller: role.caller,
     token: () => tokens.dns,
@@ -47,5 +48,6 @@ export function assembleVirtualAddresses(
     onReleased: () => cacheGeneration.allChanged(),
   });
   local.useClusterPortTable(virtualAddresses);
+  local.probes.useReader((sourcePort, port) => readProbeRecord(programs, sourcePort, port));
   return virtualAddresses;
 }

@@ -77,6 +77,7 @@ export {
   forEachSliced,
 } from './async/time-slice.ts';
 export { type EngineMount, isDataMount } from './containers/data-mounts.ts';
+export * from './network/probe-record.ts';
 export * from './network/socket-table.ts';
 export {
   type DeployedContainer,

@@ -209,7 +209,7 @@ function agentWarnings(findings: AgentFindings): DoctorReport['warnings'] {
       : [
           {
             text: `${count(failedHosts.length, 'member has', 'members have')} failed: ${formatList(failedHosts)}`,
-            fix: 'start the agent there, or remove the member with "portolan force-leave -prune NAME"',
+            fix: 'run "portolan doctor -cluster", which tells a stopped agent from an unreachable host',
           },
         ]),
     ...bootstrapWarnings(members),

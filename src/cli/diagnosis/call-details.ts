@@ -5,7 +5,7 @@ import { isConnected } from './probe/call-probe.ts';
 import { describeCaller } from './steps/explanation.ts';
 import { isPrivate, privateNetworksOf } from './trace/private-access.ts';
 import { endpointText } from './trace/select-instances.ts';
-import type { TracedInstance } from './trace/targets.ts';
+import type { TracedInstance } from './trace/instance-connections.ts';
 import type { CallTrace } from './trace/trace-call.ts';
 
 /** The maximum number of instances whose logs are suggested. */
@@ -42,6 +42,7 @@ export function callDetails(
       addresses: agentLookup?.addresses ?? null,
       connections: virtualAddress?.connections ?? null,
       instances: rows,
+      unusedPorts: trace.unusedPorts,
       sourceAddresses: sources,
       containerCall: access ? { container: caller?.name ?? null, name, addresses: lookup.addresses, attempts } : null,
     },
@@ -92,6 +93,10 @@ function describeTest(trace: CallTrace): readonly string[] {
       ? [`In the Compose project ${meaning.project}, ${called.host} stands for ${called.service}.`]
       : []),
     `From ${describeCaller(trace)}, ${name} ${resolved}. ${results ? `Connections: ${results}.` : 'No connection was tried.'}`,
+    ...trace.unusedPorts.map(
+      (port) =>
+        `Port ${port} was left out, because nothing listens on it. If a caller needs it, test ${called.host}:${port}.`,
+    ),
     ...(untested ? [`Only the host's path was tested, because ${untested.reason.replace(/\.$/, '')}.`] : []),
     ...(from === undefined ? ['To test the settings of a specific container, add -from CONTAINER.'] : []),
   ];

@@ -4,7 +4,7 @@
  * 1. The name is resolved as the caller resolves it.
  * 2. The address is classified. The catalog matters only for one of the cluster, or after a failed lookup.
  * 3. A connection is made.
- * 4. A refusal is explained by what the target listens on.
+ * 4. A failure is explained by the target's sockets, and by the hosts' records of how far the connection has come.
  * 5. Success claims only the connection.
  */
 import type { AgentClient } from '../../api-client/index.ts';
@@ -20,9 +20,9 @@ import {
   proxyFinding,
   untestedFinding,
 } from './steps/caller-findings.ts';
-import { connectionFinding, instanceFinding, otherAddress } from './steps/connection-findings.ts';
+import { connectionFinding, instanceFinding, otherProgramFinding } from './steps/connection-findings.ts';
 import { asWarning, describeAttempt, describeCaller, type Explanation } from './steps/explanation.ts';
-import { listensOnlyOnUdp } from './steps/listener-findings.ts';
+import { listensOnlyOnUdp, programFinding } from './steps/listener-findings.ts';
 import { lookupFindings } from './steps/lookup-findings.ts';
 import { catalogFindings, virtualAddressesOff } from './steps/name-findings.ts';
 import { hostFindings, observedCallFindings } from './steps/path-findings.ts';
@@ -104,7 +104,8 @@ function instanceFindings(trace: CallTrace, nowMs: number): readonly Explanation
   const ofConnections = instances.flatMap((each) => {
     const finding = instanceFinding(each, trace, nowMs);
     // A rule may block the host's own connections, and not those of its containers.
-    const severity = (each.isUsed ? isWorking && !isReachable : isReachable) ? 'warning' : 'critical';
+    const isHostOnly = isWorking && !isReachable && finding?.code !== 'program_not_accepting';
+    const severity = (each.isUsed ? isHostOnly : isReachable) ? 'warning' : 'critical';
     const { Node, Service } = each.instance;
     return finding === undefined
       ? []
@@ -131,7 +132,6 @@ function success(trace: CallTrace, nowMs: number): Outcome {
     return { result: 'connect', findings: [...hostFindings(trace, hasFailure), ...ofCall, ...warnings] };
   }
   const isInstance = instances.some((it) => it.instance.Node.Node === host?.name && it.target.name === target.name);
-  const elsewhere = isInstance ? undefined : otherAddress(trace, 'The calls do not go to the service.');
   // Docker's own DNS also leads to a container that fails its checks.
   const ofChecks = (isInstance ? catalogFindings(trace, nowMs) : [])
     .filter(({ code, node, container }) => code === 'check_failing' && node === host?.name && container === target.name)
@@ -139,7 +139,11 @@ function success(trace: CallTrace, nowMs: number): Outcome {
   const isPaused = trace.access?.containers.some(({ name, state }) => name === target.name && state === 'paused');
   const cause = `The container ${target.name} is paused, so only its kernel accepts connections.`;
   const paused = isPaused ? ({ code: 'container_stopped', cause, remedy: 'Unpause it.' } as const) : undefined;
-  return { result: 'connect', findings: [partial, paused, ...ofChecks, elsewhere && asWarning(elsewhere)] };
+  const attempt = trace.attempt!;
+  const stalled = isConnected(attempt)
+    ? programFinding(attempt, describeAttempt(describeCaller(trace), attempt), target, nowMs)
+    : undefined;
+  return { result: 'connect', findings: [partial, paused ?? stalled, ...ofChecks, otherProgramFinding(trace)] };
 }
 
 /** Clients try the next address after a failure, but some use only the first, and some a random one of its family. */

@@ -463,6 +463,12 @@ const sections = {
     '/v1/internal/ui/hosts': {
       GET: [rpc['Internal.HostReports'], 'Returns the [report of each host](#host-reports).'],
     },
+    '/v1/internal/ui/probe-record': {
+      GET: [
+        requires('agent:read', 'the node'),
+        'Returns how far a [test connection](../operations/troubleshooting.md#how-far-a-call-came) from `source-port` to `port` has come on `node`.',
+      ],
+    },
     '/v1/internal/ui/listeners': {
       GET: [
         requires('agent:read', 'the node'),

@@ -44,6 +44,7 @@ export const findingCodes = [
   'node_down',
   'node_left',
   'port_translated',
+  'program_not_accepting',
   'private_port_needs_name',
   'registered_under_other_name',
   'restart_loop',

@@ -190,7 +190,7 @@ export function downNodeFinding(
         ...common,
         code: 'agent_stopped',
         cause: `The agent on ${node} is stopped. Its host is up, but refuses connections to the gossip port.${affected}`,
-        remedy: `Start the agent on ${node}. If it runs in a container:`,
+        remedy: `Start the agent on ${node}. If it is already running, a firewall rejects that port. To start its container:`,
         command: 'docker start portolan',
       };
     case 'connected':
@@ -208,8 +208,7 @@ export function downNodeFinding(
           probe === undefined
             ? `The agent on ${node} (${address}) does not respond.${affected}`
             : `The host ${node} (${address}) is down, or cut off from the network.${affected}`,
-        remedy: 'Start the host and its agent. If it is gone for good, remove it:',
-        command: `portolan force-leave -prune ${shellQuote(node)}`,
+        remedy: `Check that the host and its agent are running, and that routes and firewalls let the other hosts reach its gossip port at ${address}.`,
       };
   }
 }

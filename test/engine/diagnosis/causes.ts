@@ -71,8 +71,75 @@ async function serveAndSignal(
   await scene.other.sh(`kill -USR1 $(docker inspect -f '{{.State.Pid}}' ${name}-1)`);
 }
 
+const pidOf = (name: string): string => `$(docker inspect -f '{{.State.Pid}}' ${name}-1)`;
+
+/** Returns faults behind a cluster port. Both kinds of port must get the same diagnosis. */
+function causesBehind(kind: 'ordinary' | 'private'): readonly Cause[] {
+  const [hung, banning, filtered] = [`hung-${kind}`, `banning-${kind}`, `filtered-${kind}`];
+  const serveAndRun = async (scene: Scene, name: string, script: string): Promise<void> => {
+    const label = `SERVICE_CLUSTER_PORTS=80${kind === 'private' ? '/private' : ''}`;
+    await scene.serve(
+      name,
+      ['--network=apps', '-l', label],
+      ['sh', '-c', 'echo ok >/tmp/index.html; exec httpd -f -h /tmp'],
+    );
+    await scene.untilHealthy(name);
+    await scene.other.sh(script);
+  };
+  const addressOf = (name: string): string =>
+    `$(docker inspect -f '{{.NetworkSettings.Networks.apps.IPAddress}}' ${name}-1)`;
+  return [
+    {
+      title: `a program that hangs behind its ${kind} port`,
+      call: `${hung}.virtual.consul:80`,
+      code: 'program_not_accepting',
+      says: /times out\. .* does not accept connections/,
+      // The connections fill the accept queue.
+      inject: (scene) =>
+        serveAndRun(
+          scene,
+          hung,
+          `kill -STOP ${pidOf(hung)}; docker exec ${hung}-1 sh -c 'for i in $(seq 14); do timeout 1 nc 127.0.0.1 80 & done; wait'`,
+        ),
+      repair: ({ other }) => other.sh(`kill -CONT ${pidOf(hung)}`),
+    },
+    {
+      title: `a container that bans the caller from its ${kind} port`,
+      call: `${banning}.virtual.consul:80`,
+      code: 'connection_refused',
+      says: /A firewall rule in the container rejects it\.\n.* matches ([\d.]+)\. /,
+      inject: (scene) =>
+        serveAndRun(
+          scene,
+          banning,
+          `nsenter -n -t ${pidOf(banning)} iptables -A INPUT -s ${scene.observer.address} -j REJECT`,
+        ),
+      repair: ({ other }, source) =>
+        other.sh(`nsenter -n -t ${pidOf(banning)} iptables -D INPUT -s ${source} -j REJECT`),
+    },
+    {
+      title: `a forward chain that blocks the ${kind} port`,
+      call: `${filtered}.virtual.consul:80`,
+      code: 'instance_unreachable',
+      says: new RegExp(
+        `drops it in the forward hook.* (inet ${kind} own) .*\\n.* from (\\S+) to the container's port (80)`,
+      ),
+      inject: (scene) =>
+        serveAndRun(
+          scene,
+          filtered,
+          `nft "table inet ${kind} { chain own { type filter hook forward priority 0; ip daddr ${addressOf(filtered)} drop; }; }"`,
+        ),
+      repair: ({ other }, chain, source, port) =>
+        other.sh(`nft insert rule ${chain} ip saddr ${source} tcp dport ${port} accept`),
+    },
+  ];
+}
+
 /** These causes affect one name or one caller each, so they can exist together. */
 export const separateCauses: readonly Cause[] = [
+  ...causesBehind('ordinary'),
+  ...causesBehind('private'),
   {
     title: 'a port that the name does not serve',
     call: 'multi.virtual.consul:8080',
@@ -306,18 +373,22 @@ export const hostCauses: readonly Cause[] = [
     title: "a firewall on the instance's host",
     call: stock,
     code: 'instance_unreachable',
-    says: /times out\. That is the instance stock-2 on \S+ A firewall .* probably .*\nAllow TCP ports (\d+-\d+) /,
+    says: /times out\. That is the instance stock-2 on \S+ It arrives .* that host drops it .*\n.* TCP port (\d+) .* prerouting/,
     inject: ({ observer, other }) =>
       other.sh(
         `nft 'table ip firewall { chain in { type filter hook prerouting priority raw; ip saddr ${observer.address} tcp dport 32768-65535 tcp flags == syn drop; }; }'`,
       ),
-    repair: ({ other }, ports) => other.sh(`nft insert rule ip firewall in tcp dport ${ports} accept`),
+    // Later tests call the cluster ports too.
+    repair: ({ other }, port) =>
+      other.sh(
+        `nft 'insert rule ip firewall in tcp dport ${port} accept; insert rule ip firewall in tcp dport 56000-60999 accept'`,
+      ),
   },
   {
     title: "a rule in DOCKER-USER on the caller's host",
     call: stock,
     code: 'caller_blocked',
-    says: /times out\. The host itself connects.*\n.* chains (DOCKER-USER) /,
+    says: /times out\. .* drops it in the forward hook\. The host itself connects.*\n.* chains (DOCKER-USER) /,
     inject: ({ observer }) => observer.sh('iptables -I DOCKER-USER -o eth0 -j DROP'),
     repair: ({ observer }, chain) => observer.sh(`iptables -D ${chain} -o eth0 -j DROP`),
   },

@@ -10,6 +10,15 @@ export const dockerResolver = '127.0.0.11';
 /** Matches a TCP socket in the state LISTEN (0A) or an unconnected UDP socket (07), with its address in hexadecimal. */
 const listening = /^ *\d+: ([\dA-F]{8}|[\dA-F]{32}):([\dA-F]{4}) 0+:0000 0([7A]) /gm;
 
+/** Matches a TCP listener's port and the length of its accept queue. */
+const queueLength = /:([\dA-F]{4}) 0+:0000 0A [\dA-F]{8}:([\dA-F]{8})/g;
+/** Matches the ports of a connection in the state ESTABLISHED (01) or CLOSE_WAIT (08). It has no inode until it is accepted. */
+const unaccepted = /:([\dA-F]{4}) [\dA-F]+:([\dA-F]{4}) 0[18](?: +\S+){5} 0 /g;
+/** The maximum number of waiting connections in a result, which must fit into one gossip packet. */
+const waitingPortsMax = 32;
+/** An agent reuses what it has read for `doctor` for this long, in ms. */
+export const diagnosisReuseMs = 2_000;
+
 export interface Listener {
   readonly address: string;
   readonly port: number;
@@ -18,6 +27,10 @@ export interface Listener {
 
 export interface ListeningSockets {
   readonly listeners: readonly Listener[];
+  /** The length of the port's accept queue. It is absent if that is empty, or if the agent does not report it. */
+  readonly waiting?: number;
+  /** The lowest source ports in that queue. They tell whether two results show the same connections. */
+  readonly waitingPorts?: readonly number[];
   /** Why the sockets cannot be read, or "". */
   readonly error: string;
 }
@@ -41,5 +54,13 @@ export function parseSocketTables(tables: string, port: number): ListeningSocket
   const listeners = listenersIn(tables)
     .filter((each) => each.protocol === 'tcp' || each.port === port)
     .sort((a, b) => Number(b.port === port) - Number(a.port === port));
-  return { listeners: listeners.slice(0, listenersMax), error: '' };
+  const valuesAtPort = (pattern: RegExp): number[] =>
+    [...tables.matchAll(pattern)].flatMap(([, own, value]) =>
+      Number.parseInt(own!, 16) === port ? Number.parseInt(value!, 16) : [],
+    );
+  const waiting = valuesAtPort(queueLength).reduce((sum, length) => sum + length, 0);
+  const waitingPorts = valuesAtPort(unaccepted)
+    .sort((a, b) => a - b)
+    .slice(0, waitingPortsMax);
+  return { listeners: listeners.slice(0, listenersMax), ...(waiting > 0 && { waiting, waitingPorts }), error: '' };
 }

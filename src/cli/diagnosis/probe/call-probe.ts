@@ -1,11 +1,14 @@
 /** Makes a call as a program does. `doctor` runs this in a short-lived container that has the caller's network. */
 import { sleep } from '../../../base/interfaces/index.ts';
 import { dockerResolver, ipFamily } from '../../../base/lib/index.ts';
+import { connectMarked, recordFailure } from './marked-connection.ts';
 import { losesLargePackets } from './packet-size.ts';
 import type { Attempt, Endpoint, Lookup, ProbeSystem } from './system.ts';
 
 /** The maximum number of a name's addresses that are dialed, and of hosts whose paths are tested. */
 const addressesMax = 8;
+/** The maximum number of routes in a result. A container has only a few. */
+const routesMax = 32;
 export const dnsPort = 53;
 /** How often a lookup or a connection is tried, so that one lost packet or a busy host decides nothing. */
 const attemptsMax = 3;
@@ -39,6 +42,8 @@ interface Call {
 export interface ProbeResult extends Call {
   /** The DNS servers to which outside names go, as far as `/etc/resolv.conf` tells. */
   readonly resolvers: readonly string[];
+  /** After a failure, the content of `/proc/net/route`. The probe of an older image omits it. */
+  readonly routeTable?: string;
   readonly usesDockerResolver: boolean;
   /** Whether the permissions of `/etc/resolv.conf` deny access to the probe, which does not run as root. */
   readonly isResolvConfDenied: boolean;
@@ -80,6 +85,9 @@ export const dial = (system: ProbeSystem, endpoint: Endpoint, tries = attemptsMa
     ({ result }) => result === 'connected' || result === 'closed',
   );
 
+export const dialMarked = (system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> =>
+  dial({ ...system, connect: () => connectMarked(system, endpoint) }, endpoint);
+
 /** Looks a name up, and connects to each of its addresses. */
 export async function callName(
   system: ProbeSystem,
@@ -113,9 +121,16 @@ export async function probeCall(system: ProbeSystem, request: ProbeRequest): Pro
   const { lookup, attempts } =
     isKnownToAgent && resolvers.includes(agentResolver!) ? await callName(system, name, ports) : first;
   const isReplaced = isResolved(lookup) && attempts.length === 0;
+  const made = isReplaced ? await Promise.all(targets.map((target) => dial(system, target))) : attempts;
   return {
     lookup,
-    attempts: isReplaced ? await Promise.all(targets.map((target) => dial(system, target))) : attempts,
+    attempts: await Promise.all(made.map((attempt) => recordFailure(system, attempt))),
+    routeTable: isWorking
+      ? ''
+      : ((await system.readFile('/proc/net/route')) ?? '')
+          .split('\n', routesMax)
+          .map((line) => line.trim())
+          .join('\n'),
     resolvers,
     usesDockerResolver: /^nameserver\s+(\S+)/m.exec(settings ?? '')?.[1] === dockerResolver,
     isResolvConfDenied: settings === undefined,

@@ -1,22 +1,37 @@
 /**
- * Connects directly to a private port. This host marks the SYN as it does for a call by name, if the connection has one
- * of the reserved source ports and the agent has resolved a name of the instance.
+ * Connects from one of the reserved source ports. The hosts record how far such a connection comes. This host also marks
+ * its own SYN to a private port as it does for a call by name, if the agent has resolved a name of the instance.
  */
 import { randomInt } from 'node:crypto';
-import { probeSourcePorts } from '../../../base/lib/index.ts';
-import { dial } from './call-probe.ts';
+import { ipFamily, probeSourcePorts } from '../../../base/lib/index.ts';
 import type { Attempt, Endpoint, ProbeSystem } from './system.ts';
 
 const portCount = probeSourcePorts.last - probeSourcePorts.first + 1;
+/**
+ * The ports are used in turn, because they identify the records. The first one is random, because the kernel keeps the
+ * port of an earlier test in the state TIME_WAIT.
+ */
+let nextOffset = randomInt(portCount);
 
-export const dialMarked = (system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> =>
-  dial({ ...system, connect: () => connectMarked(system, endpoint) }, endpoint);
+/** Repeats a connection that did not open, so that the hosts record it. */
+export async function recordFailure(system: ProbeSystem, attempt: Attempt): Promise<Attempt> {
+  if (!['refused', 'timed out', 'unreachable'].includes(attempt.result) || ipFamily(attempt.host) !== 4) return attempt;
+  const [{ result }, recordedPort] = await connectFromReservedPort(system, attempt);
+  // A missing ARP response ends a connection at about the time limit, with either result.
+  const isSame = result === attempt.result || [result, attempt.result].sort().join() === 'timed out,unreachable';
+  return isSame ? { ...attempt, recordedPort } : attempt;
+}
 
-/** The first port is random, because the kernel keeps the port of an earlier test in the state TIME_WAIT. */
-export async function connectMarked(system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> {
-  const start = randomInt(portCount);
+export const connectMarked = async (system: ProbeSystem, endpoint: Endpoint): Promise<Attempt> =>
+  (await connectFromReservedPort(system, endpoint))[0];
+
+async function connectFromReservedPort(
+  system: ProbeSystem,
+  endpoint: Endpoint,
+): Promise<readonly [Attempt, port: number]> {
   for (let tried = 1; ; tried++) {
-    const attempt = await system.connect(endpoint, probeSourcePorts.first + ((start + tried) % portCount));
-    if (attempt.result !== 'no local port' || tried === portCount) return attempt;
+    const port = probeSourcePorts.first + (nextOffset++ % portCount);
+    const attempt = await system.connect(endpoint, port);
+    if (attempt.result !== 'no local port' || tried === portCount) return [attempt, port];
   }
 }

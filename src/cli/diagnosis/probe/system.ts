@@ -32,6 +32,8 @@ export interface Attempt extends Endpoint {
   readonly result: Connection;
   /** The local address of a connection that was opened. */
   readonly source?: string | undefined;
+  /** After a failure, the source port of a repetition that has failed too, and that the hosts have recorded. */
+  readonly recordedPort?: number;
   /** The first text that the server has sent unasked. */
   readonly greeting?: string | undefined;
 }

@@ -4,6 +4,7 @@ import { asSentence, formatList, logsCommand } from '../../../views/index.ts';
 import { isNotHttp, protocolOf } from '../trace/called-name.ts';
 import { mentions } from '../trace/callers.ts';
 import { portsOf } from '../trace/select-instances.ts';
+import { listensOn } from '../trace/targets.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import { asWarning, describeCaller, type Explanation } from './explanation.ts';
 
@@ -47,7 +48,7 @@ export function untestedFinding({ untested }: CallTrace): Explanation | undefine
   return { code: 'caller_not_tested', cause, remedy };
 }
 
-/** Returns the warnings about a call by name that has connected. */
+/** Returns the findings about a call by name that has connected. */
 export function nameWarnings(trace: CallTrace): readonly Explanation[] {
   const { called, meaning, name, dnsName, from, caller, isVirtual, instances, resolvers } = trace;
   const warnings: Explanation[] = [];
@@ -63,7 +64,12 @@ export function nameWarnings(trace: CallTrace): readonly Explanation[] {
   // A container with one port accepts any port. A URL without a port is the documented way to call an HTTP service.
   const used = instances.filter(({ isUsed }) => isUsed);
   const { port = httpPort } = called;
-  if (
+  const other = used.find(({ target }) => called.port !== undefined && listensOn(target, port));
+  if (isVirtual && other !== undefined && !portsOf(used).includes(port)) {
+    const cause = `Calls go to another program. ${other.target.name} listens on port ${port}, but that port is not registered, so the call goes to port ${other.target.port}.`;
+    const remedy = `Add port ${port} to SERVICE_CLUSTER_PORTS (with x-portolan, list it in "expose" instead).`;
+    warnings.push({ code: 'port_translated', severity: 'critical', cause, remedy });
+  } else if (
     isVirtual &&
     used.length > 0 &&
     ![httpPort, ...portsOf(used), ...used.map((it) => it.instance.Service.Port)].includes(port)
@@ -78,7 +84,7 @@ export function nameWarnings(trace: CallTrace): readonly Explanation[] {
     const remedy = 'Give it only the agent as its resolver, or attach it to a user-defined network.';
     warnings.push({ code: 'caller_resolver', cause, remedy });
   }
-  return warnings.map(asWarning);
+  return warnings.map((it) => ({ severity: 'warning', ...it }));
 }
 
 /** Returns the warnings about what the test could not cover, whatever its result. */

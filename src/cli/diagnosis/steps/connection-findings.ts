@@ -3,61 +3,57 @@ import { formatList, isNodeDown } from '../../../views/index.ts';
 import { isConnected, isRejected } from '../probe/call-probe.ts';
 import type { Attempt } from '../probe/system.ts';
 import { sharedNetworks } from '../trace/callers.ts';
-import { iccOption, isPrivate } from '../trace/private-access.ts';
-import { containerAt, publishedPortOf, type Target, type TracedInstance } from '../trace/targets.ts';
+import { iccOption } from '../trace/private-access.ts';
+import { containerAt, listensOn, publishedPortOf } from '../trace/targets.ts';
+import type { TracedInstance } from '../trace/instance-connections.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
-import { describeAttempt, describeCaller, type Explanation, listUsableNames } from './explanation.ts';
-import { explainListeners } from './listener-findings.ts';
-import { callerBlock, hasKnownBlock, isolationOf, lostNetworkOf, overlapOf } from './path-findings.ts';
+import { asWarning, describeAttempt, describeCaller, type Explanation, listUsableNames } from './explanation.ts';
 import {
-  denialFinding,
-  directCallFinding,
-  invalidMarkHint,
-  markFinding,
-  untestedPrivateFinding,
-} from './private-port-findings.ts';
+  explainListeners,
+  failureCode,
+  hasListenerFault,
+  listenerFinding,
+  programFinding,
+} from './listener-findings.ts';
+import { callerBlock, hasKnownBlock, isolationOf, lostNetworkOf, overlapOf, wrongRouteOf } from './path-findings.ts';
+import { denialFinding, directCallFinding, untestedPrivateFinding } from './private-port-findings.ts';
+import {
+  listContainerRules,
+  listRules,
+  locateCallerFailure,
+  locateInstanceFailure,
+  unlocatedFailure,
+} from './progress-findings.ts';
 
 const localPortsRemedy =
   "Make the caller's programs close or reuse their connections, or widen the caller's net.ipv4.ip_local_port_range.";
-
-function rejection(attempt: Attempt, observed: string, target: Target, nowMs: number): Explanation {
-  const explained = explainListeners(target, nowMs);
-  const code = attempt.result === 'closed' ? 'connection_closed' : 'connection_refused';
-  return { code, ...explained, cause: `${observed} ${explained.cause}` };
-}
 
 /** Explains why this host's own connection to an instance fails. */
 export function instanceFinding(traced: TracedInstance, trace: CallTrace, nowMs: number): Explanation | undefined {
   const { instance, attempt, isUsed, target } = traced;
   const { Node: node, Address } = instance.Node;
-  if (attempt === undefined || isConnected(attempt)) return undefined;
+  if (attempt === undefined) return undefined;
   const observed = `${describeAttempt('this host', attempt)} That is the instance ${target.name} on ${node}.`;
+  const ofProgram = isUsed ? programFinding(attempt, observed, target, nowMs) : undefined;
+  if (isConnected(attempt)) return ofProgram;
   // The peers of an agent on a bridge may belong to that bridge.
   const mayOverlap = !isRejected(attempt) && trace.access?.isOnHostNetwork === true && node !== trace.host?.name;
   const overlap = mayOverlap ? overlapOf(trace, Address, observed) : undefined;
   // The finding about the node explains an instance that is only the last resort.
   if (overlap !== undefined || !isUsed || isNodeDown(instance.Checks) || hasKnownBlock(trace, node)) return overlap;
-  // A host reaches its own private ports without a mark.
-  const needsMark = isPrivate(traced) && node !== trace.host?.name;
-  const ofMark = needsMark ? markFinding(traced, observed) : undefined;
-  if (ofMark !== undefined) return ofMark;
-  if (isRejected(attempt)) {
-    const finding = rejection(attempt, observed, target, nowMs);
-    const mayLackMark = needsMark && attempt.result === 'refused' && target.sockets?.error !== '';
-    return mayLackMark ? { ...finding, cause: finding.cause + invalidMarkHint } : finding;
-  }
-  const code = 'instance_unreachable';
+  const code = failureCode(attempt);
   if (attempt.result === 'no local port') return { code, cause: observed, remedy: localPortsRemedy };
+  if (ofProgram !== undefined) return ofProgram;
+  const located = locateInstanceFailure(traced, attempt, trace);
+  if (located !== undefined) return { code, ...located, cause: `${observed} ${located.cause}` };
+  if (isRejected(attempt)) return listenerFinding(attempt, observed, target, nowMs);
   if (attempt.host === instance.Service.Address && attempt.host !== Address) {
     const cause = `${observed} It is registered with that address, but its node has the address ${Address}.`;
-    const remedy = `If ${attempt.host} is wrong, correct the label SERVICE_IP, the setting registrator.ip or the service definition on ${node}. Otherwise check the route to it, and allow TCP port ${attempt.port} in its firewall.`;
+    const remedy = `If ${attempt.host} is wrong, correct the label SERVICE_IP, the setting registrator.ip or the service definition on ${node}. Otherwise check the route to it, and whether its firewall admits this host.`;
     return { code, cause, remedy };
   }
-  const [min = 0, max = 0] = ['min', 'max'].map((end) => Number(trace.host?.settings[`clusterPorts.range.${end}`]));
-  const ports = attempt.port >= min && attempt.port <= max ? `ports ${min}-${max}` : `port ${attempt.port}`;
-  const cause = `${observed} A firewall or a missing route probably blocks it, unless the instance or its host has only just failed.`;
-  const remedy = `Allow TCP ${ports} from this host in the firewall of ${node} and in any security group. For a container, the chain DOCKER-USER decides, and it sees the container's own port. With ufw-docker, run "ufw route allow proto tcp from THIS_HOST" on ${node}.`;
-  return { code, cause, remedy };
+  const unlocated = unlocatedFailure(traced);
+  return { code, ...unlocated, cause: `${observed} ${unlocated.cause}` };
 }
 
 /** Returns undefined if the instances or their hosts explain the failure. */
@@ -83,10 +79,20 @@ export function connectionFinding(trace: CallTrace, failed: Attempt, nowMs: numb
   if (isInHostsFile) observed += ` The address of ${name} comes from the caller's /etc/hosts.`;
   const isolation = isRejected(failed) ? undefined : isolationOf(caller, target.kind === 'host', observed);
   if (isolation !== undefined || hostAttempt?.result === 'connected') return isolation ?? callerBlock(trace, observed);
-  if (isRejected(failed)) return rejection(failed, observed, target, nowMs);
+  if (isRejected(failed)) return listenerFinding(failed, observed, target, nowMs);
   if (target.kind === 'host') {
-    const remedy = `Allow TCP port ${failed.port} from the container networks in the host's INPUT chain, as in "ufw allow proto tcp from 172.16.0.0/12 to any port ${failed.port}".`;
-    return { code: 'caller_blocked', cause: `${observed} That address is the host's.`, remedy };
+    const located = locateCallerFailure(trace) ?? {
+      cause: "That address is the host's.",
+      remedy: `Look for a rule in the host's INPUT chain that keeps the caller's network from TCP port ${failed.port}:`,
+      command: listRules,
+    };
+    return (
+      programFinding(failed, observed, target, nowMs) ?? {
+        code: 'caller_blocked',
+        ...located,
+        cause: `${observed} ${located.cause}`,
+      }
+    );
   }
   const cause = hostAttempt === undefined ? observed : `${observed} ${describeAttempt('this host', hostAttempt)}`;
   const remedy = `Check that the address is right and its machine is up, that there is a route to it, and that its firewall or security group allows TCP port ${failed.port} from this host.`;
@@ -110,6 +116,10 @@ function clusterFinding(trace: CallTrace, failed: Attempt, observed: string): Ex
   const isExplained =
     used.some(({ attempt }) => attempt && !isConnected(attempt)) || hasKnownBlock(trace, host?.name ?? '');
   if (isolation !== undefined || isExplained) return isolation;
+  // The host's own connection may have taken the last place in the accept queue.
+  if (used.every(({ target }) => target.sockets?.isStalled === true)) return undefined;
+  const wrongRoute = wrongRouteOf(trace, failed.host, observed);
+  if (wrongRoute !== undefined) return wrongRoute;
   if (denial !== undefined) return { ...denial, severity: 'critical', cause: `${observed} ${denial.cause}` };
   const untested = isVirtual && hostAttempt === undefined ? untestedPrivateFinding(trace) : undefined;
   if (untested !== undefined) return { ...untested, cause: `${observed} ${untested.cause}` };
@@ -122,11 +132,14 @@ function clusterFinding(trace: CallTrace, failed: Attempt, observed: string): Ex
 }
 
 function neighborFinding(trace: CallTrace, failed: Attempt, connection: string, nowMs: number): Explanation {
-  const { target, caller, access, name } = trace;
+  const { target, caller, access, name, hostAttempt } = trace;
   const container = containerAt(failed.host, access!.containers)!;
   const observed = `${connection} That is the address of the container ${container.name}.`;
-  if (isRejected(failed)) {
-    const finding = rejection(failed, observed, target, nowMs);
+  const hostConnects = hostAttempt?.result === 'connected';
+  const isFiltered =
+    failed.result === 'refused' && hostConnects && listensOn(target, failed.port) && !hasListenerFault(target);
+  if (isRejected(failed) && !isFiltered) {
+    const finding = listenerFinding(failed, observed, target, nowMs);
     const own = publishedPortOf(container, failed.port) ?? failed.port;
     const cause = `${finding.cause} Port ${failed.port} is published on the host, and the container's own port is ${own}.`;
     return own === failed.port ? finding : { code: 'unknown_port', cause, remedy: `Call ${name}:${own}.` };
@@ -136,9 +149,21 @@ function neighborFinding(trace: CallTrace, failed: Attempt, connection: string, 
     (it) => addresses?.[it.Name!]?.IPAddress === failed.host,
   );
   if (network !== undefined && network.Options?.[iccOption] !== 'false') {
-    const cause = `${observed} Both are on the network ${network.Name}.`;
-    const remedy = 'Look for a rule that drops the packets, on the host and in both containers:';
-    return { code: 'caller_blocked', cause, remedy, command: 'iptables -S; nft list ruleset' };
+    const ofHost = hostConnects
+      ? ' The host itself connects, which rules out the program. A firewall rule or a route affects only the caller.'
+      : hostAttempt
+        ? ` The host cannot connect either, which points to the firewall or the interface of ${container.name}.`
+        : '';
+    const cause = `${observed} Both are on the network ${network.Name}.${ofHost}`;
+    const remedy = `Look for a rule that blocks the packets in ${container.name}, and then in the caller and on the host. Run this as root:`;
+    return (
+      programFinding(failed, observed, target, nowMs) ?? {
+        code: 'caller_blocked',
+        cause,
+        remedy,
+        command: listContainerRules(container.name),
+      }
+    );
   }
   const why = network
     ? `The network ${network.Name} does not let its containers reach each other.`
@@ -147,8 +172,30 @@ function neighborFinding(trace: CallTrace, failed: Attempt, connection: string, 
   return { code: 'caller_isolated', cause: `${observed} ${why}`, remedy };
 }
 
+/** Reports an open connection that does not go to the service. It is a warning if the caller may mean what it has reached. */
+export function otherProgramFinding(trace: CallTrace): Explanation | undefined {
+  const { attempts, access, called, meaning, instances, host, target, caller } = trace;
+  const isInstance = (name: string): boolean =>
+    instances.some((it) => it.instance.Node.Node === host?.name && it.target.name === name);
+  // Docker's DNS returns all containers that have the name on a network, whatever their project.
+  const reached = attempts.flatMap((it) => containerAt(it.host, access?.containers ?? []) ?? []);
+  const foreign = reached.find(({ name, project }) => project !== caller?.project && !isInstance(name));
+  if (foreign !== undefined && meaning.project !== undefined && instances.length > 0) {
+    return {
+      code: 'unexpected_address',
+      cause: `Calls go to another program. Docker's own DNS resolves ${trace.name} to the container ${foreign.name}, which shares a network with the caller, but is not in the project ${meaning.project}.`,
+      remedy: `Rename one of the two, or call ${trace.dnsName}.`,
+    };
+  }
+  const finding = isInstance(target.name) ? undefined : otherAddress(trace, 'The calls do not go to the service.');
+  const isOwn =
+    reached.some(({ project }) => project !== undefined && project === meaning.project) ||
+    attempts.some((it) => instances.some(({ endpoint }) => endpoint.host === it.host && endpoint.port === it.port));
+  return finding && ((called.kind ?? meaning.project) === undefined || isOwn ? asWarning(finding) : finding);
+}
+
 /** Reports that the name of a service leads somewhere else in this caller. */
-export function otherAddress(trace: CallTrace, observed: string): Explanation | undefined {
+function otherAddress(trace: CallTrace, observed: string): Explanation | undefined {
   const { instances, called, name, dnsName, lookup, target, isInHostsFile } = trace;
   if (instances.length === 0 && called.kind === undefined) return undefined;
   const resolver =

@@ -1,14 +1,53 @@
-/** Explains a refused connection by what its target listens on. */
+/** Explains a failed connection by what its target listens on. */
 import { hostPort, isLoopback, isUnspecified } from '../../../base/lib/index.ts';
-import { capitalize, type Finding, formatDuration, formatList, logsCommand } from '../../../views/index.ts';
+import { capitalize, count, type Finding, formatDuration, formatList, logsCommand } from '../../../views/index.ts';
 import type { Target } from '../trace/targets.ts';
+import type { Attempt } from '../probe/system.ts';
+import type { Explanation } from './explanation.ts';
+
+export const addressesAtPort = ({ port, sockets }: Target): readonly string[] =>
+  (sockets?.listeners ?? []).filter((it) => it.protocol === 'tcp' && it.port === port).map(({ address }) => address);
+
+/** Returns whether the sockets can explain a failure. A socket on one address does so only if the call goes to another. */
+export const hasListenerFault = (target: Target): boolean =>
+  target.sockets?.error === '' && (target.sockets.isStalled === true || !addressesAtPort(target).some(isUnspecified));
+
+export function failureCode({ result }: Attempt): Explanation['code'] {
+  return result === 'closed'
+    ? 'connection_closed'
+    : result === 'refused'
+      ? 'connection_refused'
+      : 'instance_unreachable';
+}
+
+export function listenerFinding(attempt: Attempt, observed: string, target: Target, nowMs: number): Explanation {
+  const explained = explainListeners(target, nowMs, attempt.result === 'closed');
+  const code = target.sockets?.isStalled === true ? 'program_not_accepting' : failureCode(attempt);
+  return { code, ...explained, cause: `${observed} ${explained.cause}` };
+}
+
+/** Reports a program that would not serve the call on any path. */
+export function programFinding(
+  attempt: Attempt,
+  observed: string,
+  target: Target,
+  nowMs: number,
+): Explanation | undefined {
+  const isAbsent =
+    attempt.result !== 'connected' && target.sockets?.error === '' && addressesAtPort(target).every(isLoopback);
+  return isAbsent || target.sockets?.isStalled === true ? listenerFinding(attempt, observed, target, nowMs) : undefined;
+}
 
 export const listensOnlyOnUdp = ({ port, sockets }: Target): boolean =>
   [...new Set(sockets?.listeners.filter((it) => it.port === port).map((it) => it.protocol))].join() === 'udp';
 
-export function explainListeners(target: Target, nowMs: number): Pick<Finding, 'cause' | 'remedy' | 'command'> {
+export function explainListeners(
+  target: Target,
+  nowMs: number,
+  isClosed = false,
+): Pick<Finding, 'cause' | 'remedy' | 'command'> {
   const { container } = target;
-  const [cause, remedy] = describeListeners(target);
+  const [cause, remedy] = describeListeners(target, isClosed);
   if (container === undefined) return { cause: capitalize(cause), remedy };
   const ageMs = nowMs - Date.parse(container.startedAt ?? '');
   const age = Number.isNaN(ageMs) ? '' : ` It was started ${formatDuration(ageMs)} ago.`;
@@ -19,7 +58,7 @@ export function explainListeners(target: Target, nowMs: number): Pick<Finding, '
   };
 }
 
-function describeListeners(target: Target): readonly [cause: string, remedy: string] {
+function describeListeners(target: Target, isClosed: boolean): readonly [cause: string, remedy: string] {
   const { name, port, sockets } = target;
   if (sockets?.error !== '') {
     const why = sockets === undefined ? 'was not read' : `cannot be read: ${sockets.error.replace(/\.$/, '')}`;
@@ -28,6 +67,11 @@ function describeListeners(target: Target): readonly [cause: string, remedy: str
       `Check that it listens on 0.0.0.0:${port}, and that no firewall rejects the caller.`,
     ];
   }
+  if (sockets.isStalled === true)
+    return [
+      `${name} listens on port ${port}, but its program does not accept connections: its accept queue holds ${count(sockets.waiting ?? 0, 'connection')} and does not advance.`,
+      'Find out whether the program hangs, is suspended, or has run out of workers or file descriptors.',
+    ];
   if (listensOnlyOnUdp(target))
     return [`${name} listens on port ${port} only for UDP, which cannot be tested.`, 'Check that the caller uses UDP.'];
   const tcp = sockets.listeners.filter(({ protocol }) => protocol === 'tcp');
@@ -43,7 +87,9 @@ function describeListeners(target: Target): readonly [cause: string, remedy: str
   if (onPort.some(({ address }) => isUnspecified(address)))
     return [
       `${name} listens on ${listed}.`,
-      'Look for a firewall rule or a setting of the program that rejects the caller, or that allows only IPv6.',
+      isClosed
+        ? 'Check the connection limit and the access rules of its program. If that is a proxy, check its backend.'
+        : 'Look for a firewall rule or a setting of the program that rejects the caller, or that allows only IPv6.',
     ];
   const reach = onPort.every(({ address }) => isLoopback(address)) ? ', which only its own programs can reach' : '';
   return [`${name} listens only on ${listed}${reach}.`, `Make it listen on 0.0.0.0:${port}.`];

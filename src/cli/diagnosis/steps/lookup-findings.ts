@@ -6,7 +6,7 @@ import { type LocalContainer, resolversOf, sharedNetworks } from '../trace/calle
 import { type CallTrace, isService } from '../trace/trace-call.ts';
 import { describeCaller, type Explanation, listUsableNames } from './explanation.ts';
 import { catalogFindings, shortNameRemedy, virtualAddressesOff } from './name-findings.ts';
-import { hostFindings, isolationOf, lostNetworkOf } from './path-findings.ts';
+import { hostFindings, isolationOf, lostNetworkOf, wrongRouteOf } from './path-findings.ts';
 
 export function lookupFindings(trace: CallTrace, nowMs: number): readonly Explanation[] {
   const { name, access, called, dnsName, instances } = trace;
@@ -50,9 +50,20 @@ function resolverFinding(trace: CallTrace, agent: string | undefined, observed: 
     return instances.length > 0 && name === dnsName ? { code, cause, remedy } : undefined;
   }
   if (trace.isAgentSilent && (needsAgent || resolvers.includes(agent))) {
-    const cause = `${observed} The agent's DNS server at ${agent}:53 does not respond to it. Unless the agent reports a problem, a firewall on this host probably blocks that port.`;
-    const remedy = `Allow UDP and TCP port 53 from the container networks to ${agent} in this host's INPUT chain, as in "ufw allow from 172.16.0.0/12 to ${agent} port 53".`;
-    return { code: 'caller_dns_blocked', cause, remedy };
+    const cause = `${observed} The agent's DNS server at ${agent}:53 does not respond to it. Unless the agent reports a problem, a firewall on this host or in the container blocks that port.`;
+    const remedy = `Look for a rule that blocks port 53 from the container networks to ${agent} in this host's INPUT chain, and then in the container's own rules.`;
+    return wrongRouteOf(trace, agent, observed) ?? { code: 'caller_dns_blocked', cause, remedy };
+  }
+  if (
+    caller?.owner.HostConfig?.NetworkMode === 'host' &&
+    trace.meaning.project !== undefined &&
+    name !== dnsName &&
+    !trace.isKnownToAgent &&
+    needsAgent
+  ) {
+    const cause = `${observed} It uses the host's network, where the agent cannot tell its project, so it has no short names.`;
+    const setting = trace.usableNames.includes(dnsName) ? '' : `, and give the container "dns: ${agent}"`;
+    return { code: 'lookup_failed', cause, remedy: `Call ${dnsName} instead${setting}.` };
   }
   if (!trace.isKnownToAgent) return undefined;
   if (caller !== undefined && resolversOf(caller).includes(agent) && !resolvers.includes(agent)) {

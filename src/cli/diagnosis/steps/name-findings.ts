@@ -3,10 +3,10 @@ import { baseNameOf, mayBelongTo } from '../../../base/lib/index.ts';
 import { absenceFindings, findingsOf, formatList, shellQuote } from '../../../views/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';
 import { firstLabelOf } from '../trace/read-name.ts';
-import type { TracedInstance } from '../trace/targets.ts';
+import type { TracedInstance } from '../trace/instance-connections.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import { asWarning, type Explanation, listUsableNames } from './explanation.ts';
-import { explainListeners } from './listener-findings.ts';
+import { explainListeners, hasListenerFault } from './listener-findings.ts';
 
 export function catalogFindings(trace: CallTrace, nowMs: number): readonly Explanation[] {
   const { cluster, catalogError, instances, downNodes } = trace;
@@ -40,7 +40,7 @@ function withListeners(finding: Explanation, instances: readonly TracedInstance[
     instances.find(
       (it) => it.instance.Node.Node === finding.node && it.target.name === finding.container && !it.isUsed,
     ) ?? {};
-  if (finding.code !== 'check_failing' || target?.sockets === undefined) return finding;
+  if (finding.code !== 'check_failing' || target === undefined || !hasListenerFault(target)) return finding;
   const explained = explainListeners(target, nowMs);
   return { ...finding, ...explained, cause: `${finding.cause} ${explained.cause}` };
 }

@@ -1,12 +1,14 @@
 /** Explains a call that fails on its way: in the caller's network, in this host's rules or by an agent's problem. */
 import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../base/interfaces/index.ts';
-import { inNetwork } from '../../../base/lib/index.ts';
+import { cidrContains, inNetwork, parseCidr, parseIp } from '../../../base/lib/index.ts';
 import type { AgentProblem } from '../../../base/model/index.ts';
+import { parseRoutes } from '../../../host/environment/index.ts';
 import { formatList, problemFinding, revokedHostFinding, shellQuote } from '../../../views/index.ts';
 import type { LocalContainer } from '../trace/callers.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import { endpointText } from '../trace/select-instances.ts';
 import { asWarning, type Explanation } from './explanation.ts';
+import { listContainerRules, listRules, locateCallerFailure } from './progress-findings.ts';
 
 /** A container that shares another's network keeps the old namespace, without an interface, when that one stops. */
 export function lostNetworkOf(caller: LocalContainer | undefined, observed: string): Explanation | undefined {
@@ -41,8 +43,54 @@ export function isolationOf(
   };
 }
 
+/** Recognizes a caller whose own routes do not lead to this host, which alone serves the address. */
+export function wrongRouteOf(
+  { caller, routeTable = '' }: CallTrace,
+  address: string,
+  observed: string,
+): Explanation | undefined {
+  const [routes, ip] = [parseRoutes(routeTable), parseIp(address)];
+  if (caller === undefined || caller.owner.HostConfig?.NetworkMode === 'host' || routeTable === '' || ip?.family !== 4)
+    return undefined;
+  const [route] = routes
+    .filter(({ destination }) => cidrContains(destination, ip))
+    .sort((a, b) => b.destination.prefixLength - a.destination.prefixLength || a.metric - b.metric);
+  const onDevice = routes.filter(({ device, isDirect }) => isDirect && device === route?.device);
+  const network = caller.networks.find(({ IPAM }) =>
+    IPAM?.Config?.some(({ Subnet = '' }) =>
+      onDevice.some((it) => it.destination.network.value === parseCidr(Subnet)?.network.value),
+    ),
+  );
+  if (
+    network?.Driver === 'bridge' ||
+    (route !== undefined && caller.networks.some(({ IPAM }) => !IPAM?.Config?.length))
+  )
+    return undefined;
+  const code = 'caller_isolated';
+  if (network !== undefined) {
+    const cause = `${observed} Its route to ${address} leads into the ${network.Driver} network ${network.Name}, and not through this host.`;
+    return {
+      code,
+      cause,
+      remedy: 'Give a bridge network of the container the default route, with "gw_priority" in Compose.',
+    };
+  }
+  const why =
+    route === undefined
+      ? `It has no route to ${address}.`
+      : `Its route to ${address} uses the interface ${route.device}, which belongs to none of its Docker networks.`;
+  return {
+    code,
+    cause: `${observed} ${why}`,
+    remedy:
+      'Route that address through the gateway of its bridge network, for example with an exception in its VPN client, or recreate the container. To list its routes, run this as root:',
+    command: listContainerRules(caller.name),
+  };
+}
+
 /** Explains a connection that fails from the container, although the host's own succeeds. */
-export function callerBlock({ host, isForwardingOff }: CallTrace, observed: string): Explanation {
+export function callerBlock(trace: CallTrace, observed: string): Explanation {
+  const { host, isForwardingOff } = trace;
   const forwarding = host?.problems.find(({ code }) => code === 'ip_forwarding_disabled');
   if (forwarding !== undefined) return problemFinding(forwarding, host!.name);
   if (isForwardingOff) {
@@ -54,12 +102,15 @@ export function callerBlock({ host, isForwardingOff }: CallTrace, observed: stri
     const cause = `${observed} The host itself connects, but Docker's firewall rules are missing.`;
     return { code, cause, remedy: 'Restart Docker, which writes its rules again.' };
   }
+  const located = locateCallerFailure(trace);
+  if (located !== undefined)
+    return { code, ...located, cause: `${observed} ${located.cause} The host itself connects.` };
   return {
     code,
     cause: `${observed} The host itself connects, so a rule on this host or in the container drops the container's packets, or the NAT rule that masquerades them is missing.`,
     remedy:
-      "Allow them in the chains DOCKER-USER and FORWARD, or in INPUT for a program on the host's network. A VPN may add such rules too, as Tailscale's stateful filtering does. A restart of Docker restores its MASQUERADE rules. To list the rules, run this on the host:",
-    command: 'iptables-save; nft list ruleset',
+      "Look for such a rule in the chains DOCKER-USER and FORWARD, or in INPUT for a program on the host's network. A VPN may add such rules too, as Tailscale's stateful filtering does. A restart of Docker restores its MASQUERADE rules. To list the rules, run this on the host:",
+    command: listRules,
   };
 }
 

@@ -1,5 +1,5 @@
-/** Explains a call to a private port that is denied, is not made by name, or loses its mark between the hosts. */
-import { isLoopback, readServiceMeta } from '../../../base/lib/index.ts';
+/** Explains a call to a private port that is denied or is not made by name. */
+import { readServiceMeta } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { count, formatFullList, formatList, privatePortText, virtualNameOf } from '../../../views/index.ts';
 import type { Attempt } from '../probe/system.ts';
@@ -13,14 +13,9 @@ import {
 } from '../trace/private-access.ts';
 import { domainOf } from '../trace/read-name.ts';
 import { containerPortOf, portsOf } from '../trace/select-instances.ts';
-import { listensOnAllAddresses, type TracedInstance } from '../trace/targets.ts';
+import type { TracedInstance } from '../trace/instance-connections.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import { asWarning, type Explanation } from './explanation.ts';
-
-/** A file with the block `x-portolan` has no label from which the suffix could be removed. */
-const makeOrdinary = 'remove "/private" (with x-portolan, write "ports: ordinary" there)';
-
-const firewallRemedy = `connect the hosts with WireGuard, which hides the mark, or ${makeOrdinary}`;
 
 /** Returns the instances in use that deny the caller. A call from the host is never denied. */
 export function denyingInstances({ instances, isVirtual, access, caller }: CallTrace): readonly TracedInstance[] {
@@ -57,9 +52,8 @@ export function denialFinding(trace: CallTrace, port?: number): Explanation | un
     wanted.length === 0
       ? `Attach both containers to a network without the option ${iccOption}=false`
       : `Attach ${caller?.sharedNetworkOwner ?? 'it'} to ${wanted.join(' or ')}`;
-  // A container with only internal networks cannot have an ordinary cluster port.
   const isInternal = local.length > 0 && local.length === wanted.length && local.every((it) => it.Internal === true);
-  const alternative = isInternal ? ', and keep a network that is not internal' : `, or ${makeOrdinary}`;
+  const alternative = isInternal ? ', and keep a network that is not internal' : ', if it is meant to have access';
   const absent = wanted.length > 0 && local.length === 0 ? ' This host has no such network yet.' : '';
   const finding = { code: 'caller_not_permitted', cause, remedy: `${attach}${alternative}.${absent}` } as const;
   return isPartial ? asWarning(finding) : finding;
@@ -93,7 +87,7 @@ export function directCallFinding(trace: CallTrace, failed: Attempt, observed: s
     code: 'private_port_needs_name',
     services: [service.Service],
     cause: `${observed} ${service.Service} is ${privatePortText(service.Meta)!.phrase}. A private port accepts only calls by its virtual or short name, from its own datacenter.`,
-    remedy: `${advice} For a client that must connect directly, ${makeOrdinary}.`,
+    remedy: advice,
   };
 }
 
@@ -102,42 +96,6 @@ function privateServiceBehind(trace: CallTrace, failed: Attempt): NodeService | 
   const reached = instancesAt(trace, failed.port).filter(({ endpoint }) => endpoint.host === failed.host);
   return reached.every(isPrivate) ? reached[0]?.instance.Service : undefined;
 }
-
-/** Explains why this host's marked connection to a private port of another host fails, if the mark may be the cause. */
-export function markFinding(traced: TracedInstance, observed: string): Explanation | undefined {
-  const { attempt, unmarkedAttempt, instance, target } = traced;
-  const node = instance.Node.Node;
-  const mark = "Its port is private, so this host marks the SYN in the packet's acknowledgement number.";
-  if (attempt?.result === 'timed out' && unmarkedAttempt?.result === 'refused') {
-    return {
-      code: 'marked_syn_dropped',
-      cause: `${observed} ${mark} A connection without the mark is refused at once, so the port of ${node} is reachable. Either a firewall between the hosts drops the marked SYN, or a rule in the chain DOCKER-USER on ${node} drops it on its way to the container.`,
-      remedy: `If that chain has such a rule, as with ufw-docker, allow the container's port ${target.port} from this host there. Otherwise ${firewallRemedy}.`,
-    };
-  }
-  const evidence = attempt?.result === 'refused' ? evidenceOfListener(traced) : undefined;
-  if (evidence === undefined) return undefined;
-  return {
-    code: 'marked_syn_refused',
-    cause: `${observed} ${evidence} ${mark} ${node} refuses a SYN without a valid mark. A firewall between the hosts may alter the mark or reject the port, this host's agent may be version 0.4.0 or earlier, or the two agents may have different gossip keys.`,
-    remedy: `Upgrade this host's agent, compare the keys with "portolan keyring -list", and allow TCP port ${attempt!.port} from this host. If a router translates this host's address, add the router's to cluster_ports.allowed_networks on ${node}. If a firewall alters the mark, ${firewallRemedy}.`,
-  };
-}
-
-/** Returns a sentence that shows that the program accepts connections, or undefined if nothing does. */
-function evidenceOfListener({ target, instance: { Service, Checks } }: TracedInstance): string | undefined {
-  const { name, port, sockets } = target;
-  if (listensOnAllAddresses(target)) return `${name} listens on port ${port} of all its addresses.`;
-  // The sockets are newer than the result of a check.
-  const mayListen =
-    sockets?.error !== '' || sockets.listeners.some((it) => it.port === port && !isLoopback(it.address));
-  const isPassing = Checks.some((it) => it.ServiceID === Service.ID && it.Type === 'tcp' && it.Status === 'passing');
-  return mayListen && isPassing ? 'Its TCP check passes.' : undefined;
-}
-
-/** Names the other cause of a refusal, for a private port whose sockets are unknown. It has a leading space. */
-export const invalidMarkHint =
-  ' Its port is private, so a firewall that alters the marked SYN, an agent of version 0.4.0 on this host or a different gossip key also causes a refusal.';
 
 /** Reports the private ports to which this command could not connect itself. */
 export function untestedPrivateFinding(trace: CallTrace): Explanation | undefined {

@@ -1,29 +1,20 @@
-/** Decides once what is at the other end of a connection, and reads what it listens on after a refusal. */
+/** Decides once what is at the other end of a connection, and reads what it listens on. */
 import type { AgentClient } from '../../../api-client/index.ts';
 import {
   inRange,
-  isUnspecified,
   type ListeningSockets,
-  messageOf,
   parseSocketTables,
   readServiceMeta,
   socketTablePaths,
   unreadSockets,
 } from '../../../base/lib/index.ts';
-import type { Member, NodeService, ReceivedHostReport } from '../../../base/model/index.ts';
-import { containerOfInstance, isNodeDown } from '../../../views/index.ts';
-import { dial, isConnected, isRejected } from '../probe/call-probe.ts';
-import { dialMarked } from '../probe/marked-connection.ts';
-import { type Attempt, connectionsMax, type ProbeSystem } from '../probe/system.ts';
+import type { Member, NodeService } from '../../../base/model/index.ts';
+import { isConnected, isRejected } from '../probe/call-probe.ts';
+import type { Attempt, ProbeSystem } from '../probe/system.ts';
 import type { LocalContainer } from './callers.ts';
 import type { ContainerAccess } from './container-path.ts';
-import { isPrivate } from './private-access.ts';
-import { containerPortOf, isConnectable, type SelectedInstance } from './select-instances.ts';
-
-/** The maximum number of instances whose sockets are read. An agent reads as many at once. */
-const socketReadsMax = 4;
-/** The time limit for reading them, in ms. It exceeds that of the agent's query. */
-const socketsTimeoutMs = 15_000;
+import { askForSockets, type ObservedSockets, observeSockets } from './evidence.ts';
+import { containerPortOf } from './select-instances.ts';
 
 export interface Target {
   /** `cluster` is a virtual or a registered address, `self` the caller's loopback, and `neighbor` a local container. */
@@ -35,75 +26,13 @@ export interface Target {
   readonly container?:
     | { readonly name: string; readonly image?: string; readonly startedAt: string | undefined }
     | undefined;
-  readonly sockets?: ListeningSockets | undefined;
+  readonly sockets?: ObservedSockets | undefined;
   /** The service whose private port was dialed at its host's address. */
   readonly privateService?: NodeService;
 }
 
-export const listensOnAllAddresses = ({ port, sockets }: Pick<Target, 'port' | 'sockets'>): boolean =>
-  sockets?.listeners.some((it) => it.protocol === 'tcp' && it.port === port && isUnspecified(it.address)) === true;
-
-export interface TracedInstance extends SelectedInstance {
-  /** The connection from this host. Undefined if none was tried, as for a UDP port. */
-  readonly attempt: Attempt | undefined;
-  /** After a marked connection to a private port has timed out, the same connection without the mark. */
-  readonly unmarkedAttempt: Attempt | undefined;
-  readonly target: Target;
-}
-
-interface InstanceScope {
-  readonly reports: readonly ReceivedHostReport[];
-  /** Another datacenter. */
-  readonly dc: string | undefined;
-  /** Whether this host marks the command's connections to the name's private ports. */
-  readonly canMark: boolean;
-}
-
-async function askForSockets(agent: AgentClient, node: string, { ID, Meta }: NodeService): Promise<ListeningSockets> {
-  if (readServiceMeta(Meta).container === undefined) return unreadSockets('it is not registered from a container');
-  const request = { query: { node, 'service-id': ID }, timeoutMs: socketsTimeoutMs };
-  return await agent
-    .json<ListeningSockets>('GET', '/v1/internal/ui/listeners', request)
-    .catch((error: unknown) => unreadSockets(messageOf(error)));
-}
-
-export function connectToEach(
-  system: ProbeSystem,
-  agent: AgentClient,
-  instances: readonly SelectedInstance[],
-  { reports, dc, canMark }: InstanceScope,
-): Promise<readonly TracedInstance[]> {
-  const hasUsed = instances.some(({ isUsed }) => isUsed);
-  let reads = 0;
-  const read = async (node: string, service: NodeService): Promise<ListeningSockets> =>
-    dc === undefined ? await askForSockets(agent, node, service) : unreadSockets('it is in another datacenter');
-  const connect = async (each: SelectedInstance): Promise<Attempt | undefined> => {
-    if (!isPrivate(each)) return await dial(system, each.endpoint);
-    // Only the connections to an instance that gets calls are marked.
-    return canMark && each.isUsed ? await dialMarked(system, each.endpoint) : undefined;
-  };
-  const trace = async (each: SelectedInstance, index: number): Promise<TracedInstance> => {
-    const { Node, Service, Checks } = each.instance;
-    const attempt = index < connectionsMax && isConnectable(each) ? await connect(each) : undefined;
-    const unmarkedAttempt =
-      isPrivate(each) && attempt?.result === 'timed out' ? await system.connect(each.endpoint) : undefined;
-    const mayReject = isRejected(attempt) || (isPrivate(each) && !each.isUsed && isConnectable(each));
-    const isRead = mayReject && (each.isUsed || !hasUsed) && !isNodeDown(Checks) && reads++ < socketReadsMax;
-    const found = { port: containerPortOf(Service), sockets: isRead ? await read(Node.Node, Service) : undefined };
-    // Without a refusal, the sockets matter only if they show a fault.
-    const sockets = attempt === undefined && listensOnAllAddresses(found) ? undefined : found.sockets;
-    const report = reports.find(({ node }) => node === Node.Node);
-    const container = containerOfInstance(Service, report);
-    const name = container?.name ?? Service.ID;
-    return {
-      ...each,
-      attempt,
-      unmarkedAttempt,
-      target: { kind: 'cluster', name, port: found.port, container, sockets },
-    };
-  };
-  return Promise.all(instances.map(trace));
-}
+export const listensOn = ({ sockets }: Target, port: number): boolean =>
+  sockets?.listeners.some((it) => it.protocol === 'tcp' && it.port === port) === true;
 
 export function containerAt(address: string, containers: readonly LocalContainer[]): LocalContainer | undefined {
   const addressesOf = ({ owner }: LocalContainer): readonly (string | undefined)[] =>
@@ -137,9 +66,12 @@ export async function examineTarget(
   attempt: Attempt | undefined,
   { system, agent, members, localNode, access, caller }: Surroundings,
 ): Promise<Target> {
-  const [port, isRead] = [attempt?.port ?? 0, isRejected(attempt)];
+  const [port, isRead] = [attempt?.port ?? 0, attempt !== undefined];
   const inContainer = async (kind: Target['kind'], container: LocalContainer, own = port): Promise<Target> => {
-    const sockets = isRead && container.state === 'running' ? await access!.readSockets(container, own) : undefined;
+    const sockets =
+      isRead && container.state === 'running'
+        ? await observeSockets(system, () => access!.readSockets(container, own))
+        : undefined;
     return { kind, name: container.name, port: own, container, sockets };
   };
   const isLoopback = inRange(address, 'loopback', 'unspecified');
@@ -158,15 +90,18 @@ export async function examineTarget(
   if (service !== undefined && readServiceMeta(service.Meta).privateTo !== undefined)
     return { kind: isLocal ? 'host' : 'outside', name: service.Service, port, privateService: service };
   if (!isLocal) {
-    if (isRead && node !== undefined) return serviceOnNode(agent, node, port, service);
+    if (isRejected(attempt) && node !== undefined) return serviceOnNode(agent, node, port, service);
     return { kind: 'outside', name: address, port, sockets: unreadSockets('it is outside of the cluster') };
   }
 
-  const tables = isRead ? await Promise.all(socketTablePaths.map((path) => system.readFile(path))) : [];
+  const readOwn = async (): Promise<ListeningSockets> => {
+    const tables = isRead ? await Promise.all(socketTablePaths.map((path) => system.readFile(path))) : [];
+    return parseSocketTables(tables.join('\n'), port);
+  };
   const sockets =
     access?.isOnHostNetwork === false
       ? unreadSockets("this command does not run on the host's network")
-      : parseSocketTables(tables.join('\n'), port);
+      : await observeSockets(system, readOwn);
   // A port that Docker publishes only on loopback refuses the connection before it reaches the container.
   const isLoopbackOnly = sockets.listeners.some((it) => it.port === port && inRange(it.address, 'loopback'));
   const publisher = access?.containers.find((container) => publishedPortOf(container, port) !== undefined);

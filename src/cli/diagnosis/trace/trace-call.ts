@@ -1,6 +1,6 @@
 /** Observes a call: it connects to the name's instances from this host, and makes the call from a container. */
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
-import { baseNameOf, inNetwork, ipFamily, readServiceMeta } from '../../../base/lib/index.ts';
+import { baseNameOf, inNetwork, ipFamily, type ProbeRecord, readServiceMeta } from '../../../base/lib/index.ts';
 import { type Member, memberMetaKeys, type Node } from '../../../base/model/index.ts';
 import { type Finding, isNodeDown } from '../../../views/index.ts';
 import { fetchHost, type Host } from '../../host-view/index.ts';
@@ -18,10 +18,12 @@ import {
   type TraceOptions,
   type Untested,
 } from './container-path.ts';
+import { askForRecord } from './evidence.ts';
+import { connectToEach, type TracedInstance, unusedPortsOf } from './instance-connections.ts';
 import { admits, isPrivate } from './private-access.ts';
 import { askAgent, domainOf, firstLabelOf, type KnownName, readName } from './read-name.ts';
-import { isConnectable, portsOf } from './select-instances.ts';
-import { connectToEach, containerAt, examineTarget, type Target, type TracedInstance } from './targets.ts';
+import { containerPortOf, isConnectable, portsOf } from './select-instances.ts';
+import { containerAt, examineTarget, type Target } from './targets.ts';
 
 /** The maximum number of a name's ports that are dialed if the user has named none. */
 const portsMax = 8;
@@ -44,6 +46,10 @@ export interface CallTrace extends KnownName, Test {
   /** The value of `-from`. */
   readonly from: string | undefined;
   readonly instances: readonly TracedInstance[];
+  /** The ports that were left out, because the user has named none and nothing listens on them. */
+  readonly unusedPorts: readonly number[];
+  /** What this host has recorded of the container's failed connection. */
+  readonly callerRecord: ProbeRecord | undefined;
   readonly downNodes: readonly Finding[];
   readonly revokedNodes: readonly string[];
   /** The connection that is explained: a failed one if there is one, and preferably one with IPv4. */
@@ -83,11 +89,23 @@ export async function traceCall(agent: AgentClient, text: string, options: Trace
   const isOnHostNetwork =
     host !== undefined && isOnHostOf(host, system) && ('reason' in containers || containers.isOnHostNetwork);
   const canMark = isOnHostNetwork && known.isVirtual && (known.agentLookup?.addresses.length ?? 0) > 0;
-  const [instances, downNodes, test] = await Promise.all([
-    connectToEach(system, agent, selected, { reports: cluster.reports, dc, canMark }),
+  const localNode = isOnHostNetwork ? host.name : undefined;
+  const connections = connectToEach(selected, { system, agent, reports: cluster.reports, dc, localNode, canMark });
+  // They are found first, because the agent would report a call to such a port as a failure.
+  const mayHaveUnused = known.called.port === undefined && portsOf(selected).length > 1;
+  const unusedPorts = (mayHaveUnused ? unusedPortsOf(await connections) : []).filter(
+    (port) => !isConfigured(port, known, containers),
+  );
+  const tested = {
+    ...known,
+    selected: selected.filter((it) => !unusedPorts.includes(containerPortOf(it.instance.Service))),
+  };
+  const [traced, downNodes, test] = await Promise.all([
+    connections,
     explainDownNodes(system, down, members),
-    'reason' in containers ? callFromHost(system, known, containers) : callFromContainer(system, known, containers),
+    'reason' in containers ? callFromHost(system, tested, containers) : callFromContainer(system, tested, containers),
   ]);
+  const instances = traced.filter((it) => !unusedPorts.includes(it.target.port));
 
   const { name, lookup, attempts, access, caller } = test;
   const attempt =
@@ -101,12 +119,23 @@ export async function traceCall(agent: AgentClient, text: string, options: Trace
     attempt?.result !== 'connected' && instances.every((it) => !it.isUsed || it.attempt?.result === 'connected');
   const isCompared =
     access?.isOnHostNetwork === true && (target.kind === 'outside' || (target.kind === 'cluster' && isUnexplained));
-  const hostAttempt = attempt && isCompared ? await system.connect(attempt) : undefined;
+  const callerRecord =
+    isCompared || (access && target.kind === 'host') ? await askForRecord(agent, localNode, attempt) : undefined;
+  const isFailedNeighbor = target.kind === 'neighbor' && isOnHostNetwork && attempt?.result !== 'connected';
+  const hostAttempt = attempt && (isCompared || isFailedNeighbor) ? await system.connect(attempt) : undefined;
   const hostLookup = access && lookup.error && isOutsideName(known.called) ? await system.resolve(name) : undefined;
   const isForwardingOff = isCompared && (await system.readFile('/proc/sys/net/ipv4/ip_forward'))?.trim() === '0';
-  const onHost = { hostAttempt, hostLookup, isForwardingOff };
+  const onHost = { hostAttempt, hostLookup, isForwardingOff, callerRecord };
   const revokedNodes = revoked.map((node) => node.Node);
-  return { ...known, ...test, from, instances, downNodes, revokedNodes, attempt, target, ...onHost };
+  return { ...tested, ...test, from, instances, unusedPorts, downNodes, revokedNodes, attempt, target, ...onHost };
+}
+
+/** Returns whether the configuration of the container of `-from` has both the name and this port. */
+function isConfigured(port: number, { called, dnsName }: KnownName, containers: ContainerAccess | Untested): boolean {
+  const caller = 'reason' in containers ? undefined : containers.named;
+  return (
+    caller !== undefined && mentions(caller, String(port)) && [called.host, dnsName].some((it) => mentions(caller, it))
+  );
 }
 
 /** Many error messages show only the address that the name has resolved to. */

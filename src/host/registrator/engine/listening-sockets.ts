@@ -10,10 +10,11 @@ import {
 
 /** The timeout of the command in the container, in ms. */
 const timeoutMs = 3_000;
-/** The maximum size of its output, in bytes. It is enough for about 1,500 listeners. */
-const outputBytesMax = 256 * 1024;
-/** Prints the tables' headings and the sockets without a peer, because a server can have millions of connections. */
-const argv = ['grep', '-h', '-e', 'local_address', '-e', ':0000 0[7A] ', ...socketTablePaths];
+/** The maximum size of its output, in bytes. It is enough for 1,500 listeners and a full accept queue of 4,096. */
+const outputBytesMax = 1024 * 1024;
+/** Selects the headings, the listeners and the connections without an inode, because a server can have millions of others. */
+const patterns = ['local_address', ':0000 0[7A] ', ' 0[18] [^ ]* [^ ]* [^ ]*  *[0-9][0-9]*  *[0-9][0-9]* 0 '];
+const argv = ['grep', '-h', ...patterns.flatMap((pattern) => ['-e', pattern]), ...socketTablePaths];
 
 /** If the container's image lacks the program, a short-lived container of the agent's image joins its network. */
 export async function readListeningSockets(

@@ -18,6 +18,14 @@ export interface ListedElement {
   readonly expiresSeconds: number;
 }
 
+interface ListedChain {
+  readonly family: string;
+  readonly table: string;
+  readonly name: string;
+  readonly hook?: string;
+  readonly policy?: string;
+}
+
 type Value = string | number | { readonly concat: readonly (string | number)[] };
 type Key =
   | Value
@@ -70,6 +78,11 @@ export class Nft {
   /** Lists the pairs of a container's address and its bridge port. @throws Error if there is no bridge table. */
   listBridgePorts(): Promise<readonly ListedElement[]> {
     return this.#listElements('set', bridgeTable, 'ports');
+  }
+
+  /** Lists the chains of all tables, without their rules. @throws Error */
+  async listChains(): Promise<readonly ListedChain[]> {
+    return (await this.#listJson<{ readonly chain?: ListedChain }>(['chains'])).flatMap(({ chain }) => chain ?? []);
   }
 
   /** Lists the whole table, which takes long. @throws Error */

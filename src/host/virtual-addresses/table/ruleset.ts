@@ -2,7 +2,7 @@
  * The agent's nftables table. Its rules change only with the {@link Layout}. Names, targets and hosts are elements of its
  * sets, so one change costs the same with any number of names. docs/architecture.md follows a packet through the chains.
  */
-import { probeSourcePorts } from '../../../base/lib/index.ts';
+import { type ProbeEvent, probeEvents, probeSourcePorts } from '../../../base/lib/index.ts';
 import { sentinelBytes } from './sentinel.ts';
 
 export const table = 'ip portolan';
@@ -75,7 +75,9 @@ export type SetName =
   | 'restarting'
   | 'attempted'
   | 'replied'
-  | 'refused';
+  | 'refused'
+  | 'probe_seen'
+  | `probe_${ProbeEvent}`;
 
 /** Returns the table without elements. A line that ends with `# if PART` needs that part, and `# unless PART` replaces it. */
 export function rulesetText(layout: Layout, parts: ReadonlySet<Part>): string {
@@ -103,6 +105,12 @@ const toSuccessor = 'meta priority set ip daddr . meta priority map @successors'
 const lines = (rules: readonly string[]): string => rules.join('\n    ');
 const repeat = (count: number, rule: string): string => lines(Array.from({ length: count }, () => rule));
 const returnFor = (networks: readonly string[]): string => lines(networks.map((cidr) => `ip daddr ${cidr} return`));
+
+const probePorts = `${probeSourcePorts.first}-${probeSourcePorts.last}`;
+const probeSetOptions = `flags dynamic, timeout; timeout ${observationSeconds}s; size 65535;`;
+const recordProbe = (event: ProbeEvent): string =>
+  `tcp sport ${probePorts} update @probe_${event} { ip saddr . tcp sport }`;
+const recordProbeSyn = `tcp sport ${probePorts} tcp flags & (syn | ack) == syn update @probe_seen { ip saddr . tcp sport . tcp dport }`;
 
 /** Returns the rules that put a random slot's target into the priority, or 0 if the name has no slots. */
 function drawRules(key: string, map: string): string {
@@ -183,6 +191,20 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   set avoided { typeof meta priority; flags dynamic, timeout; timeout 10s; size 65535; }
   # An attempt is in the state syn_recv if "verify_container" has dropped its SYN-ACK.
   ct timeout one_second { protocol tcp; l3proto ip; policy = { syn_sent: 1, syn_recv: 1 }; } # if retries
+  # How far the connections from the source ports of doctor have come. No rule depends on these sets.
+  set probe_seen { typeof ip saddr . tcp sport . tcp dport; ${probeSetOptions} }
+  ${probeEvents.map((event) => `set probe_${event} { typeof ip saddr . tcp sport; ${probeSetOptions} }`).join('\n  ')}
+
+  # Records the arrival of such a connection before a firewall or connection tracking can drop it.
+  chain record_probe_arrival {
+    type filter hook prerouting priority -350
+    ${recordProbeSyn}
+  }
+  # Records the reply to such a connection.
+  chain record_probe_reply {
+    tcp flags & (syn | ack) == syn | ack update @probe_accepted { ct original ip saddr . tcp dport }
+    tcp flags & rst == rst update @probe_reset { ct original ip saddr . tcp dport }
+  }
 
   # Follows the ring to a target that admits the caller. The instances of one name may have different networks.
   chain skip_unsuitable {
@@ -316,6 +338,7 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   # Inspects the packets of containers and of other hosts.
   chain inspect_received {
     type filter hook prerouting priority -150
+    tcp dport ${probePorts} jump record_probe_reply
     tcp flags & (syn | ack) == syn | ack ct label 126 ct direction reply jump verify_container # if containers
     tcp flags & (syn | ack) == syn iifname @containers jump write_tag
     goto inspect
@@ -324,6 +347,8 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   # so that resolvers repeat their query instead of failing. The offset is that of the port in the quoted datagram.
   chain inspect_own {
     type filter hook output priority -150
+    ${recordProbeSyn}
+    tcp dport ${probePorts} jump record_probe_reply
     ip saddr @restarting icmp type destination-unreachable @th,240,16 53 drop
     goto inspect
   }
@@ -354,11 +379,14 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   # The one place that protects a private port, from local and remote callers. The container never sees the tag.
   chain admit {
     meta priority set tcp ackseq map @tags ip daddr . tcp dport . meta priority @admitted meta priority set 0 tcp ackseq set 0 return # if private
+    ${recordProbe('denied')}
     iifname @containers drop
     goto refuse
   }
   # Checks each forwarded SYN, whatever the state of its connection. One to an ordinary instance leaves without a tag.
   chain check_tag {
+    ${recordProbe('routed')}
+    ct label 126 oifname != @containers ip daddr != @internal_targets ${recordProbe('misrouted')} # if containers
     ct label 126 ip daddr . tcp dport @private_targets goto admit # if private
     ct status dnat ip daddr . tcp dport @private_targets goto admit # unless private
     tcp ackseq != 0 iifname @containers ip daddr . tcp dport != @tagged_targets tcp ackseq set 0 # if private
@@ -367,7 +395,7 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   chain write_host_tag {
     ct label 126 return # if private
     ct original ip daddr ${range} tcp ackseq set meta l4proto map @host_tag # if private
-    tcp sport ${probeSourcePorts.first}-${probeSourcePorts.last} tcp ackseq set meta l4proto map @host_tag # if private
+    tcp sport ${probePorts} tcp ackseq set meta l4proto map @host_tag # if private
   }
   # Docker drops packets to an unpublished port and between two networks, and another table cannot overrule that. The
   # agent's rule in DOCKER-USER accepts them by their label. Docker's nftables backend can accept them only by a mark.
@@ -393,6 +421,7 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   # port. The others keep theirs, because random ports would often meet a TIME_WAIT socket of the instance.
   chain masquerading {
     type nat hook postrouting priority 90
+    ${recordProbe('sent')}
     ct label 127 ct original ip daddr ${range} meta priority set 0 masquerade # if retries
     ct original ip daddr ${range} meta priority set ip saddr . tcp sport . tcp sequence map @second_attempts meta priority set 0 masquerade random # if retries
     ct status dnat ct original ip daddr ${range} meta priority set 0 masquerade

@@ -3,7 +3,12 @@ import { expect, test } from 'vitest';
 import { ListenerQueries } from '../../../../src/agent/cluster/listener-queries.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-const sockets = { listeners: [{ address: '127.0.0.1', port: 80, protocol: 'tcp' }], error: '' };
+const sockets = {
+  listeners: [{ address: '127.0.0.1', port: 80, protocol: 'tcp' }],
+  waiting: 1,
+  waitingPorts: [40_000],
+  error: '',
+};
 
 /** Returns the agents of h1 and h2. The second registrator of each has every service except `plain`. */
 function cluster(trustsMembers = true) {

@@ -1,6 +1,6 @@
 // Tests the steps of `doctor NAME` on a simulated host. test/engine/diagnosis.test.ts makes real calls.
 import { describe, expect, test } from 'vitest';
-import { drainReason, stateNotePrefixes } from '../../../../src/base/lib/index.ts';
+import { drainReason, type ProbeRecord, stateNotePrefixes } from '../../../../src/base/lib/index.ts';
 import {
   clusterPort,
   container,
@@ -13,6 +13,7 @@ import {
   type Scene,
   socketTable,
   virtual,
+  withPrivatePorts,
 } from './scene.ts';
 
 const web = 'web.virtual.consul:80';
@@ -47,6 +48,33 @@ const inRestartedNetwork: Scene = {
   neighbors: [{ ...vpn, State: { ...vpn.State, StartedAt: '2026-03-01T11:59:59Z' } }],
 };
 
+/** Returns a scene in which the program listens, and h2 has this record of the failed connection. */
+const recorded = (
+  result: 'refused' | 'timed out',
+  h2: Partial<ProbeRecord>,
+  h1: Partial<ProbeRecord> = { events: ['sent'] },
+): Scene => ({
+  fromHost: { [clusterPort]: result },
+  listens: ['0.0.0.0:80'],
+  records: { h1, h2 },
+});
+const delivered = { events: ['routed', 'sent'] } as const;
+const withSockets = (address: string, queue: object = {}): Scene => ({
+  api: { 'internal/ui/listeners': { listeners: [{ address, port: 80, protocol: 'tcp' }], error: '', ...queue } },
+});
+const hanging = withSockets('0.0.0.0', { waiting: 2, waitingPorts: [40_000, 40_001] });
+/** Returns the routes of a container with `apps` on eth0 and `other` on eth1. */
+const defaultRouteOn = (device: string) =>
+  file(
+    '/proc/net/route',
+    [
+      'Iface',
+      `${device} 00000000 010013AC 0003 0 0 0 00000000`,
+      'eth0 000012AC 00000000 0001 0 0 0 0000FFFF',
+      'eth1 000013AC 00000000 0001 0 0 0 0000FFFF',
+    ].join('\n'),
+  );
+
 type Cause = readonly [title: string, call: string, scene: Scene, code: string, says: RegExp];
 
 async function expectCause(...[, call, scene, code, says]: Cause): Promise<void> {
@@ -57,6 +85,11 @@ async function expectCause(...[, call, scene, code, says]: Cause): Promise<void>
     code,
   });
   expect([findings[0]!.cause, findings[0]!.remedy, findings[0]!.command].join('\n')).toMatch(says);
+  // A revocation is the operator's own decision to exclude the host.
+  if (code !== 'host_revoked') expect(output).not.toMatch(/ordinary|force-leave|ufw .*allow/);
+  // A private port refuses a direct call by design.
+  if (call.includes('.service.') || call === clusterPort) return;
+  expect((await diagnose(call, withPrivatePorts(scene))).findings, 'with private ports').toEqual(findings);
 }
 
 describe('a failed lookup', () => {
@@ -245,6 +278,27 @@ describe('a failed lookup', () => {
       /only to the internal network apps/,
     ],
     [
+      'a default route on a macvlan network',
+      web,
+      {
+        caller: container('app', { networks: { apps: '172.18.0.2', other: '172.19.0.2' } }),
+        networks: { other: { Driver: 'macvlan' } },
+        callerSystem: { resolve: silent, query: silent, ...defaultRouteOn('eth1') },
+      },
+      'caller_isolated',
+      /into the macvlan network other.*\n.*gw_priority/,
+    ],
+    [
+      "a short name on the host's network",
+      'db:80',
+      {
+        caller: container('app', { project: 'shop', networks: { host: '' }, Dns: [] }),
+        instances: [instance('shop-db', { shortName: 'db' })],
+      },
+      'lookup_failed',
+      /uses the host's network.*\nCall shop-db\.virtual\.consul instead, and give the container "dns: /,
+    ],
+    [
       'a blocked port 53',
       web,
       { callerSystem: { resolve: silent, query: silent } },
@@ -400,9 +454,125 @@ describe('a failed connection', () => {
     [
       'a firewall between the hosts',
       web,
-      { fromHost: { [clusterPort]: 'timed out' } },
+      recorded('timed out', { source: '' }),
       'instance_unreachable',
-      /times out\. .* A firewall .*\nAllow TCP ports 56000-60999 /,
+      /does not arrive on h2.*\nAllow TCP ports 56000-60999 from this host/,
+    ],
+    [
+      'a full accept queue',
+      web,
+      { ...recorded('timed out', delivered), ...hanging },
+      'program_not_accepting',
+      /accept queue holds 2 connections/,
+    ],
+    [
+      "a forward chain on the instance's host",
+      web,
+      recorded('timed out', { events: ['routed'], forwardChains: ['inet f c (policy drop)'] }),
+      'instance_unreachable',
+      /h2, whose firewall drops it.*inet f c \(policy drop\).*\n.*from 10\.0\.0\.1 to the container's port 80/,
+    ],
+    [
+      "an earlier rule on the instance's host",
+      web,
+      recorded('timed out', {}),
+      'instance_unreachable',
+      /that host drops it before it reaches web-1/,
+    ],
+    [
+      'a full conntrack table',
+      web,
+      recorded('timed out', { isConntrackFull: true }),
+      'instance_unreachable',
+      /nf_conntrack_max on h2/,
+    ],
+    [
+      'a router that translates the source',
+      web,
+      recorded('refused', { source: '10.0.0.99' }),
+      'connection_refused',
+      /from 10\.0\.0\.99 instead of 10\.0\.0\.1.*\n.*allowed_networks/,
+    ],
+    [
+      'a ban in the container',
+      web,
+      recorded('refused', delivered),
+      'connection_refused',
+      /rule in the container rejects it\.\n.*10\.0\.0\.1/,
+    ],
+    [
+      'a container that does not reply',
+      web,
+      recorded('timed out', delivered),
+      'instance_unreachable',
+      /passes the firewall of h2.*The container does not reply/,
+    ],
+    [
+      'a socket for IPv6 only',
+      web,
+      { ...recorded('refused', { events: ['routed', 'sent', 'reset'] }), ...withSockets('::') },
+      'connection_refused',
+      /only an IPv6 socket/,
+    ],
+    [
+      'a wrong route to the container',
+      web,
+      recorded('timed out', { events: ['routed', 'misrouted'] }),
+      'instance_unreachable',
+      /does not lead to the container's bridge/,
+    ],
+    [
+      'a lost reply',
+      web,
+      recorded('timed out', { events: ['routed', 'sent', 'accepted'] }),
+      'instance_unreachable',
+      /reply is lost on its way back/,
+    ],
+    [
+      "a rule for this host's outgoing packets",
+      web,
+      recorded('timed out', { source: '' }, {}),
+      'instance_unreachable',
+      /does not leave this host/,
+    ],
+    [
+      'what is known, if the host has no record',
+      web,
+      recorded('timed out', { error: 'no table' }),
+      'instance_unreachable',
+      /It leaves this host\. h2 is up, and web-1 listens on port 80\. Whether it arrives on h2 is unknown: no table/,
+    ],
+    [
+      'a rule in the caller',
+      web,
+      { ...blocked, records: { h1: { source: '' } }, callerSystem: defaultRouteOn('eth0') },
+      'caller_blocked',
+      /in the calling container drops them/,
+    ],
+    [
+      "a forward chain on the caller's host",
+      web,
+      { ...blocked, records: { h1: { events: ['routed'] } } },
+      'caller_blocked',
+      /this host, whose firewall drops it/,
+    ],
+    [
+      'a VPN in the caller',
+      web,
+      { ...blocked, callerSystem: defaultRouteOn('tun0') },
+      'caller_isolated',
+      /uses the interface tun0/,
+    ],
+    [
+      'a network that contains the address of a failed node',
+      web,
+      {
+        instances: [instance('web', { node: 'critical' })],
+        fromHost: { [clusterPort]: 'unreachable', '10.0.0.2:8301': 'unreachable' },
+        networks: { other: { IPAM: { Config: [{ Subnet: '10.0.0.0/28' }] } } },
+      },
+      'instance_unreachable',
+      /Docker network other contains 10\.0\.0\.2/,
     ],
     [
       'a wrong registered address',
@@ -426,14 +596,14 @@ describe('a failed connection', () => {
       /Docker network other contains 10\.0\.0\.2/,
     ],
     [
-      'a firewall, although a macvlan network contains that address',
+      'no overlap, if the network that contains that address is a macvlan',
       web,
       {
         fromHost: { [clusterPort]: 'unreachable' },
         networks: { other: { Driver: 'macvlan', IPAM: { Config: [{ Subnet: '10.0.0.0/28' }] } } },
       },
       'instance_unreachable',
-      /A firewall or a missing route/,
+      /Whether it arrives on h2 is unknown/,
     ],
     [
       'a host that is down',
@@ -554,7 +724,13 @@ describe('a failed connection', () => {
       'caller_isolated',
       /The network apps does not let its containers reach each other/,
     ],
-    ['a rule between neighbors', 'db:80', neighbor({}, toDb), 'caller_blocked', /Both are on the network apps/],
+    [
+      'a rule between neighbors',
+      'db:80',
+      neighbor({ listens: ['0.0.0.0:80'] }, toDb),
+      'caller_blocked',
+      /Both are on the network apps/,
+    ],
     [
       'the address of a container on another network',
       '172.18.0.9:80',
@@ -656,6 +832,12 @@ const [reachDb, dbUntested] = [
   'Connections to db reach the container db without the agent.',
   'Calls to db were not tested:',
 ];
+const withClosedPort: Scene = {
+  instances: [instance('web'), instance('web', { port: 81, service: { Port: 56_001 } })],
+  listens: ['0.0.0.0:80'],
+  fromHost: { '10.0.0.2:56001': 'refused' },
+  fromCaller: { [`${virtual}:81`]: 'refused' },
+};
 const noDocker = { engine: { runHelper: undefined } };
 const onlyIpv4 = (...addresses: string[]): Scene => ({
   ...neighbor({}, { 'fd00::9:80': 'refused' }),
@@ -664,6 +846,43 @@ const onlyIpv4 = (...addresses: string[]): Scene => ({
 
 test.each<[string, string, Scene, ...string[]]>([
   ['a working call', web, {}, reach],
+  ['a program that hangs while its accept queue has room', web, hanging, canFail, 'critical program_not_accepting'],
+  ['an exposed port on which nothing listens', 'web.virtual.consul', withClosedPort, reach],
+  [
+    'a call to such a port',
+    'web.virtual.consul:81',
+    withClosedPort,
+    'Calls to web fail:',
+    'critical connection_refused',
+  ],
+  [
+    "such a port in the caller's configuration",
+    'web.virtual.consul',
+    { ...withClosedPort, caller: container('app', { Env: ['URL=web.virtual.consul:81'] }) },
+    canFail,
+    'critical connection_refused',
+  ],
+  [
+    'a refusal of a second port that listens',
+    'web.virtual.consul',
+    { ...withClosedPort, listens: ['0.0.0.0:80', '127.0.0.1:81'] },
+    canFail,
+    'critical connection_refused',
+  ],
+  [
+    'a listening port that leads to another one',
+    'web.virtual.consul:9100',
+    { listens: ['0.0.0.0:80', '0.0.0.0:9100'] },
+    canFail,
+    'critical port_translated',
+  ],
+  [
+    "another project's container with the short name",
+    'db:80',
+    { ...neighbor({ project: 'blog' }), caller: inShop, instances: [instance('shop-db', { shortName: 'db' })] },
+    'Calls to db can fail:',
+    'critical unexpected_address',
+  ],
   ['a service without -from', 'web', { from: undefined }, reach],
   [
     'a short name',

@@ -1,16 +1,24 @@
 // Tests `doctor NAME` for private ports on a simulated host.
 import { describe, expect, test } from 'vitest';
-import { dialMarked } from '../../../../src/cli/diagnosis/probe/marked-connection.ts';
-import { callMetaKeys, probeSourcePorts } from '../../../../src/base/lib/index.ts';
-import { clusterPort, container, diagnose, emptySystem, instance, resolver, type Scene, virtual } from './scene.ts';
+import { dialMarked } from '../../../../src/cli/diagnosis/probe/call-probe.ts';
+import { probeSourcePorts } from '../../../../src/base/lib/index.ts';
+import {
+  clusterPort,
+  container,
+  diagnose,
+  emptySystem,
+  instance,
+  resolver,
+  type Scene,
+  virtual,
+  withPrivatePort,
+} from './scene.ts';
 
 const web = 'web.virtual.consul:80';
 const atName = `${virtual}:80`;
 
 function privateTo(networks: string, options: Parameters<typeof instance>[1] = {}, name = 'web') {
-  const ordinary = instance(name, options);
-  const Meta = { ...ordinary.Service.Meta, [callMetaKeys.privateTo]: networks };
-  return { ...ordinary, Service: { ...ordinary.Service, Meta } };
+  return withPrivatePort(instance(name, options), networks);
 }
 
 /** The instance admits the network `apps`, and its host refuses a connection without the mark. */
@@ -76,7 +84,7 @@ describe('a denied call', () => {
     [
       'another network',
       denied,
-      'web is private to the network apps. blog is only on other. Attach it to apps, or remove "/private" (with x-portolan, write "ports: ordinary" there).',
+      'web is private to the network apps. blog is only on other. Attach it to apps, if it is meant to have access.',
     ],
     [
       "another container's network",
@@ -109,7 +117,7 @@ describe('a denied call', () => {
     [
       'a network that this host lacks',
       { ...denied, instances: [privateTo('a,b')] },
-      'Attach it to a or b, or remove "/private" (with x-portolan, write "ports: ordinary" there). This host has no such network yet.',
+      'Attach it to a or b, if it is meant to have access. This host has no such network yet.',
     ],
   ])('names %s', async (_, scene, text) => {
     expect(await summary(web, scene)).toMatchObject({
@@ -190,25 +198,23 @@ describe('a failing instance', () => {
   const checked = [privateTo('apps', { check: { Type: 'tcp' } })];
 
   test.each<[string, Scene, string, RegExp]>([
-    ['a firewall that drops the marked SYN', silent, 'marked_syn_dropped', /drops the marked SYN.*WireGuard/],
+    [
+      'a firewall that drops the marked SYN',
+      { ...silent, records: { h2: { source: '' } } },
+      'marked_syn_dropped',
+      /drops the marked SYN.*WireGuard/,
+    ],
     [
       'a closed firewall',
-      { ...silent, fromHost: { [clusterPort]: 'timed out' } },
+      { ...silent, records: { h2: { source: '' } }, fromHost: { [clusterPort]: 'timed out' } },
       'instance_unreachable',
       /Allow TCP ports 56000-60999/,
     ],
     [
-      'an invalid mark, by the sockets',
-      { ...refused, listens: ['0.0.0.0:80'] },
+      'an invalid mark',
+      { ...refused, listens: ['0.0.0.0:80'], records: { h2: { events: ['routed', 'denied'] } } },
       'marked_syn_refused',
-      /listens on port 80 of all its addresses.*alter the mark.*0\.4\.0.*gossip keys.*WireGuard/,
-    ],
-    ['an invalid mark, by the check', { ...refused, instances: checked }, 'marked_syn_refused', /Its TCP check passes/],
-    [
-      'both causes of a refusal if only another kind of check passes',
-      { ...refused, instances: [privateTo('apps', { check: { Type: 'docker' } })] },
-      'connection_refused',
-      /alters the marked SYN/,
+      /without a valid mark.*alters the mark.*gossip keys.*WireGuard/,
     ],
     [
       'a program on another port, even if its check has passed',
@@ -223,11 +229,12 @@ describe('a failing instance', () => {
       /listens only on 127\.0\.0\.1:80(?!.*mark)/,
     ],
     [
-      'both causes of a refusal without evidence',
-      refused,
+      'no mark after a refusal without a record',
+      { ...refused, instances: checked },
       'connection_refused',
-      /cannot be read.*alters the marked SYN/,
+      /^(?!.*mark).*cannot be read/,
     ],
+    ['no mark after a timeout without a record', silent, 'instance_unreachable', /^(?!.*mark).*is unknown/],
   ])('names %s', async (_, scene, code, says) => {
     expect(await summary(web, scene)).toMatchObject({
       verdict: 'Calls to web fail:',

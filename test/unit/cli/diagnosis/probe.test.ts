@@ -67,7 +67,9 @@ describe('the call', () => {
   ])('tries a connection with the result "%s" %i times', async (result, times) => {
     const connect = vi.fn<ProbeSystem['connect']>(async (endpoint) => ({ ...endpoint, result }));
     await probe({ resolve: inTurn(found), connect });
-    expect(connect).toHaveBeenCalledTimes(times);
+    // A connection that does not open is then made once from a source port that the hosts record.
+    const hasSourcePort = connect.mock.calls.map(([, sourcePort]) => sourcePort !== undefined);
+    expect(hasSourcePort).toEqual([...Array.from({ length: times }, () => false), ...(times > 1 ? [true] : [])]);
   });
 
   test('dials at most eight addresses, and tests the paths to at most eight hosts', async () => {

@@ -10,7 +10,14 @@ import {
   type ProblemCode,
   problemKinds,
 } from '../../../../src/base/interfaces/index.ts';
-import { callMetaKeys, mayBelongTo, parseSocketTables, probeSourcePorts } from '../../../../src/base/lib/index.ts';
+import {
+  callMetaKeys,
+  emptyProbeRecord,
+  type ProbeRecord,
+  mayBelongTo,
+  parseSocketTables,
+  probeSourcePorts,
+} from '../../../../src/base/lib/index.ts';
 import { reportAbout } from '../../../../src/base/model/index.ts';
 
 export const [virtual, resolver, clusterPort] = ['198.18.0.1', '172.17.0.1', '10.0.0.2:56000'];
@@ -99,6 +106,23 @@ export function instance(name: string, { check = {}, service = {}, port = 80, no
   };
 }
 
+export function withPrivatePort(ordinary: ReturnType<typeof instance>, networks: string) {
+  const Meta = { ...ordinary.Service.Meta, [callMetaKeys.privateTo]: networks };
+  return { ...ordinary, Service: { ...ordinary.Service, Meta } };
+}
+
+/** Returns the same fault with private ports that admit the caller. Their host refuses a connection without the mark. */
+export function withPrivatePorts(scene: Scene): Scene {
+  const { instances = [instance('web')], fromHost = {} } = scene;
+  const isCutOff = fromHost[clusterPort] === 'unreachable' || scene.records?.['h2']?.source === '';
+  return {
+    ...scene,
+    instances: instances.map((it) => withPrivatePort(it, 'apps,bridge')),
+    marked: fromHost,
+    fromHost: isCutOff ? fromHost : { ...fromHost, [clusterPort]: 'refused' },
+  };
+}
+
 export function reported(name: string, fields: object = {}) {
   return {
     id: name,
@@ -139,6 +163,8 @@ export interface Scene {
   readonly report?: { containers?: readonly object[]; exits?: readonly object[]; problems?: readonly object[] };
   /** What the instances listen on. By default, their agent cannot tell. */
   readonly listens?: readonly string[];
+  /** What each node has recorded of a failed connection. By default, its agent cannot tell. */
+  readonly records?: Readonly<Record<string, Partial<ProbeRecord>>>;
   readonly problems?: readonly object[];
   /** Replaces responses of the agent, by their path below `/v1/`. A number is the status of an error. */
   readonly api?: Readonly<Record<string, unknown>>;
@@ -174,7 +200,8 @@ function systemsOf(scene: Scene, instances: NonNullable<Scene['instances']>, use
     (results: Scene['fromHost'], source: string): ProbeSystem['connect'] =>
     async ({ host, port }, sourcePort = 0) => {
       const behindName = isHealthy ? (scene.marked ?? scene.fromHost)?.[clusterPort] : 'refused';
-      const isMarked = sourcePort >= probeSourcePorts.first && sourcePort <= probeSourcePorts.last;
+      const isMarked =
+        source === '10.0.0.1' && sourcePort >= probeSourcePorts.first && sourcePort <= probeSourcePorts.last;
       const result =
         ((isMarked && scene.marked) || results)?.[`${host}:${port}`] ??
         (host === virtual ? behindName : undefined) ??
@@ -214,6 +241,7 @@ function agentOf(scene: Scene, instances: NonNullable<Scene['instances']>): obje
   const settings = { containerDns: true, 'ports.dns': 8600, 'virtualAddresses.range': '198.18.0.0/15' };
   const DebugConfig = { ...settings, 'clusterPorts.range.min': 56_000, 'clusterPorts.range.max': 60_999 };
   const respond = (path: string, query: Readonly<Record<string, string>> = {}): unknown => {
+    const record = scene.records?.[query['node'] ?? ''];
     const bodies: Record<string, unknown> = {
       'agent/self': { Config: { NodeName: 'h1', Datacenter: 'dc1' }, DebugConfig, Member: { Addr: '10.0.0.1' } },
       'agent/services': {},
@@ -225,6 +253,7 @@ function agentOf(scene: Scene, instances: NonNullable<Scene['instances']>): obje
       'catalog/services': Object.fromEntries(instances.map(({ Service }) => [Service.Service, []])),
       'internal/ui/hosts': { isSupported: true, hosts: [reportAbout(report as never, query['name'] ?? '')] },
       'internal/ui/listeners': scene.listens && parseSocketTables(socketTable(...scene.listens), 80),
+      'internal/ui/probe-record': record && { ...emptyProbeRecord(), source: '10.0.0.1', ...record },
       [`health/service/${path.split('/').at(-1)}`]: instances.filter(({ Service }) =>
         path.endsWith(`/${Service.Service}`),
       ),
