@@ -1,6 +1,7 @@
 // Runs deploy/cluster.sh on two real hosts, for what depends on Compose's version, on Docker or on real connections.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import type { Finding } from '../../../src/views/index.ts';
 import { composeConfigDirs } from '../../helpers/engine/engine-programs.ts';
 import { otherClient } from '../../helpers/programs/clients.ts';
 import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
@@ -65,6 +66,24 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     { tags: 'release' },
     expectBuildOnHost,
   );
+
+  test("a deployed worker's crash loop is a problem, its stop a warning, and its removal nothing", async () => {
+    const command = ['sh', '-c', 'until [ -e /tmp/fail ]; do sleep 1; done; exit 3'];
+    const worker = { 'x-hosts': client, image: 'acme/app', restart: 'always', command };
+    await run(`deploy ${cluster.write({ name: 'loop', services: { worker } })}`);
+    const untilFound = (expected: string) =>
+      pollCommand(`the findings "${expected}"`, async () => {
+        const { findings } = JSON.parse(await run('cli doctor -cluster -format=json 2>/dev/null || true'));
+        const own = (findings as Finding[]).filter(({ container }) => container === 'loop-worker-1');
+        return own.map(({ severity, code }) => `${severity} ${code}`).join() === expected;
+      });
+    await cluster.hosts[1].docker('exec', '--detach', 'loop-worker-1', 'mkdir', '-p', '/tmp/fail');
+    await untilFound('critical restart_loop');
+    await cluster.hosts[1].docker('stop', 'loop-worker-1');
+    await untilFound('warning container_stopped');
+    await cluster.hosts[1].docker('rm', 'loop-worker-1');
+    await untilFound('');
+  });
 
   test('an image without a creation time is deployed', async () => {
     await cluster.hosts[0].sh(`mkdir timeless; cd timeless; docker save acme/app | tar -x

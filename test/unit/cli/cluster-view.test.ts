@@ -307,3 +307,12 @@ test.each([
   expect(stdout).toContain('x?[2J');
   expect(stdout).not.toMatch(/(?!\n)[\p{Cc}\p{Cf}]/u);
 });
+
+test('the problem of an unreachable agent is shown while its node counts as failed', async () => {
+  const web = instance('h2', 'web');
+  web.Checks[0] = { ...agentCheck, Status: 'critical' };
+  const texts = { severity: 'critical', title: 'Unreachable', subject: '', cause: 'No probes.', remedy: 'Advertise.' };
+  const problems = ['address_unreachable', 'memory_low'].map((code) => ({ code, ...texts }));
+  const reports = [report('h2', { status: 'failed', problems }), report('h3')];
+  expect(await codesOf(['doctor', '-cluster'], [web], reports)).toEqual(['critical address_unreachable']);
+});
