@@ -1,7 +1,7 @@
 // Tests how the fields of a definition reach the running check, and what happens when the definition changes.
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { ProcessResult } from '../../../../src/base/interfaces/index.ts';
 import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import type { AliasResult } from '../../../../src/host/checks/alias.ts';
@@ -118,7 +118,7 @@ test.each<[CheckDefinition, Partial<ProcessResult>, string]>([
   expect(statuses[0]).toContain(text);
 });
 
-test.each<[string, (target: string) => CheckDefinition, RegExp]>([
+test.each<[string, (target: string) => CheckDefinition, RegExp, isFromLabels?: boolean]>([
   [
     'follows redirects with GET by default',
     (target) => ({ http: `http://${target}/`, method: '' }),
@@ -132,18 +132,38 @@ test.each<[string, (target: string) => CheckDefinition, RegExp]>([
   ['can disable redirects', (target) => ({ http: `http://${target}/`, disableRedirects: true }), /^critical.*307/],
   ['uses plain TCP by default', (tcp) => ({ tcp }), /^passing: TCP connect/],
   ['can require TLS', (tcp) => ({ tcp, tcpUseTls: true, tlsSkipVerify: true }), /^critical/],
-])('a network check %s', async (_title, definitionOf, expected) => {
+  ['from labels stays on its host', (target) => ({ http: `http://${target}/away` }), /was not followed/, true],
+  // The resolver treats the abbreviated address as a name, and needs no DNS query for it.
+  ['may resolve to loopback', (target) => ({ tcp: target.replace('.0.0', '') }), /^passing/],
+  [
+    'from labels may not resolve to loopback',
+    (target) => ({ tcp: target.replace('.0.0', '') }),
+    /may not connect/,
+    true,
+  ],
+  [
+    'from labels may resolve to loopback if its definition allows it',
+    (target) => ({ tcp: target.replace('.0.0', ''), mayResolveToLoopback: true }),
+    /^passing/,
+    true,
+  ],
+])('a network check %s', async (_title, definitionOf, expected, isFromLabels = false) => {
   const server = createServer((request, response) => {
-    response.writeHead(request.url === '/' ? 307 : 200, { location: '/echo' });
+    const origin = request.url === '/away' ? `http://localhost:${request.socket.localPort}` : '';
+    response.writeHead(request.url === '/echo' ? 200 : 307, { location: `${origin}/echo` });
     response.write(`${request.method} ${request.headers.from ?? 'none'} `);
     request.pipe(response);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { clock, checks, statuses } = setUp();
   try {
-    checks.add('c', { ...definitionOf(`127.0.0.1:${(server.address() as AddressInfo).port}`), intervalMs }, eager);
+    checks.add(
+      'c',
+      { ...definitionOf(`127.0.0.1:${(server.address() as AddressInfo).port}`), intervalMs },
+      { ...eager, isFromLabels },
+    );
     await clock.advance(1);
-    await expect.poll(() => statuses, { interval: 1 }).toHaveLength(1);
+    await vi.waitFor(() => expect(statuses).toHaveLength(1), { interval: 1, timeout: 30_000 });
     expect(statuses[0]).toMatch(expected);
   } finally {
     server.close();

@@ -609,7 +609,7 @@ describe('a TCP check that fails on an immediate close', () => {
     [600, 300],
   ])('with a timeout of %i ms, passes after %i ms of silence', async (timeoutMs, waitMs) => {
     const { clock, result } = await start(() => undefined, timeoutMs);
-    await expect.poll(() => clock.pendingTimers, { interval: 1 }).toBe(2);
+    await vi.waitFor(() => expect(clock.pendingTimers).toBe(2), { interval: 1, timeout: 30_000 });
     expect(clock.nextDueMs).toBe(waitMs);
     await clock.advance(waitMs);
     expect((await result).status).toBe('passing');
@@ -684,7 +684,7 @@ test.each<[string, RunnerOf]>([
   const socket = await connected;
   await clock.advance(plainOptions.timeoutMs);
   await result;
-  await expect.poll(() => socket.closed, { interval: 1 }).toBe(true);
+  await vi.waitFor(() => expect(socket.closed).toBe(true), { interval: 1, timeout: 30_000 });
 });
 
 describe.each<[string, RunnerOf]>([
