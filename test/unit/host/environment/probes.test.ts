@@ -483,3 +483,63 @@ test("the primary network's driver decides about publishing, and unusable bindin
     value: { container: { publishIgnored: true, publishedPorts: [{ hostIp: '0.0.0.0', hostPort: 18_301 }] } },
   });
 });
+
+const hostSettings = { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 };
+const publishing = (port: string, NetworkMode = 'bridge'): Scenario => ({
+  docker: engine({
+    [id]: {
+      HostConfig: { NetworkMode },
+      NetworkSettings: { Ports: { '80/tcp': [{ HostPort: '80' }], [port]: [{ HostPort: '1' }] } },
+    },
+  }),
+});
+const withEcsFile = (fields: object): Scenario => ({
+  variables: { ECS_CONTAINER_METADATA_FILE: '/file' },
+  files: { ...inDocker, ...onEc2, '/file': JSON.stringify({ MetadataFileStatus: 'READY', ...fields }) },
+});
+
+test.each<[string, string, Scenario, Partial<CollectOptions>]>([
+  ['found', 'the gossip port is published', publishing('8301/tcp'), {}],
+  ['skipped', 'the gossip port is published only for UDP', publishing('8301/udp'), {}],
+  ['skipped', 'the agent uses the host network', publishing('8301/tcp', 'host'), {}],
+  [
+    'skipped',
+    "the host network provides the host's address",
+    publishing('8301/tcp', 'host'),
+    { hostAddress: hostSettings },
+  ],
+  ['found', "only the host's address is needed", publishing('81/tcp'), { decided: true, hostAddress: hostSettings }],
+  [
+    'skipped',
+    'both addresses are configured',
+    {},
+    { decided: true, hostAddress: { ...hostSettings, advertiseAddr: '10.0.0.5' } },
+  ],
+  ['skipped', 'only the ports are needed', {}, { decided: true, needsPorts: true }],
+  ['skipped', 'NODE_IP is set', { variables: { NODE_IP: '10.0.0.5' } }, {}],
+  [
+    'skipped',
+    'the ECS file has the address',
+    withEcsFile({ HostPrivateIPv4Address: '10.0.0.5' }),
+    { hostAddress: hostSettings },
+  ],
+  ['found', 'the ECS file lacks the address', withEcsFile({}), { hostAddress: hostSettings }],
+  ['found', 'it is forced without a hint', { files: inDocker }, { metadata: 'always' }],
+  ['found', 'a thorough collection runs on the host', { files: onEc2 }, { decided: true, thorough: true }],
+])('the cloud address is %s if %s', async (state, _title, scenario, more) => {
+  const http: HttpRequest = async () => ({ status: 200, headers: {}, body: '10.0.0.7' });
+  const { deps } = setUp({ files: { ...inDocker, ...onEc2 }, http, ...scenario });
+  expect((await collectFacts(deps, { ...options, ...more })).cloud.state).toBe(state);
+});
+
+test('the ECS file identifies a container whose other IDs Docker does not know', async () => {
+  const { deps } = setUp({ ...withEcsFile({ ContainerID: ownerId }), docker: engine({ [ownerId]: {} }) });
+  expect((await collectFacts(deps, options)).docker).toMatchObject({
+    value: { container: { id: ownerId, publishIgnored: false } },
+  });
+});
+
+test('a failed inspection is not taken for an unknown container', async () => {
+  const docker = { ...engine({}), inspectContainer: () => Promise.reject(new EngineError('busy', 500)) };
+  expect((await collectFacts(setUp({ files: inDocker, docker }).deps, options)).docker.state).toBe('absent');
+});

@@ -41,3 +41,14 @@ test("the task's stop applies to its containers, and its first valid address of 
   expect(containers.get('web')?.IsStopRequested).toBe(true);
   expect(identity.address).toEqual({ ipv4: '10.5.0.7', ipv6: 'fd00::7' });
 });
+
+test('a container counts as created until it runs', () => {
+  const statuses = ['PULLED', 'RUNNING', 'STOPPED'].map(
+    (KnownStatus) => snapshotWith({ KnownStatus }).containers.get('web')?.State?.Status,
+  );
+  expect(statuses).toEqual(['created', 'running', 'exited']);
+});
+
+test('a container without a status makes the response invalid instead of counting as stopped', () => {
+  expect(() => snapshotWith({ KnownStatus: '' })).toThrow('no KnownStatus');
+});
