@@ -113,10 +113,11 @@ export class ContainerDns {
   async #update(): Promise<void> {
     const { gateway, problems, logger } = this.#deps;
     // The server keeps listening while the bridge is missing, because Docker creates it again with the same address.
-    const address = gateway() ?? this.address;
+    const address = gateway();
     if (address === undefined) {
-      const cause = "This host has no default bridge (docker0), or the agent is not in the host's network.";
-      const remedy = 'Start Docker. If the agent runs in a container, start it with "--network host".';
+      const cause =
+        "This host has no default bridge (docker0) with an address, or the agent is not in the host's network.";
+      const remedy = 'Start or restart Docker. If the agent runs in a container, start it with "--network host".';
       problems.raise({ code, cause, remedy, graceMs: missingBridgeGraceMs });
       return;
     }

@@ -22,6 +22,7 @@ export function summarizeOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'O
   if (http !== undefined) return http;
   if (/^TCP connect \S+: Success/.test(output)) return 'TCP connection succeeded';
   const type = checkTypeName(check);
+  if (type === 'docker' && output.trim() === '') return 'no output from the command';
   return output.split('\n').find((line) => line.trim() !== '') ?? (type === '' ? check.Name : `${type} check`);
 }
 

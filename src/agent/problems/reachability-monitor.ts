@@ -92,7 +92,7 @@ export class ReachabilityMonitor {
         : `${cause}. Other hosts mark it as failed, and omit its services.`,
       remedy: isContainerAddress
         ? `Recreate the agent's container with -advertise set to its host's address, and ${publish}. Alternatively, use --network host.`
-        : `Check that this is the host's address, ${publish}, and open it in the firewall.`,
+        : `Check that this is the host's address, ${publish}, and open it in the firewall. If the address has just changed, other hosts need a minute to accept it.`,
     });
   }
 }

@@ -20,12 +20,15 @@ const datagramWaitMs = 600;
 /** The maximum number of connections of one kind. They are all made at once, so their timeouts do not add up. */
 export const connectionsMax = 200;
 
+/** Marks a greeting as an error message, if the server then closes the connection. */
+const errorWords = /^-ERR|\b(?:denied|blocked|refused|rejected|not allowed)\b|too many|exceeded/i;
+
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
 }
 
-/** `closed` means that the other side has closed the connection at once, without sending data. */
+/** `closed` means that the other side has closed the connection at once, with no data or with an error message. */
 export type Connection = 'connected' | 'closed' | 'refused' | 'timed out' | 'unreachable' | 'no local port';
 
 export interface Attempt extends Endpoint {
@@ -94,7 +97,8 @@ function tryConnection({ host, port }: Endpoint, localPort?: number): Promise<At
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: timeoutMs, ...(localPort !== undefined && { localPort }) });
     let source: string | undefined;
-    const finish = (result: Connection, greeting?: string): void => {
+    let greeting: string | undefined;
+    const finish = (result: Connection): void => {
       socket.destroy();
       resolve({ host, port, result, source, greeting });
     };
@@ -103,7 +107,11 @@ function tryConnection({ host, port }: Endpoint, localPort?: number): Promise<At
       socket.setTimeout(watchMs);
     });
     // A binary protocol such as MySQL's has its text after a header.
-    socket.on('data', (data) => finish('connected', /[ -~]{4,160}/.exec(data.toString('latin1'))?.[0]));
+    socket.on('data', (data) => {
+      const isFirst = socket.bytesRead === data.length;
+      if (isFirst) greeting = /[ -~]{4,160}/.exec(data.toString('latin1'))?.[0];
+      if (!isFirst || !errorWords.test(greeting ?? '')) finish('connected');
+    });
     socket.on('end', () => finish('closed'));
     socket.on('timeout', () => finish(source === undefined ? 'timed out' : 'connected'));
     socket.on('error', ({ code }: NodeJS.ErrnoException) =>

@@ -21,8 +21,11 @@ const resultTexts: Readonly<Record<Connection, string>> = {
   'no local port': 'gets no local port, because all ephemeral ports are in use',
 };
 
-export const describeAttempt = (from: string, attempt: Attempt): string =>
-  `A connection from ${from} to ${endpointText(attempt)} ${resultTexts[attempt.result]}.`;
+export function describeAttempt(from: string, attempt: Attempt): string {
+  const { result, greeting } = attempt;
+  const message = result === 'closed' && greeting !== undefined ? `, with the message "${greeting}"` : '';
+  return `A connection from ${from} to ${endpointText(attempt)} ${resultTexts[result]}${message}.`;
+}
 
 /** Returns a sentence with a leading space, or "" if there are no such names. */
 export const listUsableNames = ({ usableNames }: CallTrace): string =>

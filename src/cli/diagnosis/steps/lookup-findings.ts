@@ -44,6 +44,8 @@ function resolverFinding(trace: CallTrace, agent: string | undefined, observed: 
   if (isolation !== undefined) return isolation;
   const resolvers = resolversIn(trace);
   if (agent === undefined) {
+    const [dead] = trace.deadResolvers ?? [];
+    if (dead !== undefined) return { code, cause: `${observed} ${dead.cause}`, remedy: dead.remedy };
     const cause = `${observed} Its resolver probably does not send the query to the agent, and no DNS server for containers was found.`;
     const remedy =
       "Start the agent with -container-dns on the host's network, and give the container the default bridge's gateway as its resolver.";

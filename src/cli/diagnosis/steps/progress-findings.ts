@@ -145,7 +145,7 @@ function inContainer(
   const queue = isListening ? 'No connection waits for its program, so' : 'Unless its program hangs,';
   return {
     cause: `${passed} The container does not reply. ${queue} a firewall rule in the container ${verbFor(attempt)} it, the container's route to ${source} is wrong, or its link to the host is broken.`,
-    remedy: `Correct the container's network, or recreate the container. If that is intact, check the host's bridge and its route to the container. ${list}`,
+    remedy: `Correct the container's network, or recreate the container. If that is intact, check with "bridge link" that its veth is attached to the host's bridge, and check the host's route to the container. ${list}`,
     command,
   };
 }

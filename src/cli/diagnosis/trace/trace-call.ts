@@ -216,9 +216,11 @@ async function callFromContainer(system: ProbeSystem, known: KnownName, access: 
   );
   const hosts = [...new Set(onNodes.map(({ endpoint }) => endpoint.host))].filter((host) => ipFamily(host) === 4);
   const others = named === undefined ? containers.filter(({ id }) => id !== caller?.id) : [];
+  // If the agent has no address on the bridge, nothing else explains the failure of the caller's own resolver.
+  const examined = named !== undefined && agentResolver === undefined && access.isOnHostNetwork ? [named] : others;
   const [result, deadResolvers] = await Promise.all([
     access.probe(caller, { ...requestFor(name, { ...known, fullNames }), hosts, agentResolver }),
-    findDeadResolvers(system, { containers: others, networks, ownResolvers: [] }),
+    findDeadResolvers(system, { containers: examined, networks, ownResolvers: [] }),
   ]);
   return 'reason' in result ? callFromHost(system, known, result) : { ...result, name, access, caller, deadResolvers };
 }

@@ -161,7 +161,7 @@ export class FailedCalls {
     return {
       code: 'instance_unreachable',
       subject: target,
-      cause: `The instance ${id} of ${subject} on ${node} passes its checks, but connections from this host to ${target} are refused or get no response.`,
+      cause: `The instance ${id} of ${subject} on ${node} fails no check, but connections from this host to ${target} are refused or get no response.`,
       // The kernel's sets do not tell a refusal from a timeout, so only a test can name the cause.
       remedy: `To find the cause, run "portolan doctor ${doctorArgumentOf(name, subject)} -from CONTAINER" on this host, with a container that calls it.`,
     };

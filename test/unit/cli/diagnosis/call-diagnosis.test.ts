@@ -1074,6 +1074,20 @@ test.each<[string, string, Scene, ...string[]]>([
   expect(hasFailed).toBe(expected.some((line) => line.startsWith('critical')));
 });
 
+test('a default bridge that has lost its address is named', async () => {
+  const scene: Scene = {
+    hostSystem: { interfaces: () => [{ name: 'br-apps', address: '172.18.0.1' }] as never, query: silent },
+    callerSystem: { resolve: silent, query: silent },
+  };
+  await expectCause('', web, scene, 'caller_resolver', /ip address add 172\.17\.0\.1\/16 dev docker0/);
+});
+
+test('a server that rejects the connection with a message is quoted', async () => {
+  const system: Scene['hostSystem'] = { connect: async (at) => ({ ...at, result: 'closed', greeting: '-DENIED' }) };
+  const scene = { hostSystem: system, callerSystem: system, listens: ['0.0.0.0:80'] };
+  await expectCause('', web, scene, 'connection_closed', /with the message "-DENIED"[^]*access rules/);
+});
+
 describe('success', () => {
   test('claims only the connection, and shows the greeting, the source address and both logs', async () => {
     const { output, details } = await diagnose(web, {

@@ -207,14 +207,15 @@ describe("the probe's container", () => {
 
 test.each([
   [
-    'a line',
+    'an error message and closes',
     (socket: Socket) => socket.end('-DENIED protected mode\r\nmore'),
-    { result: 'connected', greeting: '-DENIED protected mode' },
+    { result: 'closed', greeting: '-DENIED protected mode' },
   ],
+  ['its response and closes', (socket: Socket) => socket.end('12:00'), { result: 'connected', greeting: '12:00' }],
   [
     'a binary header',
     (socket: Socket) => socket.write('E\0\0\0\u001Bj\u0004Host is blocked'),
-    { greeting: 'Host is blocked' },
+    { result: 'connected', greeting: 'Host is blocked' },
   ],
   ['nothing and closes', (socket: Socket) => socket.end(), { result: 'closed' }],
 ])('a real connection to a server that sends %s', async (_, greet, expected) => {

@@ -106,6 +106,14 @@ describe('problems', () => {
     expect(addressesOf(await client.ask('n1.node.consul'))).toEqual(['10.0.0.1']);
   });
 
+  test('a bridge that loses its address is reported, and the server keeps listening', async () => {
+    let address: string | undefined = gateway;
+    const { dns, clock, problems } = await startContainerDns({ gateway: () => address });
+    address = undefined;
+    await clock.advance(2000);
+    expect([problems.current[0]?.cause, dns.address]).toEqual([expect.stringContaining('no default bridge'), gateway]);
+  });
+
   test('a port that is in use is reported', async () => {
     const { port } = await startContainerDns();
     const { problems } = await startContainerDns({ port });
