@@ -287,8 +287,12 @@ function containerOf(
       isRunning &&
       (state.Health?.Status ?? 'healthy') === 'healthy' &&
       checks.every(({ status }) => status !== 'critical'),
-    // Compose names every running container, so one that it omits is not known to be up to date.
-    isOutdated: hasChangedFile || actions.includes('Recreate') || (isRunning && actions.length === 0),
+    // Compose names every running container, so one that it omits is not known to be up to date. It also omits one
+    // that is between two runs at that moment.
+    isOutdated:
+      hasChangedFile ||
+      actions.includes('Recreate') ||
+      (isRunning && actions.length === 0 && inspected.restartCount === 0),
     hasChangedFile,
     isSurplus: actions.includes('Removing'),
   };

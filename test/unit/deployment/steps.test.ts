@@ -119,6 +119,13 @@ describe('the replacement of a container', () => {
     ]);
   });
 
+  test('a worker that is between two runs during the comparison is not replaced', () => {
+    const running = { a: [{ name: 'shop-web-1', restartCount: 2 }] };
+    const sections = { 'dry-run a': ' Network shop_default Created' };
+    const { steps } = plan({ services: { web: { restart: 'always' } }, running, sections, rollout: 'web' });
+    expect(steps).toEqual(['await running 5']);
+  });
+
   test('a successor in a restart loop does not become the version to return to', () => {
     const containers = [
       { name: 'shop-web-1', status: 'exited' },
