@@ -64,7 +64,14 @@ function mainContainers(containers: readonly TaskContainer[], facts: ContainerFa
   const eligible = containers.filter(({ isFireLens, resemblesLogRouter }) => !isFireLens && !resemblesLogRouter);
   const mapped = eligible.filter((each) => hasPortMappings(each, facts));
   const declared = eligible.filter(({ declaresPort }) => declaresPort);
-  return [mapped, declared].find(({ length }) => length > 0) ?? eligible;
+  // Collectors of traces and metrics, such as the X-Ray daemon, map only a UDP port.
+  const withTcp = mapped.filter((each) => !publishesOnlyUdp(each));
+  return [withTcp, mapped, declared].find(({ length }) => length > 0) ?? eligible;
+}
+
+function publishesOnlyUdp({ inspect }: TaskContainer): boolean {
+  const ports = Object.keys(inspect.HostConfig?.PortBindings ?? {});
+  return ports.length > 0 && ports.every((port) => port.endsWith('/udp'));
 }
 
 function hasPortMappings({ inspect, name }: TaskContainer, facts: ContainerFacts): boolean {

@@ -40,6 +40,11 @@ test.each<[string, ContainerInspect[], string[], string[]?]>([
   ['FireLens before the application exists', [fireLens], ['shop-logs']],
   ["AWS's log router before the application exists", [exposed('logs', { image })], ['shop-logs']],
   ['FireLens with a port mapping', [fireLens, mapped('web')], ['shop-logs', 'shop-web shop']],
+  [
+    'a sidecar that maps only UDP',
+    [mapped('xray', { publish: { '2000/udp': ['2000'] } }), mapped('web')],
+    ['shop-xray', 'shop-web shop'],
+  ],
   ['Fluent Bit as its only service', [mapped('logs', { image })], ['shop']],
   [
     'a log router with SERVICE_PORT',

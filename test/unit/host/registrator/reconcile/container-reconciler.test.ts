@@ -13,7 +13,11 @@ test.each<[TaskAddress, string[], string[]]>([
   async (address, exposed, expected) => {
     const h = new Host();
     let reported: TaskAddress | undefined;
-    const ecsAgent = { taskAddress: async () => reported, stoppingContainers: async () => new Set<string>() };
+    const ecsAgent = {
+      containersWithPortMappings: () => Promise.resolve(undefined),
+      taskAddress: async () => reported,
+      stoppingContainers: async () => new Set<string>(),
+    };
     const pause = h.engine.run({
       name: 'pause',
       networkMode: 'none',
